@@ -26,7 +26,7 @@ import { Bitcask, restore, verify } from "@titan/bitcask";
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const SCRATCH = mkdtempSync(join(HERE, "data-"));
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const children = new Set();
 
 // Wine 8 rejects the TCP keep-alive that `fetch` sets, so that no `fetch` connects there.
@@ -88,14 +88,14 @@ async function useCommonApi(db, prefix, { detectsNesting = true } = {}) {
   await db.transaction(async (tx) => {
     tx.put(a, (await tx.get(a)) - 3);
     tx.put(b, 3);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   strictEqual(await seen, 3);
   const listed = [];
   for await (const { key, value } of db.entries({ prefix })) listed.push([key, value]);
   deepStrictEqual(Object.fromEntries(listed), { [a]: 7, [b]: 3 });
   if (!detectsNesting) return;
-  const nested = async () => await db.transaction((tx) => void tx.put(a, 0), PATIENT);
-  await rejects(db.transaction(nested, PATIENT), /nest|inside/);
+  const nested = async () => await db.transaction((tx) => void tx.put(a, 0), LONG_TIMEOUT);
+  await rejects(db.transaction(nested, LONG_TIMEOUT), /nest|inside/);
   strictEqual(await db.get(a), 7);
 }
 
@@ -198,7 +198,7 @@ const CLUSTER = {
       ...["--api-addr", api],
     );
     const tls = files("client-alice");
-    const client = new TitanClient({ endpoints: [address], tls, values: "json", ...PATIENT });
+    const client = new TitanClient({ endpoints: [address], tls, values: "json", ...LONG_TIMEOUT });
     await useCommonApi(client, "");
     strictEqual(
       await titan("--endpoint", address, "--timeout", "2m", ...flags(tls), "get", "a"),
@@ -219,7 +219,7 @@ const CLUSTER = {
     const { TitanClient } = await import("@titan/client/fetch");
     const [address, api] = await freeAddresses(2);
     const server = await startServer("http", "--grpc-addr", address, "--api-addr", api);
-    const client = new TitanClient({ url: `http://${api}`, values: "json", ...PATIENT });
+    const client = new TitanClient({ url: `http://${api}`, values: "json", ...LONG_TIMEOUT });
     await useCommonApi(client, "", { detectsNesting: false });
     strictEqual(await (await fetch(`http://${api}/v1/kv/a`)).text(), "7");
     await client.close();

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { VirtualClock } from "@titan/platform/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { titan } from "./rig.js";
@@ -86,7 +86,7 @@ test("a batch keeps its deadlines while it waits for the rest of its input", asy
     for (const [key, expiresAtMs] of Object.entries({ a: 5_000, b: 60_000 })) {
       yield Buffer.from(`${JSON.stringify({ type: "put", key, value: "", expiresAtMs })}\n`);
     }
-    await turnOfEventLoop();
+    await yieldToEventLoop();
     nowMs = 10_000;
   }
   const { client, stderr } = await titan(["batch"], {

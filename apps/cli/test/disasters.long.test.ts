@@ -17,7 +17,7 @@ const SERVER = join(
 const ACCOUNTS = Array.from({ length: 20 }, (_, at) => `account/${at}`);
 const ORDERS = Array.from({ length: 200 }, (_, at) => `order/${at}`);
 const MAX_TRANSFERS = 100_000;
-const PATIENT = { timeout: 120_000, interval: 50 };
+const LONG_TIMEOUT = { timeout: 120_000, interval: 50 };
 
 function start(args: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
   const child = spawn(process.execPath, args, {
@@ -105,7 +105,7 @@ test("a deleted prefix comes back, and then a standby takes over", async () => {
   const follow = [BINARY, "backup", feed, "--follow", "--interval", "200ms"];
   const follower = start(follow, environment(primary.endpoint));
   const savedMs = async () => Date.parse((await inspectFeed(feed)).intervals.at(-1)?.to ?? "");
-  await expect.poll(savedMs, PATIENT).toBeGreaterThan(0);
+  await expect.poll(savedMs, LONG_TIMEOUT).toBeGreaterThan(0);
   const restorer = start([BINARY, "restore", feed, "--follow"], environment(standby.endpoint));
 
   await fill(ORDERS.slice(100), "paid");
@@ -113,10 +113,10 @@ test("a deleted prefix comes back, and then a standby takes over", async () => {
   // A cut may hold an earlier state than its time says, but not the one after it.
   for (let cuts = 0; cuts < 2; cuts += 1) {
     const sinceMs = Date.now();
-    await expect.poll(savedMs, PATIENT).toBeGreaterThan(sinceMs);
+    await expect.poll(savedMs, LONG_TIMEOUT).toBeGreaterThan(sinceMs);
   }
   const beforeMs = Date.now();
-  await expect.poll(savedMs, PATIENT).toBeGreaterThan(beforeMs + 2_000);
+  await expect.poll(savedMs, LONG_TIMEOUT).toBeGreaterThan(beforeMs + 2_000);
   await titan(primary.endpoint, "delete", "order/", "--prefix");
   await primary.client.put("order/stray", "new");
   await primary.client.put("other", "written after the delete");
@@ -129,7 +129,7 @@ test("a deleted prefix comes back, and then a standby takes over", async () => {
 
   await primary.client.put("restored", "yes");
   const shipped = () => standby.client.transaction((tx) => tx.get("restored"), { readOnly: true });
-  await expect.poll(shipped, PATIENT).toBe("yes");
+  await expect.poll(shipped, LONG_TIMEOUT).toBe("yes");
   expect(await titan(standby.endpoint, "status")).toMatch(/standby .*read-only copy.*\nmoment +20/);
   const restorerEnded = once(restorer, "exit");
   const { token } = await primary.client.lock("lock/primary");

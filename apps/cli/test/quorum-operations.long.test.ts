@@ -6,7 +6,7 @@ import { titan } from "./rig.js";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
-const PATIENT = { timeout: 60_000, interval: 200 };
+const LONG_TIMEOUT = { timeout: 60_000, interval: 200 };
 let cluster: TestCluster;
 let client: TitanClient;
 
@@ -75,16 +75,16 @@ test("doctor, status and metrics show hints until they are delivered", async () 
   await cluster.stop("n3");
   await client.keyspace("carts").put("c", "hinted");
   await expect
-    .poll(doctor, PATIENT)
+    .poll(doctor, LONG_TIMEOUT)
     .toMatch(/n3 is down.*Restart it.*- n1 has \d+ undelivered hint/s);
   expect(await doctor()).toContain("titan leave n3 --force");
   expect((await run("status")).stdout).toMatch(/^quorum +\d+ keys, \d tombstones?, [1-9] hints?/m);
   expect((await run("locate c")).stdout).toMatch(/^n3 .*not reachable/m);
-  await expect.poll(metrics, PATIENT).toMatch(/^titan_quorum_hints [1-9]/m);
+  await expect.poll(metrics, LONG_TIMEOUT).toMatch(/^titan_quorum_hints [1-9]/m);
 
   await cluster.start("n3");
-  await expect.poll(doctor, PATIENT).toContain("no undelivered hints");
+  await expect.poll(doctor, LONG_TIMEOUT).toContain("no undelivered hints");
   await expect
-    .poll(metrics, PATIENT)
+    .poll(metrics, LONG_TIMEOUT)
     .toMatch(/^titan_quorum_hints 0$.*^titan_quorum_hints_delivered_total [1-9]/ms);
 });

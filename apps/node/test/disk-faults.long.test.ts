@@ -49,7 +49,7 @@ const silentIo: ProcessIo = {
   onSignal: () => undefined,
   onReload: () => undefined,
   onParentGone: () => undefined,
-  tellParent: () => undefined,
+  sendToParent: () => undefined,
   exit: (code) => {
     throw new Error(`exit ${code}`);
   },
@@ -215,7 +215,7 @@ test("the command ends with 8 when the disk fails while serving", async () => {
   });
   const io: ProcessIo = {
     ...silentIo,
-    tellParent: (message) => listening((message as { address: string }).address),
+    sendToParent: (message) => listening((message as { address: string }).address),
   };
   const args = ["--grpc-addr", "127.0.0.1:0", "--data-dir", "/data"];
   const ended = runCommand(args, io, { ...nodePorts(), fileSystem });

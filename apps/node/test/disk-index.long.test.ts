@@ -8,7 +8,7 @@ import { withNodes } from "./cluster/support/nodes.js";
 
 const KEYS = Array.from({ length: 600 }, (_, at) => `key${1000 + at}`);
 const KEYSPACES = ["raft", "quorum"];
-const PATIENT = { timeout: 30_000 };
+const LONG_TIMEOUT = { timeout: 30_000 };
 
 beforeEach(() => {
   const open = Bitcask.open.bind(Bitcask);
@@ -36,7 +36,7 @@ async function expectAllKeys(node: RunningNode): Promise<void> {
   for (const name of KEYSPACES) {
     const read = () => Promise.all(KEYS.map((key) => client.keyspace(name).get(key)));
     // Errors are retried; a missing value is not.
-    expect(await vi.waitFor(read, PATIENT)).toEqual(KEYS.map(() => "1"));
+    expect(await vi.waitFor(read, LONG_TIMEOUT)).toEqual(KEYS.map(() => "1"));
   }
 }
 
@@ -68,7 +68,7 @@ test("an encrypted cluster changes its mode node by node, and a node remembers i
       running[at] = node;
       await expectAllKeys(node);
       await expect
-        .poll(async () => (await node.status()).store?.keys, PATIENT)
+        .poll(async () => (await node.status()).store?.keys, LONG_TIMEOUT)
         .toBe(2 * KEYS.length);
       const { store } = await node.status();
       const isOnDisk = index !== "memory";
@@ -87,7 +87,9 @@ test("a lone node rebuilds damaged indexes while it runs, and no command sees an
     const warn = vi.fn<(fields: object, message: string) => void>();
     const quiet = (): void => undefined;
     const node = await nodes.start({ logger: { debug: quiet, info: quiet, warn, error: warn } });
-    await expect.poll(async () => (await node.status()).store?.keys, PATIENT).toBe(2 * KEYS.length);
+    await expect
+      .poll(async () => (await node.status()).store?.keys, LONG_TIMEOUT)
+      .toBe(2 * KEYS.length);
     for (const path of runsIn(nodes.dataDir("alone")))
       writeFileSync(path, readFileSync(path).fill(7));
     await using client = clientOf(node);
@@ -99,8 +101,8 @@ test("a lone node rebuilds damaged indexes while it runs, and no command sees an
       for await (const { key } of client.keyspace("quorum").scan()) keys.push(key);
       return keys;
     };
-    expect(await vi.waitFor(list, PATIENT)).toEqual(KEYS);
-    expect(await vi.waitFor(() => counter.get("key1300"), PATIENT)).toBe("2");
+    expect(await vi.waitFor(list, LONG_TIMEOUT)).toEqual(KEYS);
+    expect(await vi.waitFor(() => counter.get("key1300"), LONG_TIMEOUT)).toBe("2");
     await counter.put("key1300", "1");
     await expectAllKeys(node);
     const log = warn.mock.calls.map(([, message]) => message).join("\n");

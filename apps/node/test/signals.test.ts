@@ -22,7 +22,7 @@ async function servingCommand() {
     },
     onReload: () => undefined,
     onParentGone: () => undefined,
-    tellParent: () => listening(),
+    sendToParent: () => listening(),
     exit: (code) => {
       exits.push(code);
     },

@@ -14,7 +14,7 @@ export function commandOf({ seed, faults, workloads, mode }: Job, bug: string | 
 }
 
 /** Leaves out faults and workloads, until none can go without the same judge being content. */
-async function shrink(runner: Runner, job: Job, judge: string): Promise<Job> {
+async function shrink(runner: Runner, job: Job, checker: string): Promise<Job> {
   const { faults: planned, workloads } = scenarioOf(job.seed, job);
   const faults = planned.map(({ number }) => number);
   const smaller = [
@@ -23,7 +23,7 @@ async function shrink(runner: Runner, job: Job, judge: string): Promise<Job> {
   ];
   for (const candidate of smaller) {
     const { violation } = await runner.run(candidate);
-    if (violation?.judge === judge) return shrink(runner, candidate, judge);
+    if (violation?.checker === checker) return shrink(runner, candidate, checker);
   }
   return job;
 }
@@ -39,17 +39,17 @@ export function describe(job: Job, { history, violation }: Report, lines = Infin
     ...history.slice(-lines),
     violation === undefined
       ? "No violation."
-      : `VIOLATION of "${violation.judge}" at ${seconds(violation.atMs)}: ${violation.message}`,
+      : `VIOLATION of "${violation.checker}" at ${seconds(violation.atMs)}: ${violation.message}`,
   ].join("\n");
 }
 
 export async function explain(
   runner: Runner,
   job: Job,
-  judge: string,
+  checker: string,
   bug?: string,
 ): Promise<string> {
-  const smallest = await shrink(runner, job, judge);
+  const smallest = await shrink(runner, job, checker);
   const report = await runner.run({ ...smallest, isVerbose: true });
   const command = `The smallest schedule that still fails: ${commandOf(smallest, bug)}`;
   return `\n${describe(smallest, report, LAST_LINES)}\n${command}`;

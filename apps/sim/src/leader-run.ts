@@ -36,18 +36,18 @@ export async function runLeaders(scenario: Scenario, releases: Releases): Promis
 }
 
 async function changeLoad(run: LeaderRun): Promise<void> {
-  const { dice } = run.cluster.world;
+  const { random } = run.cluster.world;
   await run.expectNoMove("short bursts", async () => {
     for (let burst = 0; burst < 3; burst++) {
-      await run.load(dice.between(1_000, 8_000));
-      await run.idle(dice.between(3_000, 6_000));
+      await run.load(random.between(1_000, 8_000));
+      await run.idle(random.between(3_000, 6_000));
     }
   });
   await run.load(20_000);
   run.check(run.leaders.length === 2, "saturation adds one leading node");
   await run.expectNoMove("load that comes and goes", async () => {
     await run.load(20_000);
-    await run.idle(dice.between(10_000, 45_000));
+    await run.idle(random.between(10_000, 45_000));
     await run.load(15_000);
   });
   await run.idle(80_000);
@@ -62,7 +62,7 @@ async function changeLoad(run: LeaderRun): Promise<void> {
 
 async function replaceLeader(run: LeaderRun, how: "kill" | "stop"): Promise<void> {
   // The groups may or may not be asleep.
-  await run.idle(run.cluster.world.dice.pick([1, 8_000]));
+  await run.idle(run.cluster.world.random.pick([1, 8_000]));
   await run.leaders[0]?.restart(how, async () => {
     await run.idle(how === "kill" ? FAILOVER_MS : 0);
     const counts = run.leaders.map(shardsLed);

@@ -52,7 +52,7 @@ async function runTwice(runner: Runner, job: Job): Promise<Report> {
   const { trace } = await runner.run(job);
   if (trace === first.trace) return first;
   const message = `two runs produced different traces: ${first.trace} and ${trace}`;
-  return { ...first, violation: { judge: "repeatable", message, atMs: 0 } };
+  return { ...first, violation: { checker: "repeatable", message, atMs: 0 } };
 }
 
 /** @returns whether all seeds passed */
@@ -60,7 +60,7 @@ async function runSeeds(args: Arguments, bundle: string): Promise<boolean> {
   const totals = new Totals();
   // All runners draw from this one, so the first that leaves its loop ends it for the others.
   const jobs = jobsOf(args);
-  let failed: { readonly job: Job; readonly judge: string; readonly runner: Runner } | undefined;
+  let failed: { readonly job: Job; readonly checker: string; readonly runner: Runner } | undefined;
   const work = async (runner: Runner): Promise<void> => {
     for (const job of jobs) {
       totals.latestSeed = job.seed;
@@ -68,10 +68,10 @@ async function runSeeds(args: Arguments, bundle: string): Promise<boolean> {
       totals.add(report);
       if (args.history) console.log(describe(job, report));
       if (report.violation === undefined) continue;
-      const { judge, message } = report.violation;
-      console.log(`FAILED: ${commandOf(job, args.plant)}  # ${judge}: ${message.split("\n")[0]}`);
+      const { checker, message } = report.violation;
+      console.log(`FAILED: ${commandOf(job, args.plant)}  # ${checker}: ${message.split("\n")[0]}`);
       if (args["keep-going"]) continue;
-      failed ??= { job, judge, runner };
+      failed ??= { job, checker, runner };
       return;
     }
   };
@@ -79,9 +79,9 @@ async function runSeeds(args: Arguments, bundle: string): Promise<boolean> {
   const progress = setInterval(() => console.error(`... ${totals.summary()}`), PROGRESS_MS);
   await Promise.all(runners.map(work));
   clearInterval(progress);
-  if (failed !== undefined && !args.history && !["worker", "repeatable"].includes(failed.judge)) {
+  if (failed !== undefined && !args.history && !["worker", "repeatable"].includes(failed.checker)) {
     console.error("... minimizing it");
-    console.log(await explain(failed.runner, failed.job, failed.judge, args.plant));
+    console.log(await explain(failed.runner, failed.job, failed.checker, args.plant));
   }
   for (const runner of runners) runner.close();
   for (const name of [...totals.counts.keys()].sort()) {

@@ -1,7 +1,7 @@
 /** Changes of the replication factor, beside the other faults of a run. */
 import { SimClient } from "./cluster/sim-client.js";
 import type { SimCluster } from "./cluster/sim-cluster.js";
-import type { Strike } from "./faults.js";
+import type { InjectFault } from "./faults.js";
 
 const CHANGE_WITHIN_MS = 15_000;
 
@@ -29,8 +29,8 @@ export async function setFactor(cluster: SimCluster, factor: number): Promise<vo
 
 export const REPLICATION_FAULTS = {
   /** 3 → 5 → 3. Now and then the second change does not wait for the first. */
-  async "replication factor"({ cluster, dice, tell }: Strike) {
-    const withinMs = dice.chance(0.25) ? dice.nextInt(2_000) : CHANGE_WITHIN_MS;
+  async "replication factor"({ cluster, random, tell }: InjectFault) {
+    const withinMs = random.chance(0.25) ? random.nextInt(2_000) : CHANGE_WITHIN_MS;
     tell("5");
     await setFactor(cluster, 5);
     const isRaised = await cluster.until(() => hasReplicas(cluster, 5), withinMs);

@@ -4,7 +4,7 @@
  */
 import type { TitanClient } from "@titan/client";
 import { sample } from "@titan/testkit/transactions";
-import { type Dice, Machine } from "@titan/testkit/world";
+import { Machine, type TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { FIRST_SHARD_GROUP, internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
@@ -21,12 +21,12 @@ const MEET_MS = 12_000;
 const REPLACE_WITHIN_MS = 120_000;
 const LOST_KEYSPACE = "lost";
 
-export function rollbackPlanOf(seed: number, dice: Dice): Plan {
+export function rollbackPlanOf(seed: number, random: TestRandom): Plan {
   return {
     minority: MINORITIES[seed % MINORITIES.length] ?? "down",
-    lostTerms: dice.pick([0, 1, 1, 2]),
-    losesKeyspace: dice.chance(0.4),
-    newKeys: dice.pick([1, 8, 60]),
+    lostTerms: random.pick([0, 1, 1, 2]),
+    losesKeyspace: random.chance(0.4),
+    newKeys: random.pick([1, 8, 60]),
   };
 }
 
@@ -44,7 +44,7 @@ export async function runRollback(cluster: SimCluster, plan: Plan): Promise<void
   const kept = new Set(served);
   if (await readsLostKeyspace(healthy, (value) => value !== undefined)) kept.add(LOST_KEYSPACE);
   for (const node of forked) {
-    if (world.dice.chance(0.5)) await restartAlone(node, served);
+    if (world.random.chance(0.5)) await restartAlone(node, served);
     for (const key of await ask(node, (sdk) => readOut(cluster, sdk))) kept.add(key);
   }
   const missing = written.filter((key) => !kept.has(key));
@@ -57,16 +57,16 @@ export async function runRollback(cluster: SimCluster, plan: Plan): Promise<void
 /** @returns the keys that were acknowledged on either side */
 async function fork(cluster: SimCluster, plan: Plan): Promise<string[]> {
   const { world, nodes } = cluster;
-  const { dice } = world;
-  const majority = sample(dice, nodes, Math.ceil(nodes.length / 2));
+  const { random } = world;
+  const majority = sample(random, nodes, Math.ceil(nodes.length / 2));
   const minority = nodes.filter((node) => !majority.includes(node));
-  const writer = dice.pick(majority);
+  const writer = random.pick(majority);
   const written = await write(writer, "old", 3);
   const copies = majority.map((node) => ({ node, disk: new Machine(world, "copy").disk }));
   for (const { node, disk } of copies) disk.copyFrom(node.machine.disk);
-  written.push(...(await write(writer, "early", dice.pick([0, 4]))));
+  written.push(...(await write(writer, "early", random.pick([0, 4]))));
   for (let term = 0; term < plan.lostTerms; term++) await changeLeaders(cluster);
-  written.push(...(await write(writer, "lost", dice.pick([1, 12, 30]))));
+  written.push(...(await write(writer, "lost", random.pick([1, 12, 30]))));
   if (plan.losesKeyspace) {
     await ask(writer, (sdk) => sdk.admin.createKeyspace(LOST_KEYSPACE));
     await world.sleep(500);
@@ -97,7 +97,7 @@ async function changeLeaders({ nodes, world }: SimCluster): Promise<void> {
   for (const { raft, machine } of nodes) {
     for (const group of raft?.groups().filter(({ role }) => role === "leader") ?? []) {
       const others = group.status().config.voters.filter((voter) => voter !== raft?.nodeId);
-      machine.process?.post(() => group.transferLeadership(world.dice.pick(others)));
+      machine.process?.post(() => group.transferLeadership(world.random.pick(others)));
     }
   }
   await world.sleep(300);
@@ -202,7 +202,7 @@ async function ask<Result>(
   const client = SimClient.at(node);
   let result: Result | undefined;
   await runClient(client, async () => {
-    result = await client.insist("call", call);
+    result = await client.retryUntilOk("call", call);
   });
   return result as Result;
 }

@@ -1,5 +1,5 @@
 /** One run: found a cluster, work under faults, heal, and judge. */
-import { Dice } from "@titan/testkit/world";
+import { TestRandom } from "@titan/testkit/world";
 import { internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
@@ -40,7 +40,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else addClients(cluster);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
-    await Promise.all(scenario.faults.map((fault) => strike(cluster, fault)));
+    await Promise.all(scenario.faults.map((fault) => inject(cluster, fault)));
     await cluster.finishChanges();
     await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
     world.note("world", "the faults are over");
@@ -51,11 +51,11 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (quorum?.checksLoneNode) await checkLoneNode(cluster).then(() => settle(cluster));
     if (quorum) await awaitRepair(cluster);
     if (transactions ?? recovery) await awaitUnlocked(cluster);
-    const judge = new SimClient(cluster, "judge", { discovery: false });
-    for (const verdict of verdicts) judge.run(() => verdict(judge));
-    await finish(cluster, [judge]);
+    const checker = new SimClient(cluster, "judge", { discovery: false });
+    for (const verdict of verdicts) checker.run(() => verdict(checker));
+    await finish(cluster, [checker]);
     if (transactions) await checkRecords(cluster);
-    await closeClients(cluster, [...clients, judge]);
+    await closeClients(cluster, [...clients, checker]);
     await settle(cluster);
     if (splits) cluster.owners.checkStores();
     await probeNodes(cluster);
@@ -67,17 +67,17 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
 }
 
 function addClients(cluster: SimCluster): void {
-  const { dice } = cluster.world;
+  const { random } = cluster.world;
   const { quorum, recovery, transactions } = cluster.scenario;
   const spreadsCalls = (quorum ?? transactions ?? recovery) !== undefined;
   for (const name of spreadsCalls ? ["c1", "c2", "c3"] : ["c1", "c2"]) {
     const options = {
-      pipelining: dice.chance(0.8),
-      discovery: dice.chance(0.5),
-      exactlyOnce: dice.chance(0.4),
+      pipelining: random.chance(0.8),
+      discovery: random.chance(0.5),
+      exactlyOnce: random.chance(0.4),
     };
     const client = new SimClient(cluster, name, options);
-    client.impatience = dice.pick([0, 0, 0.2]);
+    client.abortChance = random.pick([0, 0, 0.2]);
     if (spreadsCalls && name !== "c1") client.chooseAddress = () => anyAddress(client);
     cluster.world.note(name, "connects", options);
     cluster.clients.push(client);
@@ -85,24 +85,30 @@ function addClients(cluster: SimCluster): void {
 }
 
 /** The SDK avoids a node in trouble, but some runs need writes on both sides of a fault. */
-function anyAddress({ cluster, dice }: SimClient): string | undefined {
-  const node = (dice.chance(0.5) && cluster.faultTarget) || dice.pick(cluster.nodes);
+function anyAddress({ cluster, random }: SimClient): string | undefined {
+  const node = (random.chance(0.5) && cluster.faultTarget) || random.pick(cluster.nodes);
   return node.raft === undefined ? undefined : node.address;
 }
 
-async function strike(cluster: SimCluster, fault: PlannedFault): Promise<void> {
+async function inject(cluster: SimCluster, fault: PlannedFault): Promise<void> {
   const { world } = cluster;
   await world.sleep(fault.atMs);
-  const dice = new Dice(fault.seed);
+  const random = new TestRandom(fault.seed);
   const leaders = cluster.nodes.filter(({ raft }) => (raft?.status().leads ?? 0) > 0);
-  const node = dice.pick([...cluster.nodes, ...leaders]);
+  const node = random.pick([...cluster.nodes, ...leaders]);
   cluster.faultTarget = node;
   const who = `FAULT ${fault.number}`;
   const tell = (what: string): void => {
     cluster.count(`fault: ${fault.name}`);
     world.note(who, `${fault.name}: ${what}`);
   };
-  await ALL_FAULTS[fault.name]({ cluster, dice, node, tell, last: () => world.sleep(fault.forMs) });
+  await ALL_FAULTS[fault.name]({
+    cluster,
+    random,
+    node,
+    tell,
+    last: () => world.sleep(fault.forMs),
+  });
   world.note(who, "is over");
 }
 
@@ -141,7 +147,7 @@ async function probeNodes(cluster: SimCluster): Promise<void> {
     for (const { id } of groups) if (id !== META_GROUP) cluster.replicas.compareState(node, id);
     const probe = SimClient.at(node, { pipelining: false });
     probe.run(async () => {
-      await probe.insist("write", async (sdk) => {
+      await probe.retryUntilOk("write", async (sdk) => {
         // One that was away for --replace-after may be taken out just as it comes back.
         if (!node.isRetired) await sdk.batch(writes, { allowNonAtomic: true });
       });

@@ -58,7 +58,7 @@ export class Runner {
       };
       const onExit = (): void => {
         this.#child = undefined;
-        const violation = { judge: "worker", message: "the process hung or died", atMs: 0 };
+        const violation = { checker: "worker", message: "the process hung or died", atMs: 0 };
         finish({ violation, trace: "", simulatedMs: 0, counts: {}, history: [] });
       };
       process.once("exit", kill);

@@ -4,7 +4,7 @@
  * (Groce et al., "Swarm Testing", 2012).
  */
 import { sample } from "@titan/testkit/transactions";
-import { Dice } from "@titan/testkit/world";
+import { TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { COLLECTION_FAULTS, collectionPlanOf } from "./collections/plan.js";
 import { FAULTS } from "./faults.js";
@@ -137,9 +137,9 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
 
 export function scenarioOf(seed: number, { faults, workloads, mode }: Selection = {}): Scenario {
   // The world's own dice start from the seed itself.
-  const dice = new Dice(~seed);
-  if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, dice);
-  if (mode === "forks") return forkScenario(seed, dice);
+  const random = new TestRandom(~seed);
+  if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, random);
+  if (mode === "forks") return forkScenario(seed, random);
   const makers = {
     raft: raftScenario,
     quorum: quorumScenario,
@@ -148,9 +148,9 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     collections: collectionScenario,
     healing: healingScenario,
   };
-  const family = mode === "splits" ? dice.pick(SPLIT_FAMILIES) : (mode ?? "raft");
-  const base = makers[family](seed, dice);
-  const plain = mode === "splits" ? withSplits(base, dice) : base;
+  const family = mode === "splits" ? random.pick(SPLIT_FAMILIES) : (mode ?? "raft");
+  const base = makers[family](seed, random);
+  const plain = mode === "splits" ? withSplits(base, random) : base;
   const script = mode === "quorum" ? SCRIPTS[seed % 100] : undefined;
   if (script !== undefined) {
     const { nodes, settings } = script;
@@ -163,17 +163,17 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     };
   }
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
-  const indexed = mixesModes && mode !== "healing" ? withDiskIndex(plain, dice) : plain;
+  const indexed = mixesModes && mode !== "healing" ? withDiskIndex(plain, random) : plain;
   const isFactorSeed = seed % NEW_FACTOR_EVERY === 28 || (mode === "splits" && seed % 25 === 3);
   const changesFactor = isFactorSeed && !plain.isUpgrade && !plain.splits?.isAuto;
-  const whole = changesFactor && mode !== "healing" ? withNewFactor(indexed, dice) : indexed;
+  const whole = changesFactor && mode !== "healing" ? withNewFactor(indexed, random) : indexed;
   return {
     ...whole,
     ...((family === "transactions" || family === "collections") && {
       transactions: {
-        turns: turnsOf(whole, dice),
-        hasLateCopies: dice.chance(0.3),
-        stallRate: dice.pick([0, 0.05, 0.15]),
+        turns: turnsOf(whole, random),
+        hasLateCopies: random.chance(0.3),
+        stallRate: random.pick([0, 0.05, 0.15]),
       },
     }),
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
@@ -182,29 +182,29 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   };
 }
 
-function forkScenario(seed: number, dice: Dice): Scenario {
-  const { settings, ...base } = raftScenario(seed, dice);
-  const nodes = dice.pick([3, 3, 3, 3, 5]);
+function forkScenario(seed: number, random: TestRandom): Scenario {
+  const { settings, ...base } = raftScenario(seed, random);
+  const nodes = random.pick([3, 3, 3, 3, 5]);
   const fixed = { replicationFactor: nodes, replaceAfter: 1_800_000, auditInterval: 5_000 };
   return {
     ...base,
     nodes,
     ...PLAIN_RUN,
-    rollback: rollbackPlanOf(seed, dice),
+    rollback: rollbackPlanOf(seed, random),
     settings: { ...settings, ...LONG_SETTINGS, ...fixed },
     ticks: LONG_TICKS,
     ...NO_SCHEDULE,
   };
 }
 
-function splitScriptScenario(seed: number, dice: Dice): Scenario {
-  const { quorum: _, ...plain } = quorumScenario(seed, dice);
+function splitScriptScenario(seed: number, random: TestRandom): Scenario {
+  const { quorum: _, ...plain } = quorumScenario(seed, random);
   const quorum = { sloppy: false, hasLateCopies: false, checksLoneNode: false, isScripted: true };
   return {
     ...plain,
     ...(SPLIT_SCRIPTS[seed % 100]?.usesQuorum && { quorum }),
     nodes: 3,
-    latencyMs: dice.pick([0.3, 2]),
+    latencyMs: random.pick([0.3, 2]),
     settings: { ...plain.settings, ...SCRIPT_SETTINGS, shards: 2 },
     splits: { mostShards: 4, isAuto: false, isScripted: true },
     ...NO_SCHEDULE,
@@ -212,21 +212,24 @@ function splitScriptScenario(seed: number, dice: Dice): Scenario {
 }
 
 /** One to three splits take the place of the later faults, and most begin beside one of the others. */
-function withSplits(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const others = plain.faults.slice(0, plain.isUpgrade ? Infinity : dice.pick([1, 2, 2, 3]));
-  const shards = dice.pick([1, 1, 2]);
+function withSplits(
+  plain: Omit<Scenario, "burstsMs">,
+  random: TestRandom,
+): Omit<Scenario, "burstsMs"> {
+  const others = plain.faults.slice(0, plain.isUpgrade ? Infinity : random.pick([1, 2, 2, 3]));
+  const shards = random.pick([1, 1, 2]);
   const names = plain.isUpgrade ? (["split"] as const) : SPLITS;
-  const splits = Array.from({ length: Math.min(4 - shards, dice.pick([1, 1, 2, 2, 3])) }, () => {
-    const near = dice.pick(others);
-    const atMs = near.atMs + dice.pick([0, dice.nextInt(near.forMs + 1), near.forMs + 2_000]);
-    const forMs = dice.nextInt(dice.pick([300, 2_000, 5_000]));
-    return { name: dice.pick(names), atMs: atMs + 500, forMs, seed: dice.fork().seed };
+  const splits = Array.from({ length: Math.min(4 - shards, random.pick([1, 1, 2, 2, 3])) }, () => {
+    const near = random.pick(others);
+    const atMs = near.atMs + random.pick([0, random.nextInt(near.forMs + 1), near.forMs + 2_000]);
+    const forMs = random.nextInt(random.pick([300, 2_000, 5_000]));
+    return { name: random.pick(names), atMs: atMs + 500, forMs, seed: random.fork().seed };
   });
   // Two nodes with one replica per shard grow to eight shards by themselves.
   const isAuto =
-    !plain.isUpgrade && !plain.startsEarly && plain.workloads.length < 3 && dice.chance(0.03);
+    !plain.isUpgrade && !plain.startsEarly && plain.workloads.length < 3 && random.chance(0.03);
   // Most runs would otherwise spend their time on the ticks of more groups.
-  const hasSlowTicks = !plain.isUpgrade && dice.chance(0.6);
+  const hasSlowTicks = !plain.isUpgrade && random.chance(0.6);
   return {
     ...plain,
     ...(isAuto && { nodes: 2 }),
@@ -247,80 +250,86 @@ function withSplits(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenari
   };
 }
 
-function withDiskIndex(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenario, "burstsMs"> {
+function withDiskIndex(
+  plain: Omit<Scenario, "burstsMs">,
+  random: TestRandom,
+): Omit<Scenario, "burstsMs"> {
   const faults = [...plain.faults];
-  for (const name of plain.isUpgrade ? [] : some(dice, INDEX_FAULTS, 2)) {
+  for (const name of plain.isUpgrade ? [] : some(random, INDEX_FAULTS, 2)) {
     const atMs = (faults.at(-1)?.atMs ?? 0) + 1_500;
-    faults.push({ number: faults.length + 1, name, atMs, forMs: 900, seed: dice.fork().seed });
+    faults.push({ number: faults.length + 1, name, atMs, forMs: 900, seed: random.fork().seed });
   }
-  return { ...plain, faults, diskIndex: { memtableEntries: dice.pick([4, 16, 16, 64]) } };
+  return { ...plain, faults, diskIndex: { memtableEntries: random.pick([4, 16, 16, 64]) } };
 }
 
-function withNewFactor(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenario, "burstsMs"> {
+function withNewFactor(
+  plain: Omit<Scenario, "burstsMs">,
+  random: TestRandom,
+): Omit<Scenario, "burstsMs"> {
   const change = {
     number: plain.faults.length + 1,
     name: "replication factor",
-    atMs: dice.nextInt(1_000),
+    atMs: random.nextInt(1_000),
     forMs: 12_000,
-    seed: dice.fork().seed,
+    seed: random.fork().seed,
   } as const;
   const settings = { ...plain.settings, replicationFactor: 3 };
-  return { ...plain, nodes: dice.pick([5, 5, 6]), settings, faults: [...plain.faults, change] };
+  return { ...plain, nodes: random.pick([5, 5, 6]), settings, faults: [...plain.faults, change] };
 }
 
-function some<Item>(dice: Dice, items: readonly Item[], most: number): Item[] {
-  return [...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items)))];
+function some<Item>(random: TestRandom, items: readonly Item[], most: number): Item[] {
+  return [...new Set(Array.from({ length: 1 + random.nextInt(most) }, () => random.pick(items)))];
 }
 
-function quorumScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const names = [...some(dice, QUORUM_FAVOURED, 3), ...some(dice, USUAL, 2)];
-  const nodes = dice.pick([1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5]);
+function quorumScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+  const names = [...some(random, QUORUM_FAVOURED, 3), ...some(random, USUAL, 2)];
+  const nodes = random.pick([1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5]);
   // Raft is nearly idle in these runs, so most save its ticks.
-  const hasSlowTicks = dice.chance(0.8);
+  const hasSlowTicks = random.chance(0.8);
   return {
     seed,
     nodes,
     founding: "peers",
     ...PLAIN_RUN,
     quorum: {
-      sloppy: dice.chance(nodes > 3 ? 0.6 : 0.1),
-      hasLateCopies: dice.chance(0.5),
-      checksLoneNode: dice.chance(0.1),
+      sloppy: random.chance(nodes > 3 ? 0.6 : 0.1),
+      hasLateCopies: random.chance(0.5),
+      checksLoneNode: random.chance(0.1),
     },
-    latencyMs: dice.pick([0.3, 2, 20]),
+    latencyMs: random.pick([0.3, 2, 20]),
     settings: {
-      shards: dice.pick([1, 1, 1, 2]),
-      replicationFactor: dice.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 5]),
+      shards: random.pick([1, 1, 1, 2]),
+      replicationFactor: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 5]),
       virtualNodes: 4,
-      replaceAfter: dice.pick([4_000, 1_800_000, 1_800_000]),
-      scanPageKeys: dice.pick([3, 1_000]),
-      repairInterval: dice.pick([300, 1_000, 1_000]),
-      maxHintBytes: dice.pick([300, 1_000_000, 1_000_000]),
-      maxSiblings: dice.pick([3, 64, 64]),
+      replaceAfter: random.pick([4_000, 1_800_000, 1_800_000]),
+      scanPageKeys: random.pick([3, 1_000]),
+      repairInterval: random.pick([300, 1_000, 1_000]),
+      maxHintBytes: random.pick([300, 1_000_000, 1_000_000]),
+      maxSiblings: random.pick([3, 64, 64]),
       ...(hasSlowTicks && LONG_SETTINGS),
     },
     ticks: hasSlowTicks ? LONG_TICKS : {},
-    cacheBytes: dice.pick([0, 65_536]),
+    cacheBytes: random.pick([0, 65_536]),
     log: LOG,
-    store: dice.chance(0.2) ? { dataFileMaxBytes: 4_096 } : {},
+    store: random.chance(0.2) ? { dataFileMaxBytes: 4_096 } : {},
     compaction: {},
-    workloads: [dice.pick(Object.keys(QUORUM_WORKLOADS) as WorkloadName[])],
-    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]),
+    workloads: [random.pick(Object.keys(QUORUM_WORKLOADS) as WorkloadName[])],
+    faults: scheduleOf(random.fork(), false, names, [5_000, 8_000]),
   };
 }
 
-function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const isUpgrade = dice.chance(0.02);
+function raftScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+  const isUpgrade = random.chance(0.02);
   const isLong = !isUpgrade && seed % LONG_EVERY === 0;
   const schedule = scheduleOf(
-    dice.fork(),
+    random.fork(),
     isLong,
-    isUpgrade ? UPGRADE_FAULTS : some(dice, [...USUAL, ...FAVOURED], 5),
+    isUpgrade ? UPGRADE_FAULTS : some(random, [...USUAL, ...FAVOURED], 5),
     // Groups fall asleep, sessions end and lost nodes are replaced only when much time passes.
     [8_000, 8_000, 8_000, 8_000, 20_000, 150_000],
   );
   const chosen = some(
-    dice,
+    random,
     isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(RAFT_WORKLOADS) as WorkloadName[]),
     2,
   );
@@ -335,36 +344,36 @@ function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
     const name = "crash in an index save";
     schedule.push({ number: schedule.length + 1, name, atMs, forMs: 900, seed: seed + crash });
   }
-  const everyEntries = dice.pick([8, 20, 50]);
-  const keepEntries = dice.pick([0, 4, 30]);
+  const everyEntries = random.pick([8, 20, 50]);
+  const keepEntries = random.pick([0, 4, 30]);
   return {
     seed,
-    nodes: isUpgrade ? 3 : dice.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5]),
-    founding: !isUpgrade && dice.chance(0.15) ? "join" : "peers",
-    startsEarly: !isUpgrade && dice.chance(0.1),
+    nodes: isUpgrade ? 3 : random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5]),
+    founding: !isUpgrade && random.chance(0.15) ? "join" : "peers",
+    startsEarly: !isUpgrade && random.chance(0.1),
     isUpgrade,
     isLong,
-    latencyMs: dice.pick([0.3, 2, 20]),
+    latencyMs: random.pick([0.3, 2, 20]),
     settings: {
-      shards: dice.pick([1, 1, 1, 2, 2, 3]),
-      replicationFactor: dice.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 5]),
+      shards: random.pick([1, 1, 1, 2, 2, 3]),
+      replicationFactor: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 5]),
       virtualNodes: 4,
-      leaderLease: dice.chance(0.2),
-      auditInterval: dice.pick([5_000, 60_000, 60_000]),
-      replaceAfter: dice.pick([8_000, 1_800_000, 1_800_000]),
-      scanPageKeys: dice.pick([3, 1_000]),
-      maxConcurrentRequests: dice.pick([8, 1_024]),
+      leaderLease: random.chance(0.2),
+      auditInterval: random.pick([5_000, 60_000, 60_000]),
+      replaceAfter: random.pick([8_000, 1_800_000, 1_800_000]),
+      scanPageKeys: random.pick([3, 1_000]),
+      maxConcurrentRequests: random.pick([8, 1_024]),
       ...(isLong && LONG_SETTINGS),
       ...(!isUpgrade && seed % 3 === 0 && { leaderPlacement: "even" as const }),
     },
     ticks: isLong ? LONG_TICKS : {},
-    cacheBytes: dice.pick([0, 0, 65_536]),
+    cacheBytes: random.pick([0, 0, 65_536]),
     log: LOG,
     store: {
-      ...(dice.chance(0.3) && { dataFileMaxBytes: 4_096 }),
+      ...(random.chance(0.3) && { dataFileMaxBytes: 4_096 }),
       ...(savesIndexes && FREQUENT_IMAGES),
     },
-    compaction: dice.pick([
+    compaction: random.pick([
       {},
       { everyEntries, keepEntries },
       { everyEntries: 4 * everyEntries, checkpointEntries: everyEntries, keepEntries },
@@ -374,58 +383,61 @@ function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
   };
 }
 
-function transactionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const { settings, ...base } = raftScenario(seed, dice);
-  const aimed = some(dice, Object.keys(TRANSACTION_FAULTS) as FaultName[], 3);
+function transactionScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+  const { settings, ...base } = raftScenario(seed, random);
+  const aimed = some(random, Object.keys(TRANSACTION_FAULTS) as FaultName[], 3);
   const names = base.isUpgrade
     ? UPGRADE_FAULTS
-    : [...aimed, ...some(dice, [...USUAL, ...FAVOURED], 3)];
+    : [...aimed, ...some(random, [...USUAL, ...FAVOURED], 3)];
   const workloads: WorkloadName[] = ["append", "bank", "skew"];
-  if (!base.isUpgrade) workloads.push(dice.pick(["guards", "batches"]));
-  const hasSlowTicks = base.isLong || (!base.isUpgrade && dice.chance(0.8));
+  if (!base.isUpgrade) workloads.push(random.pick(["guards", "batches"]));
+  const hasSlowTicks = base.isLong || (!base.isUpgrade && random.chance(0.8));
   return {
     ...base,
     startsEarly: false,
     isLong: false,
     settings: {
       ...settings,
-      shards: dice.pick([2, 2, 2, 2, 2, 3, 3, 4]),
+      shards: random.pick([2, 2, 2, 2, 2, 3, 3, 4]),
       ...(hasSlowTicks && LONG_SETTINGS),
     },
     ticks: hasSlowTicks ? LONG_TICKS : {},
     workloads,
-    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]).slice(0, 3),
+    faults: scheduleOf(random.fork(), false, names, [5_000, 8_000]).slice(0, 3),
   };
 }
 
-function collectionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const { settings, ...base } = raftScenario(seed, dice);
-  const names = [...some(dice, COLLECTION_FAULTS, 3), ...some(dice, [...USUAL, ...FAVOURED], 2)];
-  const plain = {
-    ...base,
-    ...PLAIN_RUN,
-    ...collectionPlanOf(seed, dice, { ...settings, ...LONG_SETTINGS }),
-    ticks: LONG_TICKS,
-    workloads: ["collections"] as const,
-    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000])
-      .slice(0, 3)
-      .map((fault) => (fault.name === "frozen leader" ? { ...fault, forMs: 5_000 } : fault)),
-  };
-  return seed % 3 === 0 ? withSplits(plain, dice) : plain;
-}
-
-function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const { settings, ...base } = raftScenario(seed, dice);
-  const recovery = recoveryPlanOf(seed, dice);
-  const isRescue = recovery.disaster === "rescue";
-  const aimed = { ...RECOVERY_FAULTS, ...(recovery.disaster === "standby" && STANDBY_SITE_FAULTS) };
+function collectionScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+  const { settings, ...base } = raftScenario(seed, random);
   const names = [
-    ...some(dice, Object.keys(aimed) as FaultName[], 4),
-    ...some(dice, [...USUAL, "interrupted decision", "interrupted finish"] as const, 2),
+    ...some(random, COLLECTION_FAULTS, 3),
+    ...some(random, [...USUAL, ...FAVOURED], 2),
   ];
   const plain = {
     ...base,
-    nodes: dice.pick(isRescue ? [3, 3, 3, 3, 3, 4] : [1, 2, 3, 3, 3, 3]),
+    ...PLAIN_RUN,
+    ...collectionPlanOf(seed, random, { ...settings, ...LONG_SETTINGS }),
+    ticks: LONG_TICKS,
+    workloads: ["collections"] as const,
+    faults: scheduleOf(random.fork(), false, names, [5_000, 8_000])
+      .slice(0, 3)
+      .map((fault) => (fault.name === "frozen leader" ? { ...fault, forMs: 5_000 } : fault)),
+  };
+  return seed % 3 === 0 ? withSplits(plain, random) : plain;
+}
+
+function recoveryScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+  const { settings, ...base } = raftScenario(seed, random);
+  const recovery = recoveryPlanOf(seed, random);
+  const isRescue = recovery.disaster === "rescue";
+  const aimed = { ...RECOVERY_FAULTS, ...(recovery.disaster === "standby" && STANDBY_SITE_FAULTS) };
+  const names = [
+    ...some(random, Object.keys(aimed) as FaultName[], 4),
+    ...some(random, [...USUAL, "interrupted decision", "interrupted finish"] as const, 2),
+  ];
+  const plain = {
+    ...base,
+    nodes: random.pick(isRescue ? [3, 3, 3, 3, 3, 4] : [1, 2, 3, 3, 3, 3]),
     ...PLAIN_RUN,
     recovery,
     settings: {
@@ -436,27 +448,27 @@ function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> 
     },
     ticks: LONG_TICKS,
     workloads: ["transfers", "sequences", "snapshots", "backups", "keyspaces"] as const,
-    faults: scheduleOf(dice.fork(), false, names, [3_000, 5_000]),
+    faults: scheduleOf(random.fork(), false, names, [3_000, 5_000]),
   };
-  return withSplits(plain, dice);
+  return withSplits(plain, random);
 }
 
-function healingScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
-  const base = seed % 2 === 0 ? quorumScenario(seed, dice) : raftScenario(seed, dice);
+function healingScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+  const base = seed % 2 === 0 ? quorumScenario(seed, random) : raftScenario(seed, random);
   const slow = { settings: { ...base.settings, ...LONG_SETTINGS }, ticks: LONG_TICKS };
-  return withOutage({ ...base, ...PLAIN_RUN, ...slow }, dice);
+  return withOutage({ ...base, ...PLAIN_RUN, ...slow }, random);
 }
 
 /** A fault's workload runs as it begins, and again while the locks that it stranded are held. */
-function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, dice: Dice) {
-  const order = sample(dice, workloads, workloads.length);
+function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, random: TestRandom) {
+  const order = sample(random, workloads, workloads.length);
   const turns = faults.flatMap(({ name, atMs, forMs }, at) => {
-    const workload = name === "interrupted backup" ? "bank" : (order[at] ?? dice.pick(order));
-    const laterMs = dice.pick([forMs, dice.nextInt(forMs + 1)]);
+    const workload = name === "interrupted backup" ? "bank" : (order[at] ?? random.pick(order));
+    const laterMs = random.pick([forMs, random.nextInt(forMs + 1)]);
     return [atMs, atMs + laterMs].map((startMs) => ({ workload, atMs: startMs }));
   });
   const others = order.filter((name) => !turns.some(({ workload }) => workload === name));
-  return [...turns, ...others.map((workload) => ({ workload, atMs: dice.pick(turns).atMs }))];
+  return [...turns, ...others.map((workload) => ({ workload, atMs: random.pick(turns).atMs }))];
 }
 
 /** When a fault begins and ends, and in between once another node has had time to take over. */
@@ -470,17 +482,17 @@ function burstsOf({ name, atMs, forMs }: PlannedFault): number[] {
 }
 
 function scheduleOf(
-  dice: Dice,
+  random: TestRandom,
   isLong: boolean,
   names: readonly FaultName[],
   maxDurationsMs: readonly number[],
 ): PlannedFault[] {
-  const longMs = dice.pick(maxDurationsMs);
+  const longMs = random.pick(maxDurationsMs);
   let atMs = 0;
-  return Array.from({ length: 2 + dice.nextInt(5) }, (_, index) => {
-    atMs += dice.nextInt(dice.pick([50, 1_000, 1_000, 3_000, longMs]));
-    if (isLong) atMs += dice.nextInt(MAX_CALM_MS);
-    const forMs = dice.nextInt(dice.pick([300, 2_000, 5_000, longMs]));
-    return { number: index + 1, name: dice.pick(names), atMs, forMs, seed: dice.fork().seed };
+  return Array.from({ length: 2 + random.nextInt(5) }, (_, index) => {
+    atMs += random.nextInt(random.pick([50, 1_000, 1_000, 3_000, longMs]));
+    if (isLong) atMs += random.nextInt(MAX_CALM_MS);
+    const forMs = random.nextInt(random.pick([300, 2_000, 5_000, longMs]));
+    return { number: index + 1, name: random.pick(names), atMs, forMs, seed: random.fork().seed };
   });
 }

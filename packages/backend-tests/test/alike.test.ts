@@ -10,7 +10,7 @@ import { BACKENDS } from "./backends.js";
 const { node: _, ...ALL } = BACKENDS;
 const { "fetch client": _fetch, ...IN_PROCESS } = ALL;
 const TARGETS = process.env["MODE"] === "quick" ? IN_PROCESS : ALL;
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 
 describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
@@ -52,7 +52,9 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect(await db.get("a")).toEqual({ age: 36 });
     await older.put("b", { born: 1815 });
     await expect(db.get("b")).rejects.toThrow(/"b".*age: /);
-    await expect(db.update("b", () => ({ age: 1 }), PATIENT)).rejects.toMatchObject(DECODE_FAILED);
+    await expect(db.update("b", () => ({ age: 1 }), LONG_TIMEOUT)).rejects.toMatchObject(
+      DECODE_FAILED,
+    );
     expect(await older.get("b")).toEqual({ born: 1815 });
     const error = await db.take({ prefix: "", limit: 2 }).catch((error) => error);
     expect(error).toMatchObject({ ...DECODE_FAILED, taken: { length: 2 } });
@@ -117,9 +119,9 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     await db.put("k", [], { ttlMs: 600_000 });
     const results = await Promise.allSettled([
       db.update("k", () => new Promise(() => {}), { timeoutMs: 150 }),
-      db.update("k", (old) => void (old as number[]).push(1), PATIENT),
-      db.update("k", () => Promise.reject(new Error("mine")), PATIENT),
-      db.update("k", (old) => [...(old as number[]), 2], PATIENT),
+      db.update("k", (old) => void (old as number[]).push(1), LONG_TIMEOUT),
+      db.update("k", () => Promise.reject(new Error("mine")), LONG_TIMEOUT),
+      db.update("k", (old) => [...(old as number[]), 2], LONG_TIMEOUT),
     ]);
     expect(results).toMatchObject([
       { reason: { code: expect.stringMatching(/_TIMEOUT$/), outcome: "not-applied" } },
@@ -128,7 +130,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
       { value: [2] },
     ]);
     expect(await db.getEntry("k")).toMatchObject({ value: [2], ttlMs: expect.any(Number) });
-    expect([await db.update("k", () => REMOVE, PATIENT), await db.has("k")]).toEqual([
+    expect([await db.update("k", () => REMOVE, LONG_TIMEOUT), await db.has("k")]).toEqual([
       undefined,
       false,
     ]);

@@ -116,14 +116,14 @@ test("watches report the same changes", async () => {
   ]);
 });
 
-const PATIENT = { timeoutMs: DAY_MS };
+const LONG_TIMEOUT = { timeoutMs: DAY_MS };
 const conflict = (db: Db) =>
   db.transaction(
     async (tx) => {
       tx.put("copy", await tx.get("text"));
       await db.put("text", "changed");
     },
-    { ...PATIENT, maxAttempts: 1 },
+    { ...LONG_TIMEOUT, maxAttempts: 1 },
   );
 
 test.each<[string, string, (db: Db) => Promise<unknown>]>([
@@ -138,11 +138,15 @@ test.each<[string, string, (db: Db) => Promise<unknown>]>([
   [
     "transaction-misused",
     "not-applied",
-    (db) => db.transaction((tx) => tx.delete("text"), { ...PATIENT, readOnly: true }),
+    (db) => db.transaction((tx) => tx.delete("text"), { ...LONG_TIMEOUT, readOnly: true }),
   ],
   ["decode-failed", "not-applied", (db) => db.view({ values: "json" }).get("text")],
   ["decode-failed", "applied", (db) => db.view({ values: "json" }).take({ prefix: "text" })],
-  ["other", "unknown", (db) => db.update("text", () => Promise.reject(new Error("mine")), PATIENT)],
+  [
+    "other",
+    "unknown",
+    (db) => db.update("text", () => Promise.reject(new Error("mine")), LONG_TIMEOUT),
+  ],
 ])("an error is %s and %s on every backend", async (kind, outcome, fail) => {
   const classified = await agreed(kind, async (view) => {
     await view("string").put("text", "words");

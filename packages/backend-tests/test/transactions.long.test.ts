@@ -1,5 +1,5 @@
 /** Transactions and watches give the same results on the store, the test server and a cluster. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { TitanClient, Transaction, WatchEvent } from "@titan/client";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -76,7 +76,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
         .view<Account>({ values: "json" })
         .getMany(keys, { consistent: true });
       expect(accounts.reduce((sum, one) => sum + one!.balance, 0)).toBe(600);
-      if (made === undefined) await nextTurn().then(audit);
+      if (made === undefined) await yieldToEventLoop().then(audit);
     };
     const transfers = Promise.all([...orders, ...orders].map((order) => transfer(bank, order)));
     await Promise.all([audit(), transfers.then((all) => (made = all))]);

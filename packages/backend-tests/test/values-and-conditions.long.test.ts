@@ -6,7 +6,7 @@ import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vi
 import { z } from "zod";
 import { BACKENDS, type ValuesOption, type ViewOf } from "./backends.js";
 
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const account = z.object({ n: z.number(), unit: z.string().default("EUR") });
@@ -174,7 +174,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       () => db.batch(puts),
       () => db.txn({ then: puts }),
       () => db.cas(key, { expected: "absent", value: bad.value }),
-      () => db.update(key, () => bad.value, PATIENT),
+      () => db.update(key, () => bad.value, LONG_TIMEOUT),
     ]) {
       await expect(write()).rejects.toThrow("list[0].tags: JSON cannot represent Set");
     }
@@ -194,7 +194,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const db = view(schema);
     const output = (n: number) => ({ at: toDate(7), n });
     await db.put(key, { at, n: 1 });
-    expect(await db.update(key, (old) => ({ ...(old as object), n: 2 }), PATIENT)).toEqual(
+    expect(await db.update(key, (old) => ({ ...(old as object), n: 2 }), LONG_TIMEOUT)).toEqual(
       output(2),
     );
     await db.cas(key, { expected: { value: output(2) }, value: output(3) });
@@ -210,7 +210,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const db = view(z.object({ one: item, list: z.array(item), note: z.string().optional() }));
     await store('{"one":{"n":1,"x":1},"list":[{"n":1,"x":2},{"n":2,"x":3}],"note":"a","x":4}');
     const set = (...list: number[]) =>
-      db.update(key, () => ({ one: { n: 5 }, list: list.map((n) => ({ n })) }), PATIENT);
+      db.update(key, () => ({ one: { n: 5 }, list: list.map((n) => ({ n })) }), LONG_TIMEOUT);
     await set(2, 3, 1);
     expect(await stored()).toBe(
       '{"one":{"n":5,"x":1},"list":[{"n":2,"x":3},{"n":3},{"n":1,"x":2}],"x":4}',
@@ -227,7 +227,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   ])("update does not guess the hidden fields of an item that %s", async (_, next) => {
     const item = z.object({ id: z.number().optional(), name: z.string(), role: z.string() });
     await store('[{"name":"ada","role":"admin","phone":1}]');
-    const update = view(z.array(item)).update(key, () => [next], PATIENT);
+    const update = view(z.array(item)).update(key, () => [next], LONG_TIMEOUT);
     await expect(update).rejects.toThrow("[0]: update() would drop");
   });
 
@@ -235,10 +235,14 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const line = (label: string, n: number, x?: number) => ({ [name]: label, n, x });
     const db = view(z.array(z.object({ [name]: z.string(), n: z.number() })));
     await store(JSON.stringify([line("a", 1, 1), line("b", 1, 2), line("c", 1, 3)]));
-    await db.update(key, () => [line("c", 2), line("a", 2), line("b", 1), line("d", 1)], PATIENT);
+    await db.update(
+      key,
+      () => [line("c", 2), line("a", 2), line("b", 1), line("d", 1)],
+      LONG_TIMEOUT,
+    );
     const kept = [line("c", 2, 3), line("a", 2, 1), line("b", 1, 2), line("d", 1)];
     expect(await stored()).toBe(JSON.stringify(kept));
-    const replace = db.update(key, (old) => (old as object[]).with(0, line("e", 2)), PATIENT);
+    const replace = db.update(key, (old) => (old as object[]).with(0, line("e", 2)), LONG_TIMEOUT);
     const isRefused = await replace.then(Boolean, () => "refused");
     expect([isRefused, await stored()]).toEqual(
       name === "id"
@@ -251,7 +255,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const items = z.array(z.object({ n: z.number(), o: z.object({}) }));
     const db = view(items.transform((list) => list.toSorted((a, b) => a.n - b.n)));
     await store('[{"o":{"x":2},"n":2},{"o":{"x":1},"n":1}]');
-    await db.update(key, (old) => [...(old as object[]), { n: 3, o: {} }], PATIENT);
+    await db.update(key, (old) => [...(old as object[]), { n: 3, o: {} }], LONG_TIMEOUT);
     expect(await stored()).toBe('[{"n":1,"o":{"x":1}},{"n":2,"o":{"x":2}},{"n":3,"o":{}}]');
   });
 
@@ -259,22 +263,22 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const older = z.object({ old: z.object({ n: z.number() }) }).transform(({ old }) => old);
     const db = view(z.union([older, z.object({ n: z.number() })]));
     await store('{"old":{"n":1},"x":1}');
-    await db.update(key, () => ({ n: 2 }), PATIENT);
+    await db.update(key, () => ({ n: 2 }), LONG_TIMEOUT);
     expect(await stored()).toBe('{"n":2,"x":1}');
     await store('{"old":{"n":1,"x":1}}');
-    const update = db.update(key, () => ({ n: 2 }), PATIENT);
+    const update = db.update(key, () => ({ n: 2 }), LONG_TIMEOUT);
     await expect(update).rejects.toThrow("old.x: update() would drop");
   });
 
   test("update does not round a stored 64-bit integer", async () => {
     await store('{"id":9007199254740993}');
-    const update = view("json").update(key, (old) => ({ ...(old as object), n: 1 }), PATIENT);
+    const update = view("json").update(key, (old) => ({ ...(old as object), n: 1 }), LONG_TIMEOUT);
     await expect(update).rejects.toThrow("id: update() would round");
-    expect(await view("json").update(key, () => ({ id: 1 }), PATIENT)).toEqual({ id: 1 });
+    expect(await view("json").update(key, () => ({ id: 1 }), LONG_TIMEOUT)).toEqual({ id: 1 });
   });
 
   test("update writes nothing if its result does not decode", async () => {
-    await expect(view(decimal).update(key, () => "x", PATIENT)).rejects.toMatchObject({
+    await expect(view(decimal).update(key, () => "x", LONG_TIMEOUT)).rejects.toMatchObject({
       ...DECODE_FAILED,
       outcome: "not-applied",
     });

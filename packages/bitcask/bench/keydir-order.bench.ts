@@ -123,7 +123,7 @@ function skipList(keys: number): Order {
       search(key);
       state = Math.imul(state, 1_664_525) + 1_013_904_223;
       let height = 1;
-      for (let dice = state >>> 8; (dice & 3) === 0 && height < LEVELS; dice >>>= 2) height++;
+      for (let random = state >>> 8; (random & 3) === 0 && height < LEVELS; random >>>= 2) height++;
       start[id] = next;
       for (let level = 0; level < height; level++) {
         const link = (start[before[level] as number] as number) + level;

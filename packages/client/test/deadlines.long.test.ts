@@ -143,30 +143,33 @@ describe("a node that stands still", () => {
     expect(transport.sent).toEqual(NODES);
   });
 
-  test.each([0, 1])("costs a scan half of its time, with %i pages told before", async (told) => {
-    const client = clientOf({ timeoutMs: 4_000 });
-    await Promise.allSettled(NODES.map((address) => client.status(address)));
-    const page = (key: string, cursor: string) =>
-      ScanResponse.fromPartial({
-        entries: [{ key: Buffer.from(key) }],
-        cursor: Buffer.from(cursor),
-      });
-    transport.pages = async function* (address, signal) {
-      if (address !== "a:7420") return yield page("b", "");
-      await new Promise<void>((resolve) => clock.schedule(10, resolve));
-      if (told === 1) yield page("a", "b");
-      await once(signal, "abort");
-      throw failure(1);
-    };
-    const keys: string[] = [];
-    const scan = watched(
-      (async () => {
-        for await (const { key } of client.scan()) keys.push(key);
-      })(),
-    );
-    await clock.advanceAsync(2_100);
-    expect([scan.end, keys]).toEqual(["done", told === 1 ? ["a", "b"] : ["b"]]);
-  });
+  test.each([0, 1])(
+    "costs a scan half of its time, with %i pages told before",
+    async (reported) => {
+      const client = clientOf({ timeoutMs: 4_000 });
+      await Promise.allSettled(NODES.map((address) => client.status(address)));
+      const page = (key: string, cursor: string) =>
+        ScanResponse.fromPartial({
+          entries: [{ key: Buffer.from(key) }],
+          cursor: Buffer.from(cursor),
+        });
+      transport.pages = async function* (address, signal) {
+        if (address !== "a:7420") return yield page("b", "");
+        await new Promise<void>((resolve) => clock.schedule(10, resolve));
+        if (reported === 1) yield page("a", "b");
+        await once(signal, "abort");
+        throw failure(1);
+      };
+      const keys: string[] = [];
+      const scan = watched(
+        (async () => {
+          for await (const { key } of client.scan()) keys.push(key);
+        })(),
+      );
+      await clock.advanceAsync(2_100);
+      expect([scan.end, keys]).toEqual(["done", reported === 1 ? ["a", "b"] : ["b"]]);
+    },
+  );
 
   test("an answer that only is late still counts", async () => {
     const client = clientOf({ endpoints: ["a"] });

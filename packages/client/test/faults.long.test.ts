@@ -1,6 +1,6 @@
 /** What callers see when the network and the nodes misbehave. Real sockets, short deadlines. */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { freeAddress } from "@titan/platform";
 import { Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
@@ -50,7 +50,7 @@ describe("a node that is down", () => {
     const endpoint = await freeAddress();
     const client = clientOf([endpoint]);
     const call = client.put("k", "v");
-    await nextTurn();
+    await yieldToEventLoop();
     await startNode(Number(endpoint.split(":")[1]));
     expect(await call).toEqual({ revision: 1 });
   });
@@ -393,6 +393,6 @@ test("calls that fail leave no unhandled rejection behind", async () => {
   const late = failureOf(client.get("k"));
   await client.close();
   await late;
-  await nextTurn();
+  await yieldToEventLoop();
   expect(unhandled).not.toHaveBeenCalled();
 });

@@ -9,7 +9,7 @@ import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 import { clientOf, gate, startNode } from "./fakes/harness.js";
 
 /** Servers of Node break a connection on which 1,000 streams are cut off at once. */
-const TOLD = 1_200;
+const REPORTED = 1_200;
 const LEFT = process.env["TITAN_THOROUGH"] === "1" ? 3_000 : 30;
 
 const warned = vi.fn();
@@ -41,16 +41,16 @@ test("any number of calls share one listener on a signal, which goes with the la
 
 test("an abort reaches each that still waits, and only those", () => {
   const stop = new AbortController();
-  const told: string[] = [];
-  onAbort(stop.signal, () => told.push("a"));
-  const leave = onAbort(stop.signal, () => told.push("b"));
-  onAbort(stop.signal, () => told.push("c"));
+  const reported: string[] = [];
+  onAbort(stop.signal, () => reported.push("a"));
+  const leave = onAbort(stop.signal, () => reported.push("b"));
+  onAbort(stop.signal, () => reported.push("c"));
   leave();
   leave();
   stop.abort();
-  expect(told).toEqual(["a", "c"]);
-  onAbort(stop.signal, () => told.push("late"));
-  expect(told).toEqual(["a", "c", "late"]);
+  expect(reported).toEqual(["a", "c"]);
+  onAbort(stop.signal, () => reported.push("late"));
+  expect(reported).toEqual(["a", "c", "late"]);
   expect(listenersOn(stop.signal)).toBe(0);
 });
 
@@ -70,7 +70,7 @@ test("scans break no connection under other calls, however many are told to the 
     for await (const _ of client.scan({ limit: 1 })) continue;
   };
   for (let n = 0; n < LEFT; n += 10) await Promise.all(Array.from({ length: 10 }, leave));
-  for (let n = 0; n < TOLD; n += 10) await Promise.all(Array.from({ length: 10 }, tell));
+  for (let n = 0; n < REPORTED; n += 10) await Promise.all(Array.from({ length: 10 }, tell));
   hold.open();
   await write;
 });

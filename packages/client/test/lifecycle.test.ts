@@ -1,5 +1,5 @@
 /** Calls that are ended from this side, and many of them at once. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { TitanClient } from "../src/index.js";
 import { afterTest, clientOf, failureOf, gate, startNode } from "./fakes/harness.js";
@@ -49,7 +49,7 @@ describe("abort and close", () => {
     const client = clientOf([node.endpoint], { maxConcurrentCalls: 2 });
     const calls = Array.from({ length: 5 }, (_, n) => failureOf(client.put(`k${n}`, "v")));
     await arrived.opened;
-    await nextTurn();
+    await yieldToEventLoop();
     await client.close();
     await client.close();
     const errors = await Promise.all(calls);
@@ -71,7 +71,7 @@ describe("abort and close", () => {
     afterTest(() => hole.close());
     const client = clientOf([hole.endpoint]);
     const call = failureOf(client.put("k", "v"));
-    await nextTurn();
+    await yieldToEventLoop();
     await client.close();
     expect(await call).toMatchObject({ code: "CLIENT_CLOSED", outcome: "not-applied" });
   });

@@ -57,7 +57,7 @@ describe(`with TITAN_SEED=${SEED}`, () => {
     { pipelining: false, exactlyOnce: false },
   ])("what is said of a write is true, %o", async (options) => {
     const nodes: FakeNode[] = [];
-    const told: { readonly key: string; readonly outcome: string }[] = [];
+    const reported: { readonly key: string; readonly outcome: string }[] = [];
     for (let round = 0; round < ROUNDS; round++) {
       const node = await startNode();
       nodes.push(node);
@@ -73,12 +73,12 @@ describe(`with TITAN_SEED=${SEED}`, () => {
           () => "applied",
           (error: unknown) => (error instanceof ClientError ? error.outcome : String(error)),
         );
-        told.push({ key, outcome });
+        reported.push({ key, outcome });
       });
       await Promise.all(calls);
     }
-    expect(told).toHaveLength(ROUNDS * CALLS);
-    for (const { key, outcome } of told) {
+    expect(reported).toHaveLength(ROUNDS * CALLS);
+    for (const { key, outcome } of reported) {
       const stored = await Promise.all(nodes.map((node) => node.read(Buffer.from(key))));
       const isThere = stored.some((entry) => entry !== undefined);
       if (outcome === "applied") expect(isThere, key).toBe(true);

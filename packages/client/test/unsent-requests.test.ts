@@ -1,5 +1,5 @@
 /** An abort withdraws a request that has not left, even if a cleanup follows it. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { ChurnSet } from "@titan/platform";
 import { expect, test } from "vitest";
 import { Cleanup } from "../src/call/cleanup.js";
@@ -28,7 +28,7 @@ test("a pipeline withdraws a queued request, and keeps a sent one", async () => 
       signals.push(signal);
       return pipeline.call(call, signal, 1_000);
     });
-    if (waits) await nextTurn();
+    if (waits) await yieldToEventLoop();
     stop.abort();
     await expect(result).rejects.toThrow("aborted");
   }
@@ -43,7 +43,7 @@ test("a leased put that is aborted while it waits for a token is never sent", as
     url: "https://titan.invalid",
     exactlyOnce: false,
     async token() {
-      await nextTurn();
+      await yieldToEventLoop();
       stop.abort();
       return "token";
     },
@@ -54,6 +54,6 @@ test("a leased put that is aborted while it waits for a token is never sent", as
   });
   const put = client.lease().put("key", "value", { signal: stop.signal });
   await expect(put).rejects.toMatchObject({ code: "CLIENT_ABORTED" });
-  await nextTurn();
+  await yieldToEventLoop();
   expect(urls).toEqual([]);
 });

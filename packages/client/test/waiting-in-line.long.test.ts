@@ -8,7 +8,7 @@ import { clientOf, failureOf, hang, startNode } from "./fakes/harness.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 
 /** Not a claim about time: machines that run tests are busy. */
-const PATIENT = { timeout: 120_000 };
+const LONG_TIMEOUT = { timeout: 120_000 };
 
 test("calls in line whose time is over are not sent", async () => {
   const node = await startNode();
@@ -38,11 +38,11 @@ test("a call that got its turn late does not cost the others their connection", 
   const given = new AbortController();
   const first = failureOf(client.put("a", "v", { timeoutMs: 60_000, signal: given.signal }));
   const late = failureOf(client.put("b", "v"));
-  await vi.waitUntil(() => node.count("put") === 1, PATIENT);
+  await vi.waitUntil(() => node.count("put") === 1, LONG_TIMEOUT);
   await clock.advanceAsync(4_900);
   given.abort();
   await first;
-  await vi.waitUntil(() => node.count("put") === 2, PATIENT);
+  await vi.waitUntil(() => node.count("put") === 2, LONG_TIMEOUT);
   await clock.advanceAsync(100);
   expect(await late).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "unknown" });
   await client.get("a");

@@ -6,7 +6,7 @@ import { openCollection, unchecked } from "../src/index.js";
 
 type Options = { maxWaitMs?: number; maxConcurrentTransactions?: number };
 
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
 function gate() {
@@ -23,7 +23,7 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
       backend === "store" ? await Bitcask.open(":memory:", options) : server.client(options);
     onTestFinished(() => db.close());
     const schema = unchecked<{ id: number }>();
-    return openCollection(db, "rows", { schema, key: "id", ...PATIENT });
+    return openCollection(db, "rows", { schema, key: "id", ...LONG_TIMEOUT });
   }
 
   test("maxConcurrentTransactions counts updates, but no other call of a collection", async () => {
@@ -31,14 +31,14 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
     const pool = gate();
     const started = new Set<number>();
     const updates = range(5).map((id) =>
-      rows.update(id, () => started.add(id) && pool.opened, PATIENT),
+      rows.update(id, () => started.add(id) && pool.opened, LONG_TIMEOUT),
     );
     await expect.poll(() => started.size).toBe(2);
 
-    await rows.insert({ id: 9 }, PATIENT);
-    expect((await rows.list(PATIENT)).items).toEqual([{ id: 9 }]);
-    expect(await rows.count(PATIENT)).toBe(1);
-    await rows.verify(PATIENT);
+    await rows.insert({ id: 9 }, LONG_TIMEOUT);
+    expect((await rows.list(LONG_TIMEOUT)).items).toEqual([{ id: 9 }]);
+    expect(await rows.count(LONG_TIMEOUT)).toBe(1);
+    await rows.verify(LONG_TIMEOUT);
 
     expect(started.size).toBe(2);
     pool.open();
@@ -51,7 +51,7 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
     async (count) => {
       const rows = await open({ maxWaitMs: 20 });
       const service = gate();
-      const slow = rows.update(1, () => service.opened, PATIENT);
+      const slow = rows.update(1, () => service.opened, LONG_TIMEOUT);
       const deletions = range(count).map(() => rows.clear().catch(({ outcome }) => outcome));
 
       await expect(rows.put({ id: 1 })).rejects.toMatchObject({
@@ -61,7 +61,7 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
 
       service.open();
       await Promise.all([slow, ...deletions]);
-      expect(await rows.get(1, PATIENT)).toBeUndefined();
+      expect(await rows.get(1, LONG_TIMEOUT)).toBeUndefined();
     },
   );
 

@@ -77,7 +77,7 @@ export {
   replaceFile,
   unlinkIfPresent,
 } from "./system/small-file.js";
-export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
+export { monotonicMs, nextTick, pause, schedule, yieldToEventLoop } from "./system/timers.js";
 export { varintBytes, writeVarint } from "./varint.js";
 export {
   Deadline,

@@ -34,13 +34,13 @@ async function start(nodeId: number, handler: Counter): Promise<TcpTransport> {
   return transport;
 }
 
-const nextTurn = async (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const yieldToEventLoop = async (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 async function main(): Promise<void> {
   const [atA, atB] = [new Counter(), new Counter()];
   const [a, b] = [await start(A, atA), await start(B, atB)];
   a.setPeer(B, b.address);
-  while (!atA.isUp) await nextTurn();
+  while (!atA.isUp) await yieldToEventLoop();
   const frame = new Uint8Array(Number(bytes));
   const begin = performance.now();
   const end = begin + Number(seconds) * 1000;
@@ -49,8 +49,8 @@ async function main(): Promise<void> {
   while (performance.now() < end) {
     for (let count = 0; count < Number(perTurn); count += 1) if (a.send(B, frame)) sent += 1;
     // No more than a few turns ahead, as in a conversation.
-    while (sent - atB.frames > 4 * Number(perTurn)) await nextTurn();
-    await nextTurn();
+    while (sent - atB.frames > 4 * Number(perTurn)) await yieldToEventLoop();
+    await yieldToEventLoop();
   }
   const elapsed = (performance.now() - begin) / 1000;
   const { user, system } = process.cpuUsage(cpu);

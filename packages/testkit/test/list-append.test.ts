@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { checkListAppend } from "../src/list-append/check-list-append.js";
 import { type ListTransaction, renderAnomaly, type Step } from "../src/list-append/transaction.js";
-import { Dice } from "../src/world/dice.js";
+import { TestRandom } from "../src/world/test-random.js";
 
 /**
  * `x+1` appends and `x=12` reads [1, 2]. Transactions separated by `|` are concurrent, and those
@@ -115,25 +115,25 @@ function hasSerialOrder(rest: readonly ListTransaction[], before: Lists = {}): b
 }
 
 /** Runs transactions on a store that sometimes interleaves them, loses data or misreports. */
-function randomHistory(dice: Dice): ListTransaction[] {
+function randomHistory(random: TestRandom): ListTransaction[] {
   const history = Array.from({ length: 5 }, (_, at) => {
-    const invokedAt = at + dice.nextInt(4);
-    const outcome = dice.chance(0.04) ? "not-applied" : dice.pick(["ok", "ok", "unknown"]);
+    const invokedAt = at + random.nextInt(4);
+    const outcome = random.chance(0.04) ? "not-applied" : random.pick(["ok", "ok", "unknown"]);
     const steps: Step[] = [];
     return {
       name: `T${at}`,
       invokedAt,
-      returnedAt: invokedAt + dice.nextInt(5),
+      returnedAt: invokedAt + random.nextInt(5),
       outcome,
       steps,
     } as const;
   });
   const lists: Lists = {};
   for (let at = 0; at < 15; at++) {
-    const { steps } = dice.chance(0.08) ? dice.pick(history) : history[Math.floor(at / 3)]!;
-    const key = dice.pick(["x", "y", "z"]);
-    const read = (lists[key] ?? []).filter(() => !dice.chance(0.03));
-    const appends = dice.chance(0.5);
+    const { steps } = random.chance(0.08) ? random.pick(history) : history[Math.floor(at / 3)]!;
+    const key = random.pick(["x", "y", "z"]);
+    const read = (lists[key] ?? []).filter(() => !random.chance(0.03));
+    const appends = random.chance(0.5);
     steps.push(appends ? { key, append: String(at) } : { key, read });
     if (appends) lists[key] = [...read, String(at)];
   }
@@ -145,7 +145,7 @@ test("agrees with exhaustive search on random histories", () => {
   const runs = Number(process.env["TITAN_RUNS"] ?? 2_000);
   const verdicts = new Set<boolean>();
   for (let seed = first; seed < first + runs; seed++) {
-    const history = randomHistory(new Dice(seed));
+    const history = randomHistory(new TestRandom(seed));
     const isValid = hasSerialOrder(history);
     assert.equal(checkListAppend(history).length === 0, isValid, `TITAN_SEED=${seed}`);
     verdicts.add(isValid);

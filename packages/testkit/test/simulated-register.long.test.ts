@@ -46,7 +46,7 @@ test.each(FAULTS)(
 test(
   "histories of a few dozen operations are judged as by looking for an order",
   () => {
-    const judged = { linearizable: 0, not: 0 };
+    const counts = { linearizable: 0, not: 0 };
     for (let run = 0; run < runs * 20; run += 1) {
       const fault = (["none", ...FAULTS] as const)[run % (FAULTS.length + 1)] ?? "none";
       const isCounter = run % 5 === 0;
@@ -54,11 +54,11 @@ test(
       const operations = simulate({ ...options, unknownPercent: 10 });
       const order = findOrder(operations, 200_000);
       if (order === "undecided") continue;
-      judged[order === undefined ? "not" : "linearizable"] += 1;
+      counts[order === undefined ? "not" : "linearizable"] += 1;
       const { isLinearizable } = checkHistory(operations);
       expect(isLinearizable, `TITAN_SEED=${seed + run}`).toBe(order !== undefined);
     }
-    expect(Math.min(judged.linearizable, judged.not)).toBeGreaterThan(runs);
+    expect(Math.min(counts.linearizable, counts.not)).toBeGreaterThan(runs);
   },
   timeout,
 );

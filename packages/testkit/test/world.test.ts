@@ -9,11 +9,13 @@ function program(body: string) {
 
 async function run(bodies: string[], script?: (...machines: Machine[]) => Promise<void>, seed = 1) {
   const world = new World(seed);
-  const told: [second: number, what: unknown][] = [];
+  const reported: [second: number, what: unknown][] = [];
   const machines = bodies.map(program).map((main, at) => {
     const machine = new Machine(world, `m${at}`);
     world.network.hosts.set(machine.name, machine);
-    machine.spawn().post(() => main((what) => told.push([Math.round(world.nowMs / 1_000), what])));
+    machine
+      .spawn()
+      .post(() => main((what) => reported.push([Math.round(world.nowMs / 1_000), what])));
     return machine;
   });
   await world.run(async () => {
@@ -21,7 +23,7 @@ async function run(bodies: string[], script?: (...machines: Machine[]) => Promis
     await script?.(...machines);
     await world.sleep(60_000);
   });
-  return { world, told };
+  return { world, reported };
 }
 
 test.each([
@@ -39,12 +41,12 @@ test.each([
   'require("some-package").start()',
 ])("%s fails the run, though the program catches the error", async (call) => {
   const { world } = await run([`try { ${call} } catch {}`]);
-  expect(world.violation?.judge).toBe("guard");
+  expect(world.violation?.checker).toBe("guard");
 });
 
 test("timers stand still while a machine sleeps, and not while a process is frozen", async () => {
   const timer = (name: string) => `setTimeout(() => tell("${name}"), 5_000)`;
-  const { told } = await run(["slept", "frozen", "killed"].map(timer), async (a, b, c) => {
+  const { reported } = await run(["slept", "frozen", "killed"].map(timer), async (a, b, c) => {
     a.suspend();
     b.process!.freeze();
     c.process!.kill();
@@ -52,7 +54,7 @@ test("timers stand still while a machine sleeps, and not while a process is froz
     a.wake();
     b.process!.thaw();
   });
-  expect(told).toEqual([
+  expect(reported).toEqual([
     [10, "frozen"],
     [15, "slept"],
   ]);
@@ -64,25 +66,25 @@ const CLIENT = `const socket = net.connect({ host: "m0", port: 1 }).on("close", 
   setTimeout(() => { for (const text of "abcd") socket.write(Buffer.from(text)); }, 1_000)`;
 
 test("a connection delivers in order once its link is back", async () => {
-  const { told } = await run([SERVER, CLIENT], async (server, client) => {
+  const { reported } = await run([SERVER, CLIENT], async (server, client) => {
     const { world } = server;
     world.network.link(client, server).cuts = 1;
     await world.sleep(5_000);
     world.network.link(client, server).cuts = 0;
     world.network.retransmit();
   });
-  expect(told).toEqual(["a", "b", "c", "d"].map((text) => [5, text]));
+  expect(reported).toEqual(["a", "b", "c", "d"].map((text) => [5, text]));
 });
 
 test("peers learn of a kill at once, and of a power cut only after the next boot", async () => {
   const killed = await run([SERVER, CLIENT], async (server) => server.process!.kill());
-  expect(killed.told).toEqual([[0, "closed"]]);
+  expect(killed.reported).toEqual([[0, "closed"]]);
   const cut = await run([SERVER, CLIENT], async (server) => {
     server.cutPower();
     await server.world.sleep(20_000);
     server.spawn();
   });
-  expect(cut.told).toEqual([[20, "closed"]]);
+  expect(cut.reported).toEqual([[20, "closed"]]);
 });
 
 test("the trace depends on the seed, and on nothing else", async () => {

@@ -40,7 +40,7 @@ export interface Figures {
 const CALLERS = 64;
 /** Cold reads are few enough that most of them miss the page cache. */
 const KEYS_PER_COLD_READ = 300;
-const READS_PER_TURN = 100;
+const READS_PER_YIELD = 100;
 const MAX_SETTLE_SECONDS = 300;
 
 const job = JSON.parse(process.argv[2] ?? "") as Job;
@@ -87,11 +87,11 @@ async function readCold(isPresent: boolean): Promise<number> {
 async function readWarm(isPresent: boolean): Promise<number> {
   const { getSync } = engine;
   const read = (): Promise<void> => {
-    for (let at = 0; at < READS_PER_TURN; at += 1) check(getSync(randomKey(isPresent)), isPresent);
+    for (let at = 0; at < READS_PER_YIELD; at += 1) check(getSync(randomKey(isPresent)), isPresent);
     return setImmediate();
   };
   const { calls } = await measure(read, 1, job.seconds * 1000);
-  return calls * READS_PER_TURN;
+  return calls * READS_PER_YIELD;
 }
 
 /** Each returns the number of its operations, if it has a rate. */
@@ -124,7 +124,7 @@ const STEPS = {
     const end = performance.now() + job.seconds * 1000;
     let rows = 0;
     while (performance.now() < end) {
-      rows += await engine.scan(randomKey(true), READS_PER_TURN);
+      rows += await engine.scan(randomKey(true), READS_PER_YIELD);
       await setImmediate();
     }
     return rows;

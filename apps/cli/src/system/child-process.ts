@@ -31,12 +31,12 @@ export function runProcess(
   const watchdog = IS_WINDOWS ? undefined : startWatchdog(mark);
   let child: ChildProcess | undefined;
   let isTerminated = false;
-  const tellWatchdog = (): void => {
+  const notifyWatchdog = (): void => {
     if (watchdog?.stdin?.writableLength !== 0) return;
     const times = [WATCHDOG_SHARE, KILL_SHARE].map((share) => machineMs() + lease.leftMs(share));
     watchdog.stdin.write(`${[child?.pid ?? 0, ...times, Number(isTerminated)].join(" ")}\n`);
   };
-  tellWatchdog();
+  notifyWatchdog();
   const run = async (): Promise<ProcessEnd> => {
     child = spawn(command, args, {
       stdio: "inherit",
@@ -50,8 +50,8 @@ export function runProcess(
   };
   const ended = run().catch((error: unknown) => Promise.reject(notStarted(command, error)));
   const tree = IS_WINDOWS ? undefined : new ProcessTree(mark, child?.pid);
-  tellWatchdog();
-  lease.onRenewal(tellWatchdog);
+  notifyWatchdog();
+  lease.onRenewal(notifyWatchdog);
   return {
     ended,
     kill(signal) {
@@ -64,7 +64,7 @@ export function runProcess(
       const pids = tree?.kill(signal, sparesDetached) ?? [];
       if (signal === "SIGTERM") {
         isTerminated = true;
-        tellWatchdog();
+        notifyWatchdog();
       }
       const pid = child?.exitCode === null && child.signalCode === null ? child.pid : undefined;
       if (pid === undefined || pids.includes(pid)) return pids;

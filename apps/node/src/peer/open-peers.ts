@@ -82,13 +82,13 @@ function transportObserver(
   clock: Clock,
   onOtherCluster: (dialled: number | undefined) => void,
 ): TcpTransportObserver {
-  const toldMs = new Map<TcpFault, number>();
+  const reportedAtMs = new Map<TcpFault, number>();
   return {
     onFault: (fault, detail) => {
       if (fault === "wrong-cluster") onOtherCluster(detail.peer);
       const nowMs = clock.monotonicMs();
-      if (nowMs - (toldMs.get(fault) ?? -Infinity) < QUIET_MS) return;
-      toldMs.set(fault, nowMs);
+      if (nowMs - (reportedAtMs.get(fault) ?? -Infinity) < QUIET_MS) return;
+      reportedAtMs.set(fault, nowMs);
       const fields = { fault, ...detail };
       if (fault === "wrong-cluster") {
         logger.error(

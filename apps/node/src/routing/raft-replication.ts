@@ -14,7 +14,7 @@ import { raftReads } from "./raft-reads.js";
 import { onShards, replanning } from "./replan.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
 import { encodeCursor, toShardRange } from "./scan-range.js";
-import type { SessionUpkeep } from "./session-upkeep.js";
+import type { SessionMaintenance } from "./session-maintenance.js";
 import { shardsOfRange } from "./shard-table.js";
 import { runTake } from "./take.js";
 import { FetchReader } from "./transactions/scan-and-fetch.js";
@@ -23,21 +23,22 @@ import { HistoryFeeds } from "./watch/history-feed.js";
 import { HistoryReader } from "./watch/history-reader.js";
 import { ShardWatch } from "./watch/watch.js";
 
-type RaftReplicationDeps = RoutingDeps & TransactionsDeps & { readonly upkeep: SessionUpkeep };
+type RaftReplicationDeps = RoutingDeps &
+  TransactionsDeps & { readonly maintenance: SessionMaintenance };
 
 const NOTHING = new Uint8Array(0);
 
 export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
-  const { upkeep } = deps;
+  const { maintenance } = deps;
   const calls = shardCalls(deps, kvLimits);
   return {
     ...calls,
-    write: (body, call) => upkeep.run(call, (ready) => calls.write(body, ready)),
-    txn: (body, call) => upkeep.run(call, (ready) => jsonTxn(deps, calls, body, ready)),
-    commit: (request, call) => upkeep.run(call, (ready) => calls.commit(request, ready)),
-    take: (request, call) => upkeep.run(call, (ready) => calls.take(request, ready)),
+    write: (body, call) => maintenance.run(call, (ready) => calls.write(body, ready)),
+    txn: (body, call) => maintenance.run(call, (ready) => jsonTxn(deps, calls, body, ready)),
+    commit: (request, call) => maintenance.run(call, (ready) => calls.commit(request, ready)),
+    take: (request, call) => maintenance.run(call, (ready) => calls.take(request, ready)),
     batch: (operations, allowNonAtomic, call) =>
-      upkeep.run(call, (ready) => calls.batch(operations, allowNonAtomic, ready)),
+      maintenance.run(call, (ready) => calls.batch(operations, allowNonAtomic, ready)),
   };
 }
 

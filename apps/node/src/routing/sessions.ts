@@ -8,7 +8,7 @@ import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { SESSION_ID_BYTES, STAMP_LIMIT, stampOf, withStamp } from "../shard/commands/session-id.js";
 import type { FeatureGate } from "./feature-gate.js";
 import { onShards } from "./replan.js";
-import type { SessionUpkeep } from "./session-upkeep.js";
+import type { SessionMaintenance } from "./session-maintenance.js";
 import type { ShardRequests } from "./shard-requests.js";
 import type { ClusterView } from "./shard-routes.js";
 
@@ -18,7 +18,7 @@ interface SessionsDeps {
   readonly view: ClusterView;
   readonly features: FeatureGate;
   readonly requests: ShardRequests;
-  readonly upkeep: SessionUpkeep;
+  readonly maintenance: SessionMaintenance;
 }
 
 export interface OpenedSession {
@@ -107,7 +107,7 @@ export class Sessions {
     scope: RequestScope,
   ): Promise<OpenedSession> {
     const sessionId = this.#newId();
-    this.#deps.upkeep.noteOpening(sessionId, idleTimeoutMs);
+    this.#deps.maintenance.noteOpening(sessionId, idleTimeoutMs);
     const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, scope.timeoutMs / 4));
     const layout = layoutOf(this.#deps.view.map);
     const shards = await Promise.all(
@@ -134,7 +134,7 @@ export class Sessions {
     idleTimeoutMs: number,
     scope: RequestScope,
   ): Promise<void> {
-    const shardMs = this.#deps.upkeep.shardTimeoutMs(idleTimeoutMs);
+    const shardMs = this.#deps.maintenance.shardTimeoutMs(idleTimeoutMs);
     const body = {
       type: "open-session",
       sessionId,

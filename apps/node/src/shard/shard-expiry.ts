@@ -8,7 +8,10 @@ const MAX_AHEAD_MS = 5_000;
 const RECORD_TIME_MS = 60_000;
 
 /** A clock ahead of the cluster's cannot be restored from it, so it is logged periodically. */
-export function nextUpkeepMs({ earliestDueMs, nowMs }: ShardMachine, clock: ShardClock): number {
+export function nextMaintenanceMs(
+  { earliestDueMs, nowMs }: ShardMachine,
+  clock: ShardClock,
+): number {
   const isAhead = earliestDueMs !== Infinity && clock.aheadMs > MAX_AHEAD_MS;
   return isAhead ? Math.min(earliestDueMs, nowMs + RECORD_TIME_MS) : earliestDueMs;
 }

@@ -5,7 +5,7 @@ import { type OpenCalls, openCalls } from "../calls/open-calls.js";
 import type { Shards } from "../calls/rpc/kv-calls.js";
 import { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
-import { raiseFeatureLevel, whileFounding } from "../cluster/admin/raise-feature-level.js";
+import { raiseFeatureLevel, whileBootstrapping } from "../cluster/admin/raise-feature-level.js";
 import { ACTIVITY } from "../cluster/control/report-calls.js";
 import { answerHello } from "../cluster/join/cluster-dialer.js";
 import type { PeerServices } from "../cluster/open/setup.js";
@@ -120,7 +120,9 @@ export class ClientSide {
       replica: (shard: number) => parts.replicas.replica(shard),
       peers: parts.calls,
       isKeyspacePending: (name: string) => name === this.#deps.extension?.pendingKeyspace,
-      raiseFeatureLevel: identity.member ? raise : whileFounding(raise, parts.map, ports.clock),
+      raiseFeatureLevel: identity.member
+        ? raise
+        : whileBootstrapping(raise, parts.map, ports.clock),
       onMapChange: (listener: () => void) => parts.map.onChange(listener),
       fetchMap: (peer: number, scope: RequestScope) => parts.quorum.epochs.fetchMap(peer, scope),
       syncMap: async (scope: RequestScope) => {

@@ -53,7 +53,7 @@ export interface ProcessIo {
   onReload(callback: () => void): void;
   /** Calls back when a parent with an IPC channel is gone. */
   onParentGone(callback: () => void): void;
-  tellParent(message: object): void;
+  sendToParent(message: object): void;
   exit(code: number): void;
 }
 
@@ -173,7 +173,7 @@ async function serve(
   }
   const { address, apiAddress } = node;
   const api = apiAddress !== undefined && { apiAddress };
-  io.tellParent({ type: "listening", address, dataDir: settings.dataDir, ...api });
+  io.sendToParent({ type: "listening", address, dataDir: settings.dataDir, ...api });
   const why = await Promise.race([stopAsked, node.storeFailed, node.left]);
   if (why === "left")
     logger.info(
@@ -253,7 +253,7 @@ export function processIo(process: NodeJS.Process): ProcessIo {
       if (process.connected) process.once("disconnect", callback);
       else if (process.send !== undefined) queueMicrotask(callback);
     },
-    tellParent: (message) => {
+    sendToParent: (message) => {
       if (process.connected) process.send?.(message);
     },
     exit: (code) => process.exit(code),

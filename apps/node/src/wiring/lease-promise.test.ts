@@ -1,6 +1,6 @@
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { outwaitFormerPromises } from "./open-data.js";
+import { waitOutEarlierPromises } from "./open-data.js";
 
 test("a node that restarts with shorter leases, or none, waits out what it has promised", async () => {
   const waits: number[] = [];
@@ -12,7 +12,7 @@ test("a node that restarts with shorter leases, or none, waits out what it has p
   const clock = { schedule, monotonicMs: () => 0, wallMs: () => 0 };
   const ports = { fileSystem: new MemoryFileSystem(), clock };
   for (const promiseMs of [0, 500, 5_000, 5_000, 1_000, 0, 0]) {
-    await outwaitFormerPromises(ports, "/", promiseMs);
+    await waitOutEarlierPromises(ports, "/", promiseMs);
   }
   expect(waits).toEqual([5_000, 1_000]);
 });

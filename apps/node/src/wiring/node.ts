@@ -156,7 +156,7 @@ async function joinCluster(local: LocalParts, deps: NodeDeps, opened: Opened) {
     dialer: access.joining(dialer),
     formerCaller,
     onWaitingForPeers,
-    setFounding: (isFounding: boolean) => {
+    setBootstrapping: (isFounding: boolean) => {
       front.isFounding = isFounding;
     },
   };

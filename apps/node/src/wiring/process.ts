@@ -9,14 +9,14 @@ export function run(onServing: () => void): void {
   const words = process.argv.slice(2);
   const io = processIo(process);
   // The only message for the parent is that the node serves.
-  const tellParent = (message: object): void => {
-    io.tellParent(message);
+  const sendToParent = (message: object): void => {
+    io.sendToParent(message);
     onServing();
   };
   const running =
     words[0] === "dev"
       ? runDev(words.slice(1), { ...io, bin: process.argv[1] ?? "" })
-      : runCommand(words, { ...io, tellParent });
+      : runCommand(words, { ...io, sendToParent });
   keepProcessAlive(running).then(
     // Nothing is under way any more; an IPC channel or an idle timer must not keep the process alive.
     (code) => process.exit(code),

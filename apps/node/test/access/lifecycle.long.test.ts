@@ -182,7 +182,7 @@ test("answers and logs hold no token, hash, join token or key", async () => {
   await statusOf(rpc.revokeToken({ id: adminToken }));
   const hello = await raw("n1").hello({ nodeId: "n2" });
   expect(hello.map).toHaveLength(0);
-  const told = JSON.stringify([
+  const reported = JSON.stringify([
     lines,
     hello,
     await rpc.getStatus({}),
@@ -191,7 +191,7 @@ test("answers and logs hold no token, hash, join token or key", async () => {
   ]);
   const joinTokens = cluster.nodes.map((id) => partsOf(cluster.node(id)).self.joinToken);
   const secrets = [adminToken, hashToken(adminToken), "secret-key", ...joinTokens];
-  expect(secrets.filter((secret) => told.includes(secret))).toEqual([]);
+  expect(secrets.filter((secret) => reported.includes(secret))).toEqual([]);
   expect(logged()).toContainEqual(
     line({ audit: "admin", method: "deleteUser", user: "admin", request: { name: "app" } }),
   );

@@ -8,11 +8,11 @@ test("what one storage changes another one is told", async () => {
   const [writing, watching] = [cluster.client(), cluster.client()].map((client) =>
     createStorage({ driver: titanDriver({ client, base: "app" }) }),
   );
-  const told: string[] = [];
-  const unwatch = await watching?.watch((event, key) => told.push(`${event} ${key}`));
+  const reported: string[] = [];
+  const unwatch = await watching?.watch((event, key) => reported.push(`${event} ${key}`));
   await writing?.setItem("a:b", { n: 1 });
   await writing?.removeItem("a:b");
-  await expect.poll(() => told).toEqual(["update a:b", "remove a:b"]);
+  await expect.poll(() => reported).toEqual(["update a:b", "remove a:b"]);
   await unwatch?.();
   expect(await watching?.getKeys()).toEqual([]);
 });

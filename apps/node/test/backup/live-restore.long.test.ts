@@ -404,15 +404,15 @@ test("every kind of restore names the grants that its keyspace lacks", async () 
   await client.access.grantRole("clerk", grants);
   await backup(client, path, { keyspaces: [keyspace], access: true });
   await client.admin.dropKeyspace(keyspace);
-  const told = async (options: RestoreOptions) =>
+  const reported = async (options: RestoreOptions) =>
     (await restore(client, path, options)).warnings?.join();
   for (const options of [{}, { existing: "keep" }] as const)
-    expect(await told(options)).toContain(
+    expect(await reported(options)).toContain(
       "titan role grant clerk read --keyspace granted --prefix=o/",
     );
-  expect(await told({ into: "ungranted" })).toContain("clerk read --keyspace ungranted");
+  expect(await reported({ into: "ungranted" })).toContain("clerk read --keyspace ungranted");
   await client.access.grantRole("clerk", grants);
-  expect(await told({ existing: "keep" })).toBe("");
+  expect(await reported({ existing: "keep" })).toBe("");
   await client.access.setMode("off");
 });
 

@@ -195,7 +195,7 @@ describe("the balancer", () => {
     cluster.grow(2);
     cluster.statusOf = () => ({ splitProblem: "no clone" });
     let nowMs = 0;
-    const after = (ms: number) => progress.judge(cluster.facts(), (nowMs += ms));
+    const after = (ms: number) => progress.assess(cluster.facts(), (nowMs += ms));
     for (const delayMs of [2_000, 4_000]) {
       cluster.apply({ type: "begin-split", shard: 0 });
       progress.begun(0, 1);

@@ -19,13 +19,13 @@ const flags = readFlags({
 const isStale = flags["stale-reads"];
 const success = isStale ? "Stale reads were detected, as expected." : "Linearizable, nothing lost.";
 await runTrial(success, { ...flags, isProxied: true, variesPlacement: true }, async (trial) => {
-  const { dice, faults } = trial;
+  const { random, faults } = trial;
   // One client finds the leaders. The calls of the others are mostly forwarded.
   const options = { timeoutMs: 3_000 };
   const clients = [trial.connect(options), ...trial.connectToEach(options)];
   const staleReaders = isStale ? trial.connectToEach(options) : undefined;
   await trial.recover();
-  const workloads = [registers(clients, dice, flags, staleReaders), uniqueKeys(clients, dice)];
+  const workloads = [registers(clients, random, flags, staleReaders), uniqueKeys(clients, random)];
   await trial.run(workloads, async () => {
     await faults.random(flags.minutes * 60_000);
     await trial.recover();

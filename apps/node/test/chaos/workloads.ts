@@ -9,7 +9,7 @@ import {
   performAction,
   renderCounterexample,
 } from "@titan/testkit/history";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import { attempt } from "../harness/calls.js";
 import { assertLedger, scanAll } from "../harness/load.js";
 import { fail, say } from "../harness/suite.js";
@@ -23,13 +23,18 @@ const COUNTERS = ["counter-0", "counter-1"];
 const GET = { kind: "get" } as const;
 const STALE = { consistency: "stale", timeoutMs: 1_000 } as const;
 
-function choose(dice: Dice, key: string, value: string, expected: string | undefined): Action {
-  if (COUNTERS.includes(key)) return dice.pick([GET, { kind: "increment", delta: 1 }]);
-  const chance = dice.nextInt(100);
+function choose(
+  random: TestRandom,
+  key: string,
+  value: string,
+  expected: string | undefined,
+): Action {
+  if (COUNTERS.includes(key)) return random.pick([GET, { kind: "increment", delta: 1 }]);
+  const chance = random.nextInt(100);
   if (chance < 45) return GET;
   if (chance < 70) return { kind: "put", value };
   if (chance < 78) return { kind: "delete" };
-  return { kind: "cas", expected, value: dice.chance(0.9) ? value : undefined };
+  return { kind: "cas", expected, value: random.chance(0.9) ? value : undefined };
 }
 
 /**
@@ -38,7 +43,7 @@ function choose(dice: Dice, key: string, value: string, expected: string | undef
  */
 export function registers(
   clients: readonly TitanClient[],
-  dice: Dice,
+  random: TestRandom,
   size: { readonly clients: number; readonly keys: number },
   staleReaders?: readonly TitanClient[],
 ): Workload {
@@ -46,18 +51,18 @@ export function registers(
   const keys = Array.from({ length: size.keys }, (_, at) => `key-${at}`);
   const perform = async (key: string, action: Action): Promise<Answer> =>
     action === GET && staleReaders !== undefined
-      ? { value: await dice.pick(staleReaders).get(key, STALE) }
-      : performAction(dice.pick(clients), key, action, {});
+      ? { value: await random.pick(staleReaders).get(key, STALE) }
+      : performAction(random.pick(clients), key, action, {});
   const stepOf = (name: string) => {
     const seen = new Map<string, string | undefined>();
     return async (round: number): Promise<void> => {
-      const key = dice.pick(dice.chance(0.1) ? COUNTERS : keys);
-      const action = choose(dice, key, `${name}-${round}`, seen.get(key));
+      const key = random.pick(random.chance(0.1) ? COUNTERS : keys);
+      const action = choose(random, key, `${name}-${round}`, seen.get(key));
       const call = history.invoke(name, key, action);
       const { outcome, answer } = await attempt(perform(key, action));
       if (answer === undefined) {
         call[outcome === "unknown" ? "unknown" : "notApplied"]();
-        return sleep(dice.nextInt(MAX_FAILURE_PAUSE_MS));
+        return sleep(random.nextInt(MAX_FAILURE_PAUSE_MS));
       }
       call.answered(answer);
       seen.set(key, (answer.current ?? { ...action, ...answer }).value);
@@ -84,10 +89,10 @@ export function registers(
 }
 
 /** Keys that are written once each, so that no later write can hide a loss. */
-export function uniqueKeys(clients: readonly TitanClient[], dice: Dice): Workload {
+export function uniqueKeys(clients: readonly TitanClient[], random: TestRandom): Workload {
   const ledger = new Ledger();
   const write = async (round: number): Promise<void> => {
-    const { outcome } = await attempt(dice.pick(clients).put(`once-${round}`, "there"));
+    const { outcome } = await attempt(random.pick(clients).put(`once-${round}`, "there"));
     ledger.record(`once-${round}`, "there", outcome);
   };
   return {

@@ -6,7 +6,7 @@ import { type TestNodes, withNodes } from "./support/nodes.js";
 
 vi.setConfig({ testTimeout: 120_000 });
 
-const PATIENCE = { timeout: 120_000 };
+const LONG_TIMEOUT = { timeout: 120_000 };
 const IDS = ["ada", "bob", "cleo"] as const;
 
 async function clusterIdOf(node: Awaited<ReturnType<TestNodes["start"]>> | undefined) {
@@ -14,13 +14,13 @@ async function clusterIdOf(node: Awaited<ReturnType<TestNodes["start"]>> | undef
 }
 
 /** What a node says, by level. */
-function listen(): { readonly logger: Logger; readonly told: string[] } {
-  const told: string[] = [];
+function listen(): { readonly logger: Logger; readonly reported: string[] } {
+  const reported: string[] = [];
   const note = (level: string) => (fields: object, message: string) => {
-    told.push(`${level} ${message} ${JSON.stringify(fields)}`);
+    reported.push(`${level} ${message} ${JSON.stringify(fields)}`);
   };
   const [debug, info, warn, error] = [note("debug"), note("info"), note("warn"), note("error")];
-  return { told, logger: { debug, info, warn, error } };
+  return { reported, logger: { debug, info, warn, error } };
 }
 
 test("the only node in --peers uses its entry, also after a restart, and can be joined", () =>
@@ -45,7 +45,7 @@ test("nodes that all moved to new addresses find each other by --peers", () =>
       await expect
         .poll(
           async () => (await node.status()).cluster?.nodes.every(({ reachable }) => reachable),
-          PATIENCE,
+          LONG_TIMEOUT,
         )
         .toBe(true);
       expect(await clusterIdOf(node)).toBe(clusterId);
@@ -72,7 +72,7 @@ test("nodes that all moved find each other by --join, though the first one names
       await expect
         .poll(
           async () => (await node.status()).cluster?.nodes.every(({ reachable }) => reachable),
-          PATIENCE,
+          LONG_TIMEOUT,
         )
         .toBe(true);
     }
@@ -83,12 +83,12 @@ test("a node that is told to join another cluster than that of its data says so,
     const other = await nodes.start({ nodeId: "bob", shards: 1 });
     const clusterId = await clusterIdOf(other);
     await (await nodes.start({ nodeId: "ada", shards: 1 })).close();
-    const { logger, told } = listen();
+    const { logger, reported } = listen();
     const ada = await nodes.start({ nodeId: "ada", join: [other.address], logger });
     await expect
-      .poll(() => told.join("\n"), PATIENCE)
+      .poll(() => reported.join("\n"), LONG_TIMEOUT)
       .toMatch(/error a node of another cluster responds/);
-    expect(told.join("\n")).toContain(clusterId);
+    expect(reported.join("\n")).toContain(clusterId);
     expect(await clusterIdOf(ada)).not.toBe(clusterId);
   }));
 
@@ -97,23 +97,23 @@ test("--peers that names nodes which the cluster does not know says so", () =>
     const [ada, bob] = await nodes.peers(["ada", "bob"]);
     if (ada === undefined || bob === undefined) throw new Error("two peers");
     await (await nodes.start({ nodeId: "ada", shards: 1 })).close();
-    const { logger, told } = listen();
+    const { logger, reported } = listen();
     await nodes.start({ nodeId: "ada", peers: [ada, bob], logger });
-    expect(told.join("\n")).toMatch(/error --peers lists nodes .*"unknown":\["bob"\]/);
+    expect(reported.join("\n")).toMatch(/error --peers lists nodes .*"unknown":\["bob"\]/);
   }));
 
 test("a node is not admitted until it is reached at its address for other nodes", () =>
   withNodes(async (nodes) => {
     const ada = await nodes.start({ nodeId: "ada", shards: 1 });
     const [nobody] = await nodes.peers(["nobody"]);
-    const { logger, told } = listen();
+    const { logger, reported } = listen();
     const stop = new AbortController();
     const bob = { nodeId: "bob", join: [ada.address], logger };
     const start = nodes.start({ ...bob, advertiseRaftAddr: nobody?.raftAddr, signal: stop.signal });
-    await expect.poll(() => told.join(), PATIENCE).toMatch(/waiting|now a member/);
+    await expect.poll(() => reported.join(), LONG_TIMEOUT).toMatch(/waiting|now a member/);
     stop.abort();
     await Promise.allSettled([start]);
-    expect(told.join()).toContain("--advertise-raft-addr");
+    expect(reported.join()).toContain("--advertise-raft-addr");
     expect((await ada.status()).cluster?.nodes).toHaveLength(1);
     await nodes.start(bob);
   }));
@@ -130,12 +130,12 @@ test("no cluster is founded with a node that is not reached at its address for o
     const starts = [
       nodes.start({ ...both, nodeId: "bob", raftAddr: "127.0.0.1:0", logger: bob.logger }),
     ];
-    await expect.poll(() => bob.told.join(), PATIENCE).toContain("waiting");
+    await expect.poll(() => bob.reported.join(), LONG_TIMEOUT).toContain("waiting");
     starts.push(nodes.start({ ...both, nodeId: "ada", logger: ada.logger }));
     await expect
-      .poll(() => ada.told.join(), PATIENCE)
+      .poll(() => ada.reported.join(), LONG_TIMEOUT)
       .toMatch(/--advertise-raft-addr|now a member/);
     stop.abort();
     await Promise.allSettled(starts);
-    expect(ada.told.join()).not.toContain("now a member");
+    expect(ada.reported.join()).not.toContain("now a member");
   }));

@@ -8,7 +8,7 @@ import { TestCluster } from "../../src/testing/test-cluster.js";
 vi.setConfig({ testTimeout: 600_000 });
 
 const HOUR_MS = 3_600_000;
-const PATIENT = { timeout: 120_000, interval: 100 };
+const LONG_TIMEOUT = { timeout: 120_000, interval: 100 };
 
 function connect(cluster: TestCluster, id = "n1"): TitanClient {
   return new TitanClient({
@@ -26,14 +26,16 @@ test("a client that has used a keyspace gets its new TTL and W", async () => {
   for (const name of ["default", "carts"]) {
     const view = user.keyspace(name);
     // The new keyspace may not have reached this node yet.
-    await expect.poll(() => view.put("old", "v"), PATIENT).toBeDefined();
+    await expect.poll(() => view.put("old", "v"), LONG_TIMEOUT).toBeDefined();
     await admin.alter.keyspace(name, { defaultTtlMs: HOUR_MS });
     // A node that is too slow to confirm the change learns of it a little later.
     const ttlOfNew = () => view.put("new", "v").then(() => view.getEntry("new"));
-    await expect.poll(async () => (await ttlOfNew())?.ttlMs, PATIENT).toBeGreaterThan(HOUR_MS / 2);
+    await expect
+      .poll(async () => (await ttlOfNew())?.ttlMs, LONG_TIMEOUT)
+      .toBeGreaterThan(HOUR_MS / 2);
     expect((await view.getEntry("old"))?.ttlMs).toBeUndefined();
     await admin.alter.keyspace(name, { defaultTtlMs: null });
-    await expect.poll(async () => (await ttlOfNew())?.ttlMs, PATIENT).toBeUndefined();
+    await expect.poll(async () => (await ttlOfNew())?.ttlMs, LONG_TIMEOUT).toBeUndefined();
   }
 
   const invalid = { code: "CLIENT_INVALID_ARGUMENT", outcome: "not-applied" };
@@ -48,9 +50,9 @@ test("a client that has used a keyspace gets its new TTL and W", async () => {
         () => "ok",
         (error: { reason?: string }) => error.reason,
       );
-  await expect.poll(put, PATIENT).toBe("QUORUM_UNAVAILABLE");
+  await expect.poll(put, LONG_TIMEOUT).toBe("QUORUM_UNAVAILABLE");
   await admin.alter.keyspace("carts", { w: "majority" });
-  await expect.poll(put, PATIENT).toBe("ok");
+  await expect.poll(put, LONG_TIMEOUT).toBe("ok");
 });
 
 test("a restore brings back the default TTL of the keyspace default", () =>

@@ -13,7 +13,7 @@ import { type TestNodes, withNodes } from "./support/nodes.js";
 
 vi.setConfig({ testTimeout: 180_000 });
 
-const PATIENCE = { timeout: 120_000 };
+const LONG_TIMEOUT = { timeout: 120_000 };
 const refusal = (message: RegExp) => ({
   code: "NODE_CLUSTER_REFUSED",
   message: expect.stringMatching(message),
@@ -27,21 +27,21 @@ async function withCopy(nodes: TestNodes) {
   const [ada, bob, cleo] = await nodes.startAll(peers, { shards: 1 });
   if (ada === undefined || bob === undefined || cleo === undefined) throw new Error("three nodes");
   const levelOf = (node: RunningNode) => partsOf(node).cluster.map.current.featureLevel;
-  await expect.poll(() => levelOf(cleo), PATIENCE).toBeDefined();
+  await expect.poll(() => levelOf(cleo), LONG_TIMEOUT).toBeDefined();
   await cleo.close();
   cpSync(nodes.dataDir("cleo"), nodes.dataDir("copy"), { recursive: true });
   const original = { nodeId: "cleo", peers };
   const copy = { nodeId: "cleo", dataDir: nodes.dataDir("copy") };
   const claimed = (generation: number) =>
-    expect.poll(() => entryOf(ada, "cleo")?.claim?.generation, PATIENCE).toBe(generation);
+    expect.poll(() => entryOf(ada, "cleo")?.claim?.generation, LONG_TIMEOUT).toBe(generation);
   return { ada, bob, cleo, peers, original, copy, claimed };
 }
 
 /** A logger, and a wait for one of its messages. */
 function listen() {
-  const told: string[] = [];
-  const info = (fields: object, message: string) => told.push(message, JSON.stringify(fields));
-  const hears = (text: string) => expect.poll(() => told.join(), PATIENCE).toContain(text);
+  const reported: string[] = [];
+  const info = (fields: object, message: string) => reported.push(message, JSON.stringify(fields));
+  const hears = (text: string) => expect.poll(() => reported.join(), LONG_TIMEOUT).toContain(text);
   return { logger: { ...silentLogger, info }, hears };
 }
 
@@ -61,7 +61,7 @@ test("a copy is refused while its original runs, and for good once that has rest
 
     // Once the majority is lost, the operator may prefer the outdated copy to none.
     await bob.close();
-    await expect.poll(() => partsOf(ada).cluster.meta.leader, PATIENCE).toBeUndefined();
+    await expect.poll(() => partsOf(ada).cluster.meta.leader, LONG_TIMEOUT).toBeUndefined();
     const override = join(copy.dataDir, "force-start");
     writeFileSync(override, "");
     await nodes.start(copy);
@@ -123,7 +123,7 @@ test("a member does not move a running node to where another node of that ID res
     const bob = await nodes.start({ nodeId: "bob", join: [ada.address] });
     const twin = await nodes.start({ nodeId: "bob", dataDir: nodes.dataDir("twin"), shards: 1 });
     const { calls, map } = partsOf(ada).cluster;
-    await expect.poll(() => calls.isReachable(2), PATIENCE).toBe(true);
+    await expect.poll(() => calls.isReachable(2), LONG_TIMEOUT).toBe(true);
     const client = connect(ada.address);
     onTestFinished(() => client.channel.close());
     const request = {

@@ -6,7 +6,7 @@ import { expect, test, vi } from "vitest";
 import { VersionedCalls } from "../../src/quorum/replication/versioned-calls.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 
-const PATIENT = { timeout: 120_000, interval: 100 };
+const LONG_TIMEOUT = { timeout: 120_000, interval: 100 };
 
 test("a backup reads all reachable replicas while the factor falls", { timeout: 600_000 }, () =>
   withTemporaryDirectory("titan-falling", async (directory) => {
@@ -29,6 +29,6 @@ test("a backup reads all reachable replicas while the factor falls", { timeout: 
       await backup(client, join(directory, `${attempt}`));
       return list.mock.lastCall?.[0].quorum?.r;
     };
-    await expect.poll(replicasRead, PATIENT).toBe(4);
+    await expect.poll(replicasRead, LONG_TIMEOUT).toBe(4);
   }),
 );

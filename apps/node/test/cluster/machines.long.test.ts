@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { abandon, partsOf } from "../../src/wiring/running-node.js";
 import { withNodes } from "./support/nodes.js";
 
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 /** The letter names the machine. The meta group is founded with three of five votes on `a`. */
 const IDS = ["a1", "a2", "a3", "b1", "b2", "c1"];
 
-test("with a zone per machine, the cluster survives the loss of a machine", PATIENT, () =>
+test("with a zone per machine, the cluster survives the loss of a machine", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(IDS))];
     const start = (nodeId: string) =>
@@ -27,20 +27,20 @@ test("with a zone per machine, the cluster survives the loss of a machine", PATI
       survivors.map(
         (node) => partsOf(node).cluster.meta.voters.filter((voter) => voter <= 3).length,
       );
-    await expect.poll(votesOnA, PATIENT).toEqual([2, 2, 2]);
+    await expect.poll(votesOnA, LONG_TIMEOUT).toEqual([2, 2, 2]);
     const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
-    const call = { timeoutMs: PATIENT.timeout, retryUnknown: true };
+    const call = { timeoutMs: LONG_TIMEOUT.timeout, retryUnknown: true };
     await Promise.all(keys.map((key) => client.put(key, key, call)));
 
     await Promise.all(started.slice(0, 3).map(abandon));
 
-    expect(await client.getMany(keys, { timeoutMs: PATIENT.timeout })).toEqual(keys);
+    expect(await client.getMany(keys, { timeoutMs: LONG_TIMEOUT.timeout })).toEqual(keys);
     await Promise.all(keys.map((key) => client.put(key, "after", call)));
-    await expect.poll(() => client.admin.pauseBalancer(), PATIENT).toBeUndefined();
+    await expect.poll(() => client.admin.pauseBalancer(), LONG_TIMEOUT).toBeUndefined();
   }),
 );
 
-test("one node that is set to even placement decides for the cluster", PATIENT, () =>
+test("one node that is set to even placement decides for the cluster", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(["a", "b", "c"]))];
     const started = await nodes.startAll(peers, { shards: 3 });
@@ -51,9 +51,9 @@ test("one node that is set to even placement decides for the cluster", PATIENT, 
         cluster?.nodes.map(({ leads }) => leads).sort((a, b) => a - b),
       ];
     };
-    await expect.poll(placement, PATIENT).toEqual(["load", [0, 0, 3]]);
+    await expect.poll(placement, LONG_TIMEOUT).toEqual(["load", [0, 0, 3]]);
     await started[2]?.close();
     await nodes.start({ nodeId: "c", peers, leaderPlacement: "even" });
-    await expect.poll(placement, PATIENT).toEqual(["even", [1, 1, 1]]);
+    await expect.poll(placement, LONG_TIMEOUT).toEqual(["even", [1, 1, 1]]);
   }),
 );

@@ -6,7 +6,7 @@ import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testki
 import { expect, test } from "vitest";
 
 const SCRIPT = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
-const PATIENCE_MS = 180_000;
+const LONG_TIMEOUT_MS = 180_000;
 const MAX_ROUNDS = 20_000;
 
 /** Each round writes to both kinds of keyspace, and reads what the round before has written. */
@@ -17,15 +17,15 @@ class Load {
   async run(client: TitanClient): Promise<void> {
     const carts = client.keyspace("carts");
     // A fence can interrupt a quorum call, and repeating these is harmless.
-    const insist = async <Result>(call: () => Promise<Result>): Promise<Result> => {
+    const retryUntilOk = async <Result>(call: () => Promise<Result>): Promise<Result> => {
       const once = async () => ({ result: await call() });
-      return (await waitUntil(once, { what: "a quorum call", timeoutMs: PATIENCE_MS })).result;
+      return (await waitUntil(once, { what: "a quorum call", timeoutMs: LONG_TIMEOUT_MS })).result;
     };
     while (!this.isStopping && this.rounds < MAX_ROUNDS) {
       const round = this.rounds + 1;
       for (const key of ["a", "b", "c"]) assert.equal((await client.increment(key)).value, round);
-      await insist(() => carts.put(`${round}`, "v"));
-      assert.equal(await insist(() => carts.get(`${Math.max(1, round - 1)}`)), "v");
+      await retryUntilOk(() => carts.put(`${round}`, "v"));
+      assert.equal(await retryUntilOk(() => carts.get(`${Math.max(1, round - 1)}`)), "v");
       this.rounds = round;
       await sleep(10);
     }
@@ -38,9 +38,9 @@ async function steps(cluster: ProcessCluster, client: TitanClient, load: Load): 
       (await client.status()).cluster?.shards.every(
         ({ replicas, move }) => move === undefined && replicas.length === count,
       );
-    await waitUntil(hasReplicas, { what: `${count} replicas`, timeoutMs: PATIENCE_MS });
+    await waitUntil(hasReplicas, { what: `${count} replicas`, timeoutMs: LONG_TIMEOUT_MS });
     const goal = load.rounds + 3;
-    await waitUntil(() => load.rounds >= goal, { what: "more writes", timeoutMs: PATIENCE_MS });
+    await waitUntil(() => load.rounds >= goal, { what: "more writes", timeoutMs: LONG_TIMEOUT_MS });
   };
   await reach(3);
   await client.alter.replicationFactor(5);
@@ -65,7 +65,7 @@ test("the factor goes from 3 to 5 and back under writes", { timeout: 600_000 }, 
     const args = ["--shards", "2", "--replication-factor", "3"];
     const cluster = await ProcessCluster.start({ script: SCRIPT, directory, nodes: 5, args });
     const endpoints = cluster.nodes.map(({ address }) => address);
-    const client = new TitanClient({ endpoints, timeoutMs: PATIENCE_MS, exactlyOnce: true });
+    const client = new TitanClient({ endpoints, timeoutMs: LONG_TIMEOUT_MS, exactlyOnce: true });
     const load = new Load();
     try {
       await cluster.listening();

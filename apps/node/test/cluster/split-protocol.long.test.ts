@@ -10,20 +10,24 @@ import { TestCluster, type TestClusterOptions } from "../../src/testing/test-clu
 import { partsOf } from "../../src/wiring/running-node.js";
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key-${1000 + at}`);
-const PATIENCE_MS = 120_000;
-const PATIENT = { timeoutMs: PATIENCE_MS };
+const LONG_TIMEOUT_MS = 120_000;
+const LONG_TIMEOUT = { timeoutMs: LONG_TIMEOUT_MS };
 const MAX_ROUNDS = 20_000;
 
 afterEach(() => void vi.restoreAllMocks());
 
 async function start(options: TestClusterOptions = {}) {
   const ports = vi.spyOn(MemoryDisk.prototype, "ports");
-  const cluster = await TestCluster.start({ shards: 1, waitTimeoutMs: PATIENCE_MS, ...options });
+  const cluster = await TestCluster.start({
+    shards: 1,
+    waitTimeoutMs: LONG_TIMEOUT_MS,
+    ...options,
+  });
   const disks = [...new Set(ports.mock.contexts as MemoryDisk[])];
   const client = cluster.client();
   await client.batch(
     KEYS.map((key) => ({ type: "put", key, value: key })),
-    PATIENT,
+    LONG_TIMEOUT,
   );
   const parts = (id = cluster.running[0] ?? "") => partsOf(cluster.node(id)).cluster;
   const replicas = () => cluster.running.flatMap((id) => parts(id).replicas.replicas());
@@ -35,7 +39,7 @@ async function start(options: TestClusterOptions = {}) {
     diskOf: (id: string) =>
       disks[cluster.nodes.indexOf(id)]?.ports().fileSystem as MemoryFileSystem,
     begin: (shard = 0) =>
-      parts().meta.change({ type: "begin-split", shard }, { timeoutMs: PATIENCE_MS }),
+      parts().meta.change({ type: "begin-split", shard }, { timeoutMs: LONG_TIMEOUT_MS }),
     ended: () =>
       cluster.until("the split has ended", async () => {
         const refreshes = cluster.running.map((id) => parts(id).meta.refresh({ timeoutMs: 5_000 }));
@@ -50,14 +54,14 @@ async function start(options: TestClusterOptions = {}) {
   };
 }
 
-type Bench = Awaited<ReturnType<typeof start>>;
+type Fixture = Awaited<ReturnType<typeof start>>;
 
 /** On a slow machine a split may be cancelled, so it is begun again until the child exists. */
-async function split({ cluster, parts, begin }: Bench, shard: number): Promise<void> {
+async function split({ cluster, parts, begin }: Fixture, shard: number): Promise<void> {
   const count = parts().map.current.shards.length;
   await cluster.until("the child exists", async () => {
     const hasMap = await parts()
-      .meta.refresh(PATIENT)
+      .meta.refresh(LONG_TIMEOUT)
       .then(
         () => true,
         () => false,
@@ -71,7 +75,7 @@ async function split({ cluster, parts, begin }: Bench, shard: number): Promise<v
 
 async function expectAllKeys(client: TitanClient): Promise<void> {
   const found: string[] = [];
-  for await (const { key, value } of client.entries({ prefix: "key-", ...PATIENT })) {
+  for await (const { key, value } of client.entries({ prefix: "key-", ...LONG_TIMEOUT })) {
     assert.equal(value, key);
     found.push(key);
   }
@@ -79,7 +83,7 @@ async function expectAllKeys(client: TitanClient): Promise<void> {
 }
 
 /** Every replica of every shard holds its own keys, whether cloned or received. */
-async function expectWholeReplicas({ cluster, parts, client }: Bench): Promise<void> {
+async function expectWholeReplicas({ cluster, parts, client }: Fixture): Promise<void> {
   await expectAllKeys(client);
   const range = { keyspace: 1, from: Buffer.from("key-"), to: Buffer.from("key.") };
   const all = { ...range, afterFrom: false, reverse: false };
@@ -104,39 +108,42 @@ test.each(["memory", "disk"] as const)(
     withTemporaryDirectory("titan-split", async (directory) => {
       const encryptionKeyFile = join(directory, "key");
       writeFileSync(encryptionKeyFile, "ab".repeat(32), { mode: 0o600 });
-      await using bench = await start({ index, encryptionKeyFile });
-      const { cluster, client } = bench;
+      await using fixture = await start({ index, encryptionKeyFile });
+      const { cluster, client } = fixture;
       const load = { isStopping: false };
       const count = async (key: string): Promise<void> => {
         for (let round = 1; !load.isStopping && round < MAX_ROUNDS; round += 1) {
-          assert.equal((await client.increment(key, 1, { timeoutMs: PATIENCE_MS })).value, round);
+          assert.equal(
+            (await client.increment(key, 1, { timeoutMs: LONG_TIMEOUT_MS })).value,
+            round,
+          );
         }
       };
       const splitTwice = async (): Promise<void> => {
         for (const shard of [0, 1]) {
-          await split(bench, shard);
-          await bench.ended();
+          await split(fixture, shard);
+          await fixture.ended();
         }
       };
       const splits = splitTwice().finally(() => (load.isStopping = true));
       await Promise.all([splits, ...["a", "b", "c", "d"].map(count)]);
-      expect(bench.parts().map.current.shards).toHaveLength(3);
-      await expectWholeReplicas(bench);
+      expect(fixture.parts().map.current.shards).toHaveLength(3);
+      await expectWholeReplicas(fixture);
 
-      const isTrimmed = () => bench.replicas().every(({ layout }) => layout?.trim === undefined);
+      const isTrimmed = () => fixture.replicas().every(({ layout }) => layout?.trim === undefined);
       await cluster.until("all are trimmed", isTrimmed);
       const keysOf = (id: string) =>
-        bench
+        fixture
           .parts(id)
           .replicas.replicas()
           .reduce((sum, one) => sum + one.status().keys, 0);
       expect(cluster.nodes.map(keysOf)).toEqual(cluster.nodes.map(() => KEYS.length + 4));
       await Promise.all(cluster.nodes.map((id) => cluster.crash(id)));
       await Promise.all(cluster.nodes.map((id) => cluster.start(id)));
-      await bench.ended();
-      await expectWholeReplicas(bench);
+      await fixture.ended();
+      await expectWholeReplicas(fixture);
     }),
-  4 * PATIENCE_MS,
+  4 * LONG_TIMEOUT_MS,
 );
 
 /** Makes the child's directory behave like a full disk. @returns a function that ends that */
@@ -148,32 +155,32 @@ function refuseClones(disk: MemoryFileSystem): () => void {
 test(
   "a split is cancelled if no majority can clone, and a minority gets snapshots",
   async () => {
-    await using bench = await start();
-    const { cluster, client, diskOf } = bench;
+    await using fixture = await start();
+    const { cluster, client, diskOf } = fixture;
     const [freeOne, freeOther] = ["n2", "n3"].map((id) => refuseClones(diskOf(id)));
-    await bench.begin();
-    await bench.ended();
-    expect(bench.parts().map.current.shards).toHaveLength(1);
-    await client.put("after", "cancelling", { timeoutMs: PATIENCE_MS });
+    await fixture.begin();
+    await fixture.ended();
+    expect(fixture.parts().map.current.shards).toHaveLength(1);
+    await client.put("after", "cancelling", { timeoutMs: LONG_TIMEOUT_MS });
     for (const id of cluster.nodes) {
       const isGone = async () => (await diskOf(id).stat("/data/shards/1")) === undefined;
       await cluster.until("the stray clone is removed", isGone);
     }
 
     freeOne?.();
-    await split(bench, 0);
+    await split(fixture, 0);
     freeOther?.();
-    await bench.ended();
-    await expectWholeReplicas(bench);
+    await fixture.ended();
+    await expectWholeReplicas(fixture);
   },
-  4 * PATIENCE_MS,
+  4 * LONG_TIMEOUT_MS,
 );
 
 test(
   "a power cut of all nodes while they clone ends with a whole cluster",
   async () => {
-    await using bench = await start();
-    const { cluster, diskOf } = bench;
+    await using fixture = await start();
+    const { cluster, diskOf } = fixture;
     const crashed = new Promise((resolve) => {
       diskOf("n1").onOperation = ({ path }) => {
         if (!path.includes("/shards/1/current")) return;
@@ -181,31 +188,31 @@ test(
         queueMicrotask(() => resolve(Promise.all(cluster.nodes.map((id) => cluster.crash(id)))));
       };
     });
-    await Promise.all([bench.begin().catch(() => undefined), crashed]);
+    await Promise.all([fixture.begin().catch(() => undefined), crashed]);
     await Promise.all(cluster.nodes.map((id) => cluster.start(id)));
     // A linearizable read passes only after the unseal.
-    await bench.client.get("key-1000", { timeoutMs: PATIENCE_MS });
-    await bench.ended();
-    await expectWholeReplicas(bench);
+    await fixture.client.get("key-1000", { timeoutMs: LONG_TIMEOUT_MS });
+    await fixture.ended();
+    await expectWholeReplicas(fixture);
   },
-  4 * PATIENCE_MS,
+  4 * LONG_TIMEOUT_MS,
 );
 
 test(
   "a node that was down during two splits catches up with all shards",
   async () => {
-    await using bench = await start();
-    await bench.cluster.crash("n3");
+    await using fixture = await start();
+    await fixture.cluster.crash("n3");
     for (const shard of [0, 1]) {
-      await split(bench, shard);
-      await bench.ended();
+      await split(fixture, shard);
+      await fixture.ended();
     }
-    await bench.cluster.start("n3");
-    await bench.cluster.until(
+    await fixture.cluster.start("n3");
+    await fixture.cluster.until(
       "n3 has all",
-      () => bench.parts("n3").replicas.replicas().length === 3,
+      () => fixture.parts("n3").replicas.replicas().length === 3,
     );
-    await expectWholeReplicas(bench);
+    await expectWholeReplicas(fixture);
   },
-  4 * PATIENCE_MS,
+  4 * LONG_TIMEOUT_MS,
 );

@@ -11,11 +11,11 @@ import { expect, test } from "vitest";
 import {
   consecutiveAddresses,
   dial,
-  patiently,
   startProcess,
   temporaryDirectory,
   titanClient,
   until,
+  withRetries,
 } from "./rig.js";
 
 const BUF = join(
@@ -76,8 +76,8 @@ test.each(MODES)(
     const { token } = await root.access.createToken("app");
     const security = credentials.createSsl(readFileSync(files.tlsCaFile));
     const secure = address.replace("127.0.0.1", "localhost");
-    const stranger = patiently(await dial(secure, service, { security }));
-    const app = patiently(await dial(secure, service, { security, token }));
+    const stranger = withRetries(await dial(secure, service, { security }));
+    const app = withRetries(await dial(secure, service, { security, token }));
     const [put = "", get = "", remove = ""] = ["Put", "Get", "Delete"].map(
       (name) => `${service.split(".")[1]}/${name}`,
     );
@@ -138,12 +138,12 @@ test("nodes in different modes form one cluster, keep their keys apart and say s
   const start = (...args: string[]) =>
     startProcess({ args: [...args, "-data-dir", join(directory, args[1] ?? "")] });
   await start("--compat", "kvstore", "-listen", one).listening();
-  const kvstore = patiently(await dial(one, "kvstore.KVStore"));
+  const kvstore = withRetries(await dial(one, "kvstore.KVStore"));
   await kvstore("KVStore/Put", { key: "k", value });
   const second = start("--compat", "distkv", "-address", other, "-seed-nodes", one);
   await second.listening();
   await until("the warning", async () => second.output.includes("Modes do not share keys"));
-  const distkv = patiently(await dial(other, "distkv.DistKV"));
+  const distkv = withRetries(await dial(other, "distkv.DistKV"));
   expect(await distkv("DistKV/Get", { key: "k" })).toMatchObject({ found: false });
   await distkv("DistKV/Put", { key: "k", value: Buffer.from("other") });
   expect((await kvstore("KVStore/Get", { key: "k" }))["value"].value).toEqual(value);
@@ -172,7 +172,7 @@ test("a call waits for a starting cluster, and a write needs only its own W", as
   await second.listening();
   await second.kill();
   await expect(call("KVStore/Put", { key: "k", value })).rejects.toMatchObject({ code: 14 });
-  const put = await patiently(call)("KVStore/Put", { key: "k", value, consistency_w: 1 });
+  const put = await withRetries(call)("KVStore/Put", { key: "k", value, consistency_w: 1 });
   expect(put).toMatchObject({ status: "SUCCESS" });
   await expect(call("KVStore/Get", { key: "k" })).rejects.toMatchObject({ code: 14 });
 }, 600_000);
@@ -191,11 +191,11 @@ test("with R above the keyspace's W, a write survives the loss of a node", async
   const call = await dial(addresses[0] ?? "", "kvstore.KVStore");
   await nodes[2]?.kill();
   const put = { key: "k", value };
-  expect(await patiently(call)("KVStore/Put", put)).toMatchObject({ status: "SUCCESS" });
+  expect(await withRetries(call)("KVStore/Put", put)).toMatchObject({ status: "SUCCESS" });
   await expect(call("KVStore/Put", { ...put, consistency_r: 3 })).rejects.toMatchObject({
     code: 14,
   });
-  const read = await patiently(call)("KVStore/Get", { key: "k", consistency_r: 2 });
+  const read = await withRetries(call)("KVStore/Get", { key: "k", consistency_r: 2 });
   expect(read["value"].value).toEqual(value);
 }, 600_000);
 

@@ -9,12 +9,12 @@ import {
   dial,
   expectValue,
   type Message,
-  patiently,
   type Start,
   startProcess,
   temporaryDirectory,
   titanClient,
   until,
+  withRetries,
 } from "./rig.js";
 
 interface Node {
@@ -274,7 +274,7 @@ const distkv: System = {
       const { health } = await call("AdminService/GetClusterStatus");
       return health.alive_nodes === 2 && Math.round(health.availability_percentage) === 67;
     });
-    const removal = await patiently(call)("AdminService/RemoveNode", {
+    const removal = await withRetries(call)("AdminService/RemoveNode", {
       node_address: dead.address,
     });
     expect(removal).toEqual({ success: true, error_message: "" });
@@ -312,17 +312,17 @@ describe.each(Object.entries({ "titan-kv": titanKv, kvstore, distkv }))("%s", (_
       }
       const first = await dial(endpoints[0] ?? "", system.service);
       const last = await dial(endpoints.at(-1) ?? "", system.service);
-      await system.exercise(patiently(first), patiently(last), nodes);
+      await system.exercise(withRetries(first), withRetries(last), nodes);
 
       const service = system.service.split(".")[1];
-      await patiently(first)(`${service}/Put`, { key: "before", value: bytes("kept") });
+      await withRetries(first)(`${service}/Put`, { key: "before", value: bytes("kept") });
       const victim = Math.min(1, count - 1);
       await processes[victim]?.kill();
       if (count === 1) {
         processes[0]?.start();
         await processes[0]?.listening();
       }
-      await patiently(last)(`${service}/Put`, { key: "after", value: bytes("served") });
+      await withRetries(last)(`${service}/Put`, { key: "after", value: bytes("served") });
       await expectValue(client, "before", "kept");
       await expectValue(client, "after", "served");
       if (count > 1) await system.afterKill(first, nodes[victim] as Node);

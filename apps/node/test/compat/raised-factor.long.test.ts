@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import {
   consecutiveAddresses,
   dial,
-  patiently,
   startProcess,
   temporaryDirectory,
   titanClient,
   until,
+  withRetries,
 } from "./rig.js";
 
 test("flags for R and W that a raised factor has outgrown give way to majorities", async () => {
@@ -18,7 +18,7 @@ test("flags for R and W that a raised factor has outgrown give way to majorities
   });
   const call = await dial(addresses[0]!, "kvstore.KVStore");
   const request = { key: "k", value: Buffer.from("v") };
-  expect(await patiently(call)("KVStore/Put", request)).toMatchObject({ status: "SUCCESS" });
+  expect(await withRetries(call)("KVStore/Put", request)).toMatchObject({ status: "SUCCESS" });
 
   const client = titanClient({ endpoints: [addresses[0]!], discovery: false });
   await client.alter.replicationFactor(2);
@@ -27,7 +27,7 @@ test("flags for R and W that a raised factor has outgrown give way to majorities
       ({ replicas, move }) => move === undefined && replicas.length === 2,
     ),
   );
-  expect(await patiently(call)("KVStore/Put", request)).toMatchObject({ status: "SUCCESS" });
+  expect(await withRetries(call)("KVStore/Put", request)).toMatchObject({ status: "SUCCESS" });
 
   // With W = 1, this write would be acknowledged, and a read of the other node would miss it.
   await nodes[1]!.kill();

@@ -133,7 +133,7 @@ export async function dial(
 }
 
 /** Repeats a call that found no quorum or leader, as happens on a loaded machine. */
-export function patiently(call: Call): Call {
+export function withRetries(call: Call): Call {
   return async (method, request) => {
     const { response, error }: Message = await until(method, () =>
       call(method, request).then(

@@ -2,18 +2,18 @@ import { expect, test } from "vitest";
 import {
   consecutiveAddresses,
   dial,
-  patiently,
   startProcess,
   temporaryDirectory,
   titanClient,
   until,
+  withRetries,
 } from "./rig.js";
 
 test("a compatibility mode keeps its keys when the shards are split", async () => {
   const [address = ""] = await consecutiveAddresses();
   const flags = `--compat kvstore --node-id n0 --listen ${address} --peers n0=${address} --rf 1 --r 1 --w 1 --shards 2`;
   startProcess({ args: [...flags.split(" "), "--data-dir", temporaryDirectory()] });
-  const call = patiently(await dial(address, "kvstore.KVStore"));
+  const call = withRetries(await dial(address, "kvstore.KVStore"));
   const keys = Array.from({ length: 20 }, (_, at) => `key ${at}`);
   for (const key of keys) await call("KVStore/Put", { key, value: Buffer.from(key) });
 

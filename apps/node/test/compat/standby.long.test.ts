@@ -3,18 +3,18 @@ import { expect, test } from "vitest";
 import {
   consecutiveAddresses,
   dial,
-  patiently,
   startProcess,
   temporaryDirectory,
   titanClient,
   until,
+  withRetries,
 } from "./rig.js";
 
 test("a standby creates its mode's keyspace only once it is promoted", async () => {
   const [address = ""] = await consecutiveAddresses();
   const args = ["--compat", "kvstore", "--listen", address, "--data-dir", temporaryDirectory()];
   startProcess({ args, env: { TITAN_STANDBY: "true" } });
-  const call = patiently(await dial(address, "kvstore.KVStore"));
+  const call = withRetries(await dial(address, "kvstore.KVStore"));
   const put = () => call("KVStore/Put", { key: "k", value: Buffer.from("v") });
   // A call is answered only after the mode has been prepared.
   expect(await put().then(JSON.stringify, String)).toMatch(/standby/);

@@ -12,7 +12,7 @@ import { unpackRelease } from "../support/released-data.js";
 
 const MARKER = "very-secret";
 const [OLD, NEW] = [randomBytes(32).toString("hex"), randomBytes(32).toString("hex")];
-const PATIENT = { timeout: 120_000, interval: 200 };
+const LONG_TIMEOUT = { timeout: 120_000, interval: 200 };
 
 async function withKeys(nodes: TestNodes, ...keys: string[]): Promise<NodeOptions> {
   const encryptionKeyFile = nodes.dataDir("keys");
@@ -46,31 +46,34 @@ async function visit(nodes: TestNodes, options: NodeOptions): Promise<number> {
   return value;
 }
 
-test("an older release's data gets encrypted, needs its key, and takes a new one", PATIENT, () =>
-  withNodes(async (nodes) => {
-    const directory = nodes.dataDir("n1");
-    await unpackRelease("e77ed7d", "killed", directory);
-    await visit(nodes, {});
-    expect(await leaksIn(directory)).toMatch(/\.wal.*history.*store-/);
+test(
+  "an older release's data gets encrypted, needs its key, and takes a new one",
+  LONG_TIMEOUT,
+  () =>
+    withNodes(async (nodes) => {
+      const directory = nodes.dataDir("n1");
+      await unpackRelease("e77ed7d", "killed", directory);
+      await visit(nodes, {});
+      expect(await leaksIn(directory)).toMatch(/\.wal.*history.*store-/);
 
-    expect(await visit(nodes, await withKeys(nodes, OLD))).toBe(2);
-    expect(await leaksIn(directory)).toBe("");
-    // Release e77ed7d refuses this layout.
-    expect(await readFile(join(directory, "node.json"), "utf8")).toContain('"format":3');
+      expect(await visit(nodes, await withKeys(nodes, OLD))).toBe(2);
+      expect(await leaksIn(directory)).toBe("");
+      // Release e77ed7d refuses this layout.
+      expect(await readFile(join(directory, "node.json"), "utf8")).toContain('"format":3');
 
-    const before = await filesOf(directory);
-    await expect(visit(nodes, {})).rejects.toThrow("start the node with --encryption-key-file");
-    await expect(visit(nodes, await withKeys(nodes, NEW))).rejects.toThrow("which has only key");
-    expect(await filesOf(directory)).toEqual(before);
+      const before = await filesOf(directory);
+      await expect(visit(nodes, {})).rejects.toThrow("start the node with --encryption-key-file");
+      await expect(visit(nodes, await withKeys(nodes, NEW))).rejects.toThrow("which has only key");
+      expect(await filesOf(directory)).toEqual(before);
 
-    expect(await visit(nodes, await withKeys(nodes, NEW, OLD))).toBe(3);
-    const node = await nodes.start({ nodeId: "n1", ...(await withKeys(nodes, NEW)) });
-    await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
-    expect(await client.getMany([MARKER, "key-299"])).toEqual(["3", "value 299"]);
-  }),
+      expect(await visit(nodes, await withKeys(nodes, NEW, OLD))).toBe(3);
+      const node = await nodes.start({ nodeId: "n1", ...(await withKeys(nodes, NEW)) });
+      await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
+      expect(await client.getMany([MARKER, "key-299"])).toEqual(["3", "value 299"]);
+    }),
 );
 
-test("encryption that is interrupted at any step goes on at the next start", PATIENT, () =>
+test("encryption that is interrupted at any step goes on at the next start", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     await visit(nodes, {});
     const options = await withKeys(nodes, OLD);
@@ -88,7 +91,7 @@ test("encryption that is interrupted at any step goes on at the next start", PAT
   }),
 );
 
-test("checkpoints leave nothing in the clear, and take a new key", PATIENT, () =>
+test("checkpoints leave nothing in the clear, and take a new key", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const directory = nodes.dataDir("n1");
     const options = await withKeys(nodes, OLD);
@@ -107,7 +110,7 @@ test("checkpoints leave nothing in the clear, and take a new key", PATIENT, () =
   }),
 );
 
-test("a snapshot from a node without encryption ends up encrypted", PATIENT, () =>
+test("a snapshot from a node without encryption ends up encrypted", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const first = await nodes.start({ nodeId: "n1", shards: 1, compression: "deflate" });
     await using client = new TitanClient({ endpoints: [first.address], timeoutMs: 60_000 });
@@ -116,20 +119,22 @@ test("a snapshot from a node without encryption ends up encrypted", PATIENT, () 
     await Promise.all(Array.from({ length: 5_100 }, () => client.put("filler", "")));
     for (let count = 0; count < 68; count += 1) await client.put("filler", "x".repeat(1_000_000));
     const { replicas, reports } = partsOf(first).cluster;
-    await expect.poll(() => replicas.replica(0)?.status().liveBytes, PATIENT).toBeLessThan(100_000);
+    await expect
+      .poll(() => replicas.replica(0)?.status().liveBytes, LONG_TIMEOUT)
+      .toBeLessThan(100_000);
 
     const joining = { nodeId: "n2", join: [first.address] };
     const second = await nodes.start({ ...joining, ...(await withKeys(nodes, OLD)) });
     const keyCount = (node = second) => partsOf(node).cluster.replicas.replica(0)?.status().keys;
-    await expect.poll(keyCount, PATIENT).toBe(2);
+    await expect.poll(keyCount, LONG_TIMEOUT).toBe(2);
     const troubles = async () => (await reports.all()).get(1)?.troubles.join();
-    await expect.poll(troubles, PATIENT).toContain("lacks the encryption key of node n2");
+    await expect.poll(troubles, LONG_TIMEOUT).toContain("lacks the encryption key of node n2");
     await second.close();
     expect(await readdir(join(nodes.dataDir("n2"), "shards", "0"))).toContain("store-2");
     expect(await leaksIn(nodes.dataDir("n2"))).toBe("");
 
     const rotated = await nodes.start({ ...joining, ...(await withKeys(nodes, NEW, OLD)) });
     expect(await client.get(MARKER)).toBe(MARKER);
-    await expect.poll(() => keyCount(rotated), PATIENT).toBe(2);
+    await expect.poll(() => keyCount(rotated), LONG_TIMEOUT).toBe(2);
   }),
 );

@@ -57,14 +57,14 @@ async function split({ faults }: Trial, client: TitanClient, target: number, kil
 }
 
 async function run(trial: Trial, Released: typeof TitanClient): Promise<void> {
-  const { cluster, dice } = trial;
+  const { cluster, random } = trial;
   const options = { exactlyOnce: true, timeoutMs: 120_000 };
   const [today, released] = [trial.connect(options), trial.connect(options, undefined, Released)];
   const workloads = Object.entries({ today, released }).map(
     ([name, client]) => new Workload(client, name, Math.ceil(flags.keys / 2)),
   );
   await Promise.all([...workloads.map((one) => one.watch()), openAccounts(today)]);
-  const steps = workloads.flatMap((one) => one.steps(dice));
+  const steps = workloads.flatMap((one) => one.steps(random));
   for (const { nodes, shards, keyShare, kills } of STAGES) {
     const grow = async (): Promise<void> => {
       for (const workload of workloads) workload.transfers = 0;

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
 import { Ledger } from "@titan/testkit/history";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import { assertLedger, type Change, follow, increment, type Step } from "../harness/load.js";
 import { fail, hasFailed } from "../harness/suite.js";
 import { transfer } from "../support/accounts.js";
@@ -62,13 +62,13 @@ export class Workload {
   }
 
   /** One loop of increments, and two of transfers. */
-  steps(dice: Dice): Step[] {
+  steps(random: TestRandom): Step[] {
     const count = async (): Promise<void> => {
       const key = `${this.#prefix}count/${this.#increments++ % COUNTERS}`;
       await increment(this.#client, key, this.#counts);
     };
     const pay = async (): Promise<void> => {
-      if (await transfer(this.#client, dice.nextInt(2 ** 20))) this.transfers += 1;
+      if (await transfer(this.#client, random.nextInt(2 ** 20))) this.transfers += 1;
     };
     return [count, pay, pay].map((step) => () => step().then(() => sleep(PAUSE_MS)));
   }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isClientError, type TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
 import type { Caller, Result } from "@titan/testkit/transactions";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import { count, fail } from "./suite.js";
 
 /** Kills and partitions explain no other error. */
@@ -28,21 +28,21 @@ export async function attempt<Answer>(
 }
 
 /** Lets a real client run the workloads of the simulator. */
-export function callerOf(name: string, client: TitanClient, dice: Dice): Caller {
+export function callerOf(name: string, client: TitanClient, random: TestRandom): Caller {
   let values = 0;
   return {
     name,
-    dice,
+    random,
     get nowMs() {
       return performance.now();
     },
     unique: () => `${name}.${++values}`,
     sleep: (ms) => sleep(ms),
     call(_what, call) {
-      const timeoutMs = dice.pick([5 + dice.nextInt(100), 1_000, 2_000, 5_000, 5_000]);
+      const timeoutMs = random.pick([5 + random.nextInt(100), 1_000, 2_000, 5_000, 5_000]);
       return attempt(call(client, { timeoutMs }));
     },
-    async insist(what, call) {
+    async retryUntilOk(what, call) {
       const probe = async () => ({ answer: await call(client) });
       return (await waitUntil(probe, { what, timeoutMs: 60_000 })).answer;
     },

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterNode, ProcessCluster } from "@titan/testkit";
 import { sample } from "@titan/testkit/transactions";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import { count, within } from "./suite.js";
 
 const MIN_CALM_MS = 200;
@@ -16,9 +16,9 @@ type Fault = readonly [name: string, weight: number, inject: () => unknown];
 
 export class Faults {
   readonly #cluster: ProcessCluster;
-  readonly #dice: Dice;
+  readonly #random: TestRandom;
   /** Each of these ends by itself. */
-  readonly #random: readonly Fault[] = [
+  readonly #transient: readonly Fault[] = [
     ["kill -9", 5, () => this.#restart([this.victim()])],
     ["kill -9 of a majority", 2, () => this.#restart(this.#majority())],
     ["kill -9 of all", 1, () => this.#restart(this.#cluster.nodes)],
@@ -34,20 +34,20 @@ export class Faults {
     ],
     ["pair parted", 2, () => this.#disturb((one, other) => this.#network.part([one], [other]), 1)],
     ["slow links", 1, () => this.#disturb((one, other) => this.#slow(one, other))],
-    ["connections reset", 2, () => this.#network.sever(this.#dice.pick(this.#places))],
+    ["connections reset", 2, () => this.#network.sever(this.#random.pick(this.#places))],
   ];
 
-  constructor(cluster: ProcessCluster, dice: Dice) {
+  constructor(cluster: ProcessCluster, random: TestRandom) {
     this.#cluster = cluster;
-    this.#dice = dice;
+    this.#random = random;
   }
 
   victim(): ClusterNode {
-    return this.#dice.pick(this.#cluster.nodes);
+    return this.#random.pick(this.#cluster.nodes);
   }
 
   /** Cuts a node off from the others until `heal`. */
-  isolate(place = this.#dice.pick(this.#places)): void {
+  isolate(place = this.#random.pick(this.#places)): void {
     this.#network.part([place], this.#places.toSpliced(place, 1));
   }
 
@@ -75,12 +75,12 @@ export class Faults {
    * a slow machine from spending the whole run with its nodes down.
    */
   async random(forMs: number, burstMs = forMs): Promise<void> {
-    const lots = this.#random.flatMap((fault) => Array.from({ length: fault[1] }, () => fault));
+    const lots = this.#transient.flatMap((fault) => Array.from({ length: fault[1] }, () => fault));
     for (const endMs = performance.now() + forMs; performance.now() < endMs; ) {
       const burstEndMs = Math.min(endMs, performance.now() + burstMs);
       while (performance.now() < burstEndMs) {
         await this.#wait(MIN_CALM_MS, MAX_CALM_MS);
-        const [name, , inject] = this.#dice.pick(lots);
+        const [name, , inject] = this.#random.pick(lots);
         count(`fault: ${name}`);
         await inject();
       }
@@ -98,7 +98,7 @@ export class Faults {
 
   #majority(): readonly ClusterNode[] {
     const { nodes } = this.#cluster;
-    return sample(this.#dice, nodes, Math.floor(nodes.length / 2) + 1);
+    return sample(this.#random, nodes, Math.floor(nodes.length / 2) + 1);
   }
 
   async #restart(victims: readonly ClusterNode[]): Promise<void> {
@@ -106,7 +106,7 @@ export class Faults {
     await this.#wait(0, MAX_DOWN_MS);
     for (const { process } of victims) process.start();
     // The next fault often strikes during the recovery.
-    if (this.#dice.chance(0.7)) await this.#wait(0, MAX_DOWN_MS);
+    if (this.#random.chance(0.7)) await this.#wait(0, MAX_DOWN_MS);
   }
 
   async #stopGently({ process }: ClusterNode): Promise<void> {
@@ -122,18 +122,18 @@ export class Faults {
 
   /** Disturbs the links between one node and some of its peers for a while. */
   async #disturb(link: (one: number, other: number) => void, peers = this.#places.length - 1) {
-    const [one, ...others] = sample(this.#dice, this.#places, 1 + peers);
+    const [one, ...others] = sample(this.#random, this.#places, 1 + peers);
     for (const other of others) link(one!, other);
     await this.#wait(MIN_CALM_MS, MAX_TROUBLE_MS);
     this.#network.heal();
   }
 
   #slow(one: number, other: number): void {
-    this.#network.delay(one, other, this.#dice.nextInt(MAX_DELAY_MS));
-    this.#network.delay(other, one, this.#dice.nextInt(MAX_DELAY_MS));
+    this.#network.delay(one, other, this.#random.nextInt(MAX_DELAY_MS));
+    this.#network.delay(other, one, this.#random.nextInt(MAX_DELAY_MS));
   }
 
   #wait(leastMs: number, mostMs: number): Promise<void> {
-    return sleep(this.#dice.between(leastMs, mostMs));
+    return sleep(this.#random.between(leastMs, mostMs));
   }
 }

@@ -8,7 +8,7 @@ import {
   waitUntil,
   withTemporaryDirectory,
 } from "@titan/testkit";
-import { Dice } from "@titan/testkit/world";
+import { TestRandom } from "@titan/testkit/world";
 import { Faults } from "./faults.js";
 import { type Step, underLoad } from "./load.js";
 import { fail, runSuite, SERVER, say } from "./suite.js";
@@ -45,7 +45,7 @@ type Options = Omit<ClientOptions<"string", "string">, "endpoints">;
 export class Trial {
   readonly cluster: ProcessCluster;
   /** For workloads. The faults have their own, so that timing does not change them. */
-  readonly dice: Dice;
+  readonly random: TestRandom;
   readonly faults: Faults;
   /** Nodes that were told to leave, and so may exit by themselves. */
   readonly leavers = new Set<ClusterNode>();
@@ -53,8 +53,8 @@ export class Trial {
 
   constructor(cluster: ProcessCluster, seed: number) {
     this.cluster = cluster;
-    this.dice = new Dice(seed);
-    this.faults = new Faults(cluster, this.dice.fork());
+    this.random = new TestRandom(seed);
+    this.faults = new Faults(cluster, this.random.fork());
   }
 
   /** A client of all current nodes, which is closed with the trial. */
@@ -84,7 +84,7 @@ export class Trial {
     const loops = workloads.flatMap(({ steps, maxPauseMs }) =>
       steps.map((step) => async (round: number) => {
         await step(round);
-        if (maxPauseMs !== undefined) await sleep(this.dice.nextInt(maxPauseMs));
+        if (maxPauseMs !== undefined) await sleep(this.random.nextInt(maxPauseMs));
       }),
     );
     await underLoad(loops, faults);

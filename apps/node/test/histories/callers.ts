@@ -1,14 +1,14 @@
 /** The clients that the workloads share, with and without `exactlyOnce`. */
 import type { TitanClient } from "@titan/client";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import { fail, say } from "../harness/suite.js";
 import type { Trial } from "../harness/trial.js";
 
-export const PATIENT_MS = 120_000;
+export const LONG_TIMEOUT_MS = 120_000;
 export const MAX_PAUSE_MS = 200;
 
 export interface Callers {
-  readonly dice: Dice;
+  readonly random: TestRandom;
   /** The first finds the leaders, and each other one stays with a node. */
   readonly plain: readonly TitanClient[];
   readonly pick: (exactlyOnce: boolean) => TitanClient;
@@ -21,9 +21,9 @@ export function connectCallers(trial: Trial): Callers {
   ];
   const plain = connect({ exactlyOnce: false, timeoutMs: 3_000 });
   // These outlast the faults, so that few unknown outcomes can excuse a loss.
-  const once = connect({ exactlyOnce: true, timeoutMs: PATIENT_MS });
-  const { dice } = trial;
-  return { dice, plain, pick: (exactlyOnce) => dice.pick(exactlyOnce ? once : plain) };
+  const once = connect({ exactlyOnce: true, timeoutMs: LONG_TIMEOUT_MS });
+  const { random } = trial;
+  return { random, plain, pick: (exactlyOnce) => random.pick(exactlyOnce ? once : plain) };
 }
 
 export function report(workload: string, summary: string, findings: readonly string[]): void {

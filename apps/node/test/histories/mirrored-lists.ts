@@ -5,8 +5,8 @@ import { attempt } from "../harness/calls.js";
 import { scanAll } from "../harness/load.js";
 import { fail } from "../harness/suite.js";
 import type { Workload } from "../harness/trial.js";
-import { type Callers, MAX_PAUSE_MS, PATIENT_MS, report } from "./callers.js";
-import { type Append, judgeMirror, judgeUpdates } from "./judges.js";
+import { type Callers, LONG_TIMEOUT_MS, MAX_PAUSE_MS, report } from "./callers.js";
+import { type Append, checkMirror, checkUpdates } from "./checkers.js";
 
 const PREFIX = "mirrored/";
 const UPDATERS = 4;
@@ -47,7 +47,7 @@ function createList(callers: Callers, exactlyOnce: boolean): List {
     maxPauseMs: MAX_PAUSE_MS,
     async verify() {
       const stored = parseList(await callers.pick(true).get(key));
-      const findings = judgeUpdates(appends, stored);
+      const findings = checkUpdates(appends, stored);
       if (stored.length === 0) findings.push("nothing was updated");
       report(`update ${key}`, `${stored.length} of ${appends.length} stored`, findings);
     },
@@ -60,8 +60,8 @@ async function openMirror(
   client: TitanClient,
   list: List,
 ): Promise<Workload> {
-  const { dice } = callers;
-  const mirror = await client.mirror({ prefix: PREFIX, timeoutMs: PATIENT_MS, onError: fail });
+  const { random } = callers;
+  const mirror = await client.mirror({ prefix: PREFIX, timeoutMs: LONG_TIMEOUT_MS, onError: fail });
   const heard = new Map<string, string>();
   mirror.onChange(({ type, key, value }) =>
     type === "put" ? heard.set(key, value) : heard.delete(key),
@@ -75,17 +75,17 @@ async function openMirror(
   }
 
   async function churn(): Promise<void> {
-    const key = `${PREFIX}${dice.nextInt(CHURN_KEYS)}`;
+    const key = `${PREFIX}${random.nextInt(CHURN_KEYS)}`;
     const writer = callers.pick(false);
-    const ttlMs = dice.chance(0.3) ? TTL_MS : undefined;
-    if (dice.chance(0.3)) await attempt(writer.delete(key));
-    else await attempt(writer.put(key, String(dice.nextInt(2 ** 30)), { ttlMs }));
+    const ttlMs = random.chance(0.3) ? TTL_MS : undefined;
+    if (random.chance(0.3)) await attempt(writer.delete(key));
+    else await attempt(writer.put(key, String(random.nextInt(2 ** 30)), { ttlMs }));
   }
 
   async function compare(): Promise<string[]> {
-    await mirror.sync({ timeoutMs: PATIENT_MS });
+    await mirror.sync({ timeoutMs: LONG_TIMEOUT_MS });
     const stored = new Map(await scanAll(callers.pick(true), PREFIX));
-    return judgeMirror({ contents: mirror, heard, reads }, stored);
+    return checkMirror({ contents: mirror, heard, reads }, stored);
   }
 
   return {

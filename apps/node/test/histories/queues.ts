@@ -5,7 +5,7 @@ import { scanAll } from "../harness/load.js";
 import { fail } from "../harness/suite.js";
 import type { Workload } from "../harness/trial.js";
 import { type Callers, MAX_PAUSE_MS, report } from "./callers.js";
-import { judgeQueue, type QueueHistory } from "./judges.js";
+import { checkQueue, type QueueHistory } from "./checkers.js";
 
 const HOLD_MS = 4_000;
 const ABANDONED_SHARE = 0.25;
@@ -27,7 +27,7 @@ function createQueue(
   kind: { prefix: string; holdMs: number | undefined; exactlyOnce: boolean },
 ): Workload {
   const { prefix, holdMs, exactlyOnce } = kind;
-  const { dice } = callers;
+  const { random } = callers;
   const history: QueueHistory = { holdMs, puts: new Map(), takes: [], deletes: [] };
 
   async function produce(): Promise<void> {
@@ -60,14 +60,14 @@ function createQueue(
     return (await left()).length === 0;
   }
 
-  const take = () => consume(1 + dice.nextInt(3), dice.chance(ABANDONED_SHARE));
+  const take = () => consume(1 + random.nextInt(3), random.chance(ABANDONED_SHARE));
   return {
     steps: [produce, take, take],
     maxPauseMs: MAX_PAUSE_MS,
     async verify() {
       // The judge names the keys that are left after a timeout.
       await waitUntil(drain, { what: "an empty queue", timeoutMs: DRAIN_MS }).catch(() => false);
-      const findings = judgeQueue(history, await left());
+      const findings = checkQueue(history, await left());
       const keys = history.takes.flatMap((one) => one.keys);
       const { size } = new Set(keys);
       if (size === 0) findings.push("nothing was taken");

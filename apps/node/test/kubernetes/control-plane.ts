@@ -12,7 +12,7 @@ import { say } from "../harness/suite.js";
 import { run } from "../support/programs.js";
 
 export const NAMESPACE = "titan";
-export const PATIENCE_MS = 600_000;
+export const LONG_TIMEOUT_MS = 600_000;
 const SERVER = "https://127.0.0.1:6443";
 const ETCD = "http://127.0.0.1:2379";
 const CONTROLLERS = "statefulset,job,serviceaccount,pvc-protection,disruption,garbagecollector";
@@ -88,7 +88,7 @@ export class ControlPlane {
   }
 
   helm(args: readonly string[], values?: object): Promise<string> {
-    const flags = ["--kubeconfig", this.#kubeconfig, `--timeout=${PATIENCE_MS}ms`];
+    const flags = ["--kubeconfig", this.#kubeconfig, `--timeout=${LONG_TIMEOUT_MS}ms`];
     if (values !== undefined) flags.push("--values=-");
     return run(["helm", ...args, ...flags], { home: this.#home, input: JSON.stringify(values) });
   }
@@ -112,5 +112,5 @@ export function until<Found>(
   what: string,
   probe: () => Promise<Found | undefined | false> | Found | undefined | false,
 ): Promise<Found> {
-  return waitUntil(probe, { what, timeoutMs: PATIENCE_MS });
+  return waitUntil(probe, { what, timeoutMs: LONG_TIMEOUT_MS });
 }

@@ -10,7 +10,7 @@ import { TitanClient } from "@titan/client";
 import { freeAddresses, waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { Ledger } from "@titan/testkit/history";
 import { sample } from "@titan/testkit/transactions";
-import { Dice } from "@titan/testkit/world";
+import { TestRandom } from "@titan/testkit/world";
 import { assertLedger } from "../harness/load.js";
 import { readFlags, runSuite, SERVER, say } from "../harness/suite.js";
 import { type Ending, Host } from "./host.js";
@@ -24,14 +24,14 @@ const flags = readFlags({
 const FOUNDERS = 3;
 const MAX_NODES = 5;
 const KEYS_PER_ROUND = 20;
-const PATIENCE_MS = 180_000;
+const LONG_TIMEOUT_MS = 180_000;
 /** Half of what containers are given. */
 const SLOW_STOP_MS = 5_000;
 /** Of containers in a hosts file: founders, and nodes that join later. */
 const MAX_HOSTS = 200;
 
-const dice = new Dice(flags.seed);
-const shuffled = (hosts: readonly Host[]): Host[] => sample(dice, hosts, hosts.length);
+const random = new TestRandom(flags.seed);
+const shuffled = (hosts: readonly Host[]): Host[] => sample(random, hosts, hosts.length);
 
 class Lifecycle {
   readonly #directory: string;
@@ -61,11 +61,11 @@ class Lifecycle {
     for (let round = 1; round <= flags.rounds; round += 1) {
       await this.#write(round);
       const change = await this.#change();
-      await pause(dice.nextInt(3_000));
+      await pause(random.nextInt(3_000));
       const stop = await this.#stopAll();
       for (const host of shuffled(this.#hosts)) {
         host.start();
-        await pause(dice.nextInt(2) * dice.nextInt(1_000));
+        await pause(random.nextInt(2) * random.nextInt(1_000));
       }
       await this.#check();
       say(`round ${round}: ${change}; ${stop}; ${this.#hosts.length} nodes are back`);
@@ -113,13 +113,13 @@ class Lifecycle {
 
   #client(): TitanClient {
     const endpoints = this.#hosts.map(({ address }) => address);
-    return new TitanClient({ endpoints, timeoutMs: PATIENCE_MS });
+    return new TitanClient({ endpoints, timeoutMs: LONG_TIMEOUT_MS });
   }
 
   async #write(round: number): Promise<void> {
     await using client = this.#client();
     for (let at = 0; at < KEYS_PER_ROUND; at += 1) {
-      const [key, value] = [`key-${dice.nextInt(500)}`, `${round}/${at}`];
+      const [key, value] = [`key-${random.nextInt(500)}`, `${round}/${at}`];
       await client.put(key, value, { retryUnknown: true });
       this.#written.record(key, value);
     }
@@ -127,7 +127,7 @@ class Lifecycle {
 
   /** Begins a change of the members, and does not wait for it. */
   async #change(): Promise<string> {
-    const kind = dice.nextInt(3);
+    const kind = random.nextInt(3);
     if (kind === 0 && this.#hosts.length < MAX_NODES) {
       const seeds = this.#hosts.map(({ address }) => address).join(",");
       const host = this.#add(["--join", seeds], await freePorts(2));
@@ -145,10 +145,10 @@ class Lifecycle {
   }
 
   async #stopAll(): Promise<string> {
-    const isKill = dice.nextInt(4) === 0;
+    const isKill = random.nextInt(4) === 0;
     const beganMs = performance.now();
     const endings = shuffled(this.#hosts).map(async (host) => {
-      await pause(dice.nextInt(2) * dice.nextInt(1_500));
+      await pause(random.nextInt(2) * random.nextInt(1_500));
       host.signal(isKill ? "SIGKILL" : "SIGTERM");
       const askedMs = performance.now();
       const ending = await host.ended;
@@ -173,7 +173,7 @@ class Lifecycle {
       });
       await waitUntil(async () => host.serves || host.hasLeft || ending !== undefined, {
         what,
-        timeoutMs: PATIENCE_MS,
+        timeoutMs: LONG_TIMEOUT_MS,
       });
       if (ending !== undefined && !host.hasLeft)
         throw new Error(`${host.id} ended with ${ending.status}: ${ending.last}`);
@@ -181,7 +181,7 @@ class Lifecycle {
     for (const host of this.#hosts.filter(({ hasLeft }) => hasLeft)) host.signal("SIGTERM");
     this.#hosts = this.#hosts.filter(({ hasLeft }) => !hasLeft);
     for (const { id, address } of this.#staying) {
-      await using client = new TitanClient({ endpoints: [address], timeoutMs: PATIENCE_MS });
+      await using client = new TitanClient({ endpoints: [address], timeoutMs: LONG_TIMEOUT_MS });
       const { cluster } = await client.status();
       this.#clusterId ??= cluster?.clusterId;
       if (cluster !== undefined && cluster.clusterId !== this.#clusterId)

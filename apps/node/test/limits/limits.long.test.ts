@@ -8,7 +8,7 @@ import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
 import { withNode } from "../support/test-node.js";
 
-const PATIENT = { timeout: 120_000 };
+const LONG_TIMEOUT = { timeout: 120_000 };
 
 function clientOf(address: string, maxAttempts = 1_000) {
   return new TitanClient({ endpoints: [address], timeoutMs: 60_000, retry: { maxAttempts } });
@@ -21,7 +21,7 @@ function reasonOf(call: Promise<unknown>): Promise<string | undefined> {
   );
 }
 
-test("a quota counts an older release's data, and refuses only what adds to it", PATIENT, () =>
+test("a quota counts an older release's data, and refuses only what adds to it", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     await unpackRelease("e77ed7d", "stopped", nodes.dataDir("n1"));
     const node = await nodes.start({ nodeId: "n1" });
@@ -47,7 +47,7 @@ test("a quota counts an older release's data, and refuses only what adds to it",
     await client.put("another keyspace", "is not limited");
     await sessions.delete("bob");
     await sessions.put("eve", "", { ttlMs: 1 });
-    await expect.poll(usage, PATIENT).toMatchObject({ usedKeys: 1, usedBytes: 12 });
+    await expect.poll(usage, LONG_TIMEOUT).toMatchObject({ usedKeys: 1, usedBytes: 12 });
 
     await client.quotas.set("sessions", { maxRate: 2 });
     await using impatient = clientOf(node.address, 1);
@@ -63,7 +63,7 @@ test("a quota counts an older release's data, and refuses only what adds to it",
   }),
 );
 
-test("a quota covers the shards of other nodes, and outlasts a crash", PATIENT, async () => {
+test("a quota covers the shards of other nodes, and outlasts a crash", LONG_TIMEOUT, async () => {
   await using cluster = await TestCluster.start({ nodes: 2, replicationFactor: 1 });
   await using client = clientOf(cluster.endpoint("n1"));
   await client.quotas.set("default", { maxKeys: 20 });
@@ -72,11 +72,11 @@ test("a quota covers the shards of other nodes, and outlasts a crash", PATIENT, 
   await cluster.start("n2");
   const known = () => cluster.nodes.map((id) => partsOf(cluster.node(id)).cluster.quotas.list()[0]);
   const full = { usedKeys: 20, isCounted: true };
-  await expect.poll(known, PATIENT).toMatchObject([full, full]);
+  await expect.poll(known, LONG_TIMEOUT).toMatchObject([full, full]);
   for (const key of "abcdefgh") expect(await reasonOf(client.put(key, ""))).toBe("QUOTA_EXCEEDED");
 });
 
-test("a client that floods a node does not get another client refused", PATIENT, () =>
+test("a client that floods a node does not get another client refused", LONG_TIMEOUT, () =>
   withNode(
     async ({ node }) => {
       await using noisy = clientOf(node.address, 1);
@@ -91,7 +91,7 @@ test("a client that floods a node does not get another client refused", PATIENT,
   ),
 );
 
-test("puts stop while a majority is short of disk space, and deletes go on", PATIENT, () =>
+test("puts stop while a majority is short of disk space, and deletes go on", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(["n1", "n2", "n3"]))];
     const low = new Set(["n2", "n3"]);
@@ -103,18 +103,18 @@ test("puts stop while a majority is short of disk space, and deletes go on", PAT
     await Promise.all(starts);
     await using client = clientOf(peers[0]?.grpcAddr ?? "");
     const put = () => client.put("key", "value").catch((error: unknown) => error);
-    await expect.poll(put, PATIENT).toMatchObject({
+    await expect.poll(put, LONG_TIMEOUT).toMatchObject({
       reason: "DISK_FULL",
       outcome: "not-applied",
       message: expect.stringContaining("2 of the 3 nodes"),
     });
     await client.delete("key");
     low.delete("n2");
-    await expect.poll(put, PATIENT).toHaveProperty("revision");
+    await expect.poll(put, LONG_TIMEOUT).toHaveProperty("revision");
   }),
 );
 
-test("nodes 600 ms apart serve with longer timeouts, even if those differ", PATIENT, () =>
+test("nodes 600 ms apart serve with longer timeouts, even if those differ", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const real = await nodes.peers(["n1", "n2", "n3"]);
     const weather = () => ({ isBlocked: false, delayMs: 300 });

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { withNode } from "../support/test-node.js";
 
-const PATIENT = { timeout: 120_000 };
+const LONG_TIMEOUT = { timeout: 120_000 };
 type Keyspace = ReturnType<TitanClient["keyspace"]>;
 type Write = (db: Keyspace, key: string) => Promise<unknown>;
 
@@ -24,7 +24,7 @@ describe.each([
   { nodes: 1, replicationFactor: 1, overshoot: 0 },
   { nodes: 3, replicationFactor: 1, overshoot: 5 },
   { nodes: 3, replicationFactor: 3, overshoot: 5 },
-])("$nodes nodes, $replicationFactor replicas", PATIENT, ({ overshoot, ...shape }) => {
+])("$nodes nodes, $replicationFactor replicas", LONG_TIMEOUT, ({ overshoot, ...shape }) => {
   let cluster: TestCluster;
   let clients: TitanClient[];
   beforeAll(async () => {
@@ -33,11 +33,11 @@ describe.each([
     clients = cluster.nodes.map(
       (id) => new TitanClient({ endpoints: [cluster.endpoint(id)], timeoutMs: 60_000 }),
     );
-  }, PATIENT.timeout);
+  }, LONG_TIMEOUT.timeout);
   afterAll(async () => {
     await Promise.all(clients.map((client) => client.close()));
     await cluster[Symbol.asyncDispose]();
-  }, PATIENT.timeout);
+  }, LONG_TIMEOUT.timeout);
 
   async function limited(name: string, quota: { maxKeys?: number; maxBytes?: number }) {
     const admin = clients[0]!;
@@ -90,8 +90,8 @@ describe.each([
     );
     expect(await burst(100, (one) => one.increment("hits"))).toBe(100);
     await db.put("brief", "", { ttlMs: 1 });
-    await expect.poll(() => db.get("brief"), PATIENT).toBeUndefined();
-    await expect.poll(() => burst(5, (one, key) => one.put(key, "")), PATIENT).toBe(1);
+    await expect.poll(() => db.get("brief"), LONG_TIMEOUT).toBeUndefined();
+    await expect.poll(() => burst(5, (one, key) => one.put(key, "")), LONG_TIMEOUT).toBe(1);
   });
 
   test("a delete does not overtake a put that waits for room", async () => {
@@ -101,7 +101,7 @@ describe.each([
   });
 });
 
-test("status reports the memory of few keys, and of none", PATIENT, () =>
+test("status reports the memory of few keys, and of none", LONG_TIMEOUT, () =>
   withNode(async ({ node }) => {
     await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
     const kilobytes = async () => ((await node.status()).store?.keyMemoryBytes ?? 0) / 1000;

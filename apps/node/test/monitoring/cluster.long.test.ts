@@ -14,7 +14,7 @@ import { partsOf } from "../../src/wiring/running-node.js";
 import { needPromtool, promtool } from "./support/deployed.js";
 import { recordedLog } from "./support/recorded-log.js";
 
-const PATIENT = { timeout: 30_000 };
+const LONG_TIMEOUT = { timeout: 30_000 };
 const exporter = new InMemorySpanExporter();
 const { logger, lines } = recordedLog();
 let cluster: TestCluster;
@@ -77,7 +77,7 @@ test.each([true, false])(
       count(/^put > titan.put > peer.call > titan.peer.propose > raft.propose > store.apply$/),
     ).toBe(2);
     expect(count(/^get > titan.get > .*store.read$/)).toBe(2);
-    await expect.poll(() => count(/^scan > titan.scan > .*store.read$/), PATIENT).toBe(1);
+    await expect.poll(() => count(/^scan > titan.scan > .*store.read$/), LONG_TIMEOUT).toBe(1);
     const attributes = exporter.getFinishedSpans().map((span) => span.attributes);
     expect(JSON.stringify([attributes, lines, await scrape()])).not.toContain("secret-");
   },
@@ -100,10 +100,10 @@ test("calls are counted by method and code, and watches while they are open", as
   await expect(client.increment("text")).rejects.toMatchObject({ reason: "NOT_A_COUNTER" });
   const watch = client.watch({ key: "text" })[Symbol.asyncIterator]();
   const first = watch.next();
-  await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 1\n");
+  await expect.poll(scrape, LONG_TIMEOUT).toContain("\ntitan_watches 1\n");
   await client.close();
   await first.catch(() => undefined);
-  await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 0\n");
+  await expect.poll(scrape, LONG_TIMEOUT).toContain("\ntitan_watches 0\n");
   const page = await scrape();
   expect(page).toContain('titan_calls_total{method="increment",code="OK"} 1\n');
   expect(page).toContain('titan_calls_total{method="increment",code="NOT_A_COUNTER"} 1\n');
@@ -118,7 +118,7 @@ test("a watch is traced from the SDK, and leaving it is no error", async () => {
   await using watch = client.watch({ key: "watched" });
   await watch.next();
   await watch.return?.();
-  await expect.poll(paths, PATIENT).toContain("watch > titan.watch");
+  await expect.poll(paths, LONG_TIMEOUT).toContain("watch > titan.watch");
   const spans = exporter.getFinishedSpans().filter(({ name }) => name.endsWith("watch"));
   expect(spans.map(({ status }) => status.code)).not.toContain(SpanStatusCode.ERROR);
 });
@@ -135,7 +135,7 @@ test("a quota is reported with its use", async () => {
   await client.admin.createKeyspace("app");
   await client.quotas.set("app", { maxKeys: 5 });
   await client.keyspace("app").put("k", "v");
-  await expect.poll(scrape, PATIENT).toContain('titan_keyspace_used_keys{keyspace="app"} 1\n');
+  await expect.poll(scrape, LONG_TIMEOUT).toContain('titan_keyspace_used_keys{keyspace="app"} 1\n');
   expect((await scrape()).match(/^titan_keyspace_quota.*/gm)).toEqual([
     'titan_keyspace_quota_keys{keyspace="app"} 5',
   ]);
@@ -147,8 +147,8 @@ test("scrapes and probes are answered while the node refuses calls", async () =>
   const asked = Array.from({ length: 60 }, (_, at) => get(at % 2 === 0 ? "/metrics" : "/livez"));
   expect(new Set((await Promise.all(asked)).map(({ status }) => status))).toEqual(new Set([200]));
   await load;
-  await expect.poll(scrape, PATIENT).toMatch(/refused_total\{code="OVERLOADED"\} [1-9]/);
-  await expect.poll(scrape, PATIENT).toContain("\ntitan_calls_in_flight 0\n");
+  await expect.poll(scrape, LONG_TIMEOUT).toMatch(/refused_total\{code="OVERLOADED"\} [1-9]/);
+  await expect.poll(scrape, LONG_TIMEOUT).toContain("\ntitan_calls_in_flight 0\n");
   expect(lines).toContainEqual(expect.objectContaining({ component: "slow", method: "put" }));
 });
 
@@ -165,7 +165,7 @@ test("log levels change at run time, on one node or on all", async () => {
   expect(debugging()).toEqual(new Set());
   await logs.setLevel("debug", { component: "raft" });
   await admin.transferLeader(0, follower);
-  await expect.poll(debugging, PATIENT).toEqual(new Set(["raft"]));
+  await expect.poll(debugging, LONG_TIMEOUT).toEqual(new Set(["raft"]));
   await logs.setLevel("default", { nodeId: cluster.nodes[2] });
   expect(await raftLevels()).toEqual(["debug", "debug", "info"]);
   await expect(logs.setLevel("info", { component: "rafd" })).rejects.toThrow("one of node, ");
@@ -177,11 +177,11 @@ test("log levels change at run time, on one node or on all", async () => {
 });
 
 test("without a majority a node is alive but not ready, and can still be examined", async () => {
-  await expect.poll(async () => (await get("/readyz")).status, PATIENT).toBe(200);
+  await expect.poll(async () => (await get("/readyz")).status, LONG_TIMEOUT).toBe(200);
   for (const id of cluster.nodes) if (id !== follower) await cluster.crash(id);
-  await expect.poll(async () => (await get("/readyz")).status, PATIENT).toBe(503);
+  await expect.poll(async () => (await get("/readyz")).status, LONG_TIMEOUT).toBe(503);
   expect((await get("/livez")).status).toBe(200);
-  await expect.poll(scrape, PATIENT).toContain('titan_shard_has_leader{shard="0"} 0');
+  await expect.poll(scrape, LONG_TIMEOUT).toContain('titan_shard_has_leader{shard="0"} 0');
   const nodes = await cluster.client(follower).logs.setLevel("warn");
   expect(nodes.map(({ failure }) => failure === undefined)).toEqual(
     cluster.nodes.map((id) => id === follower),

@@ -8,7 +8,7 @@ import { bytes, text } from "../support/routed-shard.js";
 import { withDirectory } from "../support/test-node.js";
 import { put, TransactionRig } from "../support/transaction-rig.js";
 
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 
 test("any node tells administrators where calls conflict, and others only the shard", async () => {
   await withDirectory(async (directory) => {
@@ -32,17 +32,17 @@ test("any node tells administrators where calls conflict, and others only the sh
       { ...place, conflicts: 1 },
     ];
     await expect
-      .poll(() => seenBy(root, "collections"), PATIENT)
+      .poll(() => seenBy(root, "collections"), LONG_TIMEOUT)
       .toEqual({ spots, keys: [], missingNodes: [] });
     const hotKeys = async () => (await seenBy(root, "keys"))?.keys.map(({ key }) => text(key));
-    await expect.poll(hotKeys, PATIENT).toEqual(["stock#r#s:pot", "secret#r#s:1"]);
+    await expect.poll(hotKeys, LONG_TIMEOUT).toEqual(["stock#r#s:pot", "secret#r#s:1"]);
     expect(await seenBy(root)).toBeUndefined();
 
     await root.access.createUser("guest", { roles: [] });
     const { token } = await root.access.createToken("guest");
     await using guest = new TitanClient({ ...options, token });
     await expect
-      .poll(() => seenBy(guest, "collections"), PATIENT)
+      .poll(() => seenBy(guest, "collections"), LONG_TIMEOUT)
       .toMatchObject({ spots: [{ ...place, keyspace: "", conflicts: 3 }], keys: [] });
     await expect(seenBy(guest, "keys")).rejects.toMatchObject({ reason: "PERMISSION_DENIED" });
   });
@@ -66,7 +66,7 @@ test("reads and writes that wait for a lock are traced, and count for the locked
     rig.write([free, locked], "last"),
   ]);
   await expect
-    .poll(() => rig.router.contention.recent("keys"), PATIENT)
+    .poll(() => rig.router.contention.recent("keys"), LONG_TIMEOUT)
     .toMatchObject([{ shard: 0, key: text(locked), waits: 2 }]);
   rig.setRecovery(true);
   await waiting;

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../src/model/logger.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 
-const PATIENT = { timeout: 60_000, interval: 200 };
+const LONG_TIMEOUT = { timeout: 60_000, interval: 200 };
 
 test("metrics count connections and siblings, and the last log line has totals", {
   timeout: 180_000,
@@ -24,12 +24,12 @@ test("metrics count connections and siblings, and the last log line has totals",
     await carts.put("k", value, { context: "" });
     await carts.get("k");
   }
-  await expect.poll(scrape, PATIENT).toMatch(/^titan_connections [1-9]/m);
+  await expect.poll(scrape, LONG_TIMEOUT).toMatch(/^titan_connections [1-9]/m);
   const page = await scrape();
   expect(page).toContain("\ntitan_quorum_conflicted_reads_total 2\n");
   expect(page).toContain("\ntitan_quorum_siblings_total 5\n");
   await client.close();
-  await expect.poll(scrape, PATIENT).toContain("\ntitan_connections 0\n");
+  await expect.poll(scrape, LONG_TIMEOUT).toContain("\ntitan_connections 0\n");
 
   await cluster.stop("n1");
   const [totals] = info.mock.calls.findLast(([, message]) => message.startsWith("stopped")) ?? [];

@@ -35,14 +35,18 @@ async function splitAndKill({ cluster, faults }: Trial, [isolated, other]: reado
 }
 
 /** @param sets those that were written before, to which it adds its own */
-function sharedSets({ dice }: Trial, clients: readonly TitanClient[], sets: SetLedger[]): Workload {
+function sharedSets(
+  { random }: Trial,
+  clients: readonly TitanClient[],
+  sets: SetLedger[],
+): Workload {
   const byKey = new Map<string, SetLedger>();
   const writer = (client: TitanClient, consistency: "one" | "quorum") => async () => {
-    const keyspace = dice.pick(KEYSPACES);
+    const keyspace = random.pick(KEYSPACES);
     const key = `${keyspace}:${Math.floor(performance.now() / SET_LIFETIME_MS)}`;
     const set = byKey.get(key) ?? new SetLedger(keyspace, key);
     byKey.set(key, set);
-    if (await set.write(client, consistency, { removes: dice.chance(0.15), timeoutMs: 2_000 }))
+    if (await set.write(client, consistency, { removes: random.chance(0.15), timeoutMs: 2_000 }))
       count(`writes acknowledged at ${consistency}`);
   };
   const hasConverged = async (client: TitanClient): Promise<true> => {

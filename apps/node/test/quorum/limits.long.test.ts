@@ -7,7 +7,7 @@ import { TlsRig } from "../tls/rig.js";
 
 vi.setConfig({ testTimeout: 120_000 });
 
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 const MIB = 1024 * 1024;
 const rig = new TlsRig();
 afterAll(() => rig.close());
@@ -57,7 +57,7 @@ test.concurrent("usage counts each key once, including shards on other nodes", a
     const { quotas } = cluster.client(id);
     await vi.waitFor(
       async () => expect(await quotas.list()).toMatchObject([{ usedKeys: 20, usedBytes: 60 }]),
-      PATIENT,
+      LONG_TIMEOUT,
     );
   }
   expect(await outcomeOf(carts.put("more", "v"))).toBe("QUOTA_EXCEEDED not-applied");
@@ -70,7 +70,7 @@ test.concurrent("nodes that fill a quota at the same time exceed it by 5% at mos
   await admin.quotas.set("carts", { maxKeys: 60 });
   const isCounted = async (id: string) =>
     expect(await cluster.client(id).quotas.list()).toMatchObject([{ isCounted: true }]);
-  for (const id of cluster.nodes) await vi.waitFor(() => isCounted(id), PATIENT);
+  for (const id of cluster.nodes) await vi.waitFor(() => isCounted(id), LONG_TIMEOUT);
   const puts = cluster.nodes.flatMap((id) => {
     const carts = cluster.client(id).keyspace("carts");
     return Array.from({ length: 80 }, (_, at) =>
@@ -90,11 +90,11 @@ test.concurrent("full key memory refuses new keys until tombstones are collected
   await Promise.all(keys.map((key) => outcomeOf(carts.put(key, "v"))));
   let count = 0;
   const add = () => outcomeOf(carts.put(`new${count++}`, "v"));
-  await vi.waitFor(async () => expect(await add()).toBe("INDEX_FULL not-applied"), PATIENT);
+  await vi.waitFor(async () => expect(await add()).toBe("INDEX_FULL not-applied"), LONG_TIMEOUT);
   expect((await client.status()).store?.keyMemoryBytes).toBeGreaterThanOrEqual(MIB);
   await carts.put("a", "again");
   await Promise.all(keys.map((key) => carts.delete(key)));
-  await vi.waitFor(async () => expect(await add()).toBe("ok"), PATIENT);
+  await vi.waitFor(async () => expect(await add()).toBe("ok"), LONG_TIMEOUT);
 });
 
 test.concurrent("a low disk refuses puts, but serves reads and deletes", async () => {
@@ -104,9 +104,9 @@ test.concurrent("a low disk refuses puts, but serves reads and deletes", async (
   const { carts } = await loneNode({ minFreeBytes: 500 * MIB }, disk);
   const put = () => outcomeOf(carts.put("b", "v"));
   freeBytes = 400 * MIB;
-  await vi.waitFor(async () => expect(await put()).toBe("DISK_FULL not-applied"), PATIENT);
+  await vi.waitFor(async () => expect(await put()).toBe("DISK_FULL not-applied"), LONG_TIMEOUT);
   expect((await carts.get("a")).value).toBe("12");
   expect(await carts.delete("a")).toMatchObject({ existed: true });
   freeBytes = 1000 * MIB;
-  await vi.waitFor(async () => expect(await put()).toBe("ok"), PATIENT);
+  await vi.waitFor(async () => expect(await put()).toBe("ok"), LONG_TIMEOUT);
 });

@@ -6,7 +6,7 @@ import { partsOf } from "../../src/wiring/running-node.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
 
-const PATIENCE_MS = 120_000;
+const LONG_TIMEOUT_MS = 120_000;
 
 test.each([
   ["e77ed7d", "disk"],
@@ -22,7 +22,7 @@ test.each([
     withNodes(async (nodes) => {
       await unpackRelease(release, "killed", nodes.dataDir("n1"));
       const node = await nodes.start({ nodeId: "n1", index });
-      const client = new TitanClient({ endpoints: [node.address], timeoutMs: PATIENCE_MS });
+      const client = new TitanClient({ endpoints: [node.address], timeoutMs: LONG_TIMEOUT_MS });
       const { map, meta, replicas } = partsOf(node).cluster;
       const all = async () => {
         const found = [];
@@ -34,16 +34,19 @@ test.each([
       expect(before.length).toBeGreaterThan(300);
       const count = map.current.shards.length;
       const begin = () =>
-        meta.change({ type: "begin-split", shard: 0 }, { timeoutMs: PATIENCE_MS });
+        meta.change({ type: "begin-split", shard: 0 }, { timeoutMs: LONG_TIMEOUT_MS });
       await waitUntil(() => begin().catch(() => undefined), {
         what: "level 7",
-        timeoutMs: PATIENCE_MS,
+        timeoutMs: LONG_TIMEOUT_MS,
       });
-      await waitUntil(() => replicas.replica(count), { what: "the child", timeoutMs: PATIENCE_MS });
+      await waitUntil(() => replicas.replica(count), {
+        what: "the child",
+        timeoutMs: LONG_TIMEOUT_MS,
+      });
       expect(await all()).toEqual(before);
       expect(replicas.replica(count)?.status().keys).toBeGreaterThan(0);
       await client.close();
       await node.close();
     }),
-  4 * PATIENCE_MS,
+  4 * LONG_TIMEOUT_MS,
 );

@@ -116,11 +116,11 @@ export class History {
     const running: Generator[] = [];
     const concurrency = 1 + random.nextInt(6);
     for (; this.#step < this.#options.steps; this.#step += 1) {
-      const [dice, shard] = [random.nextInt(100), random.nextInt(this.shards.length)];
-      if (dice < 4) this.shards[shard]!.elect();
-      else if (dice < 9) running.push(this.#recover(shard));
-      else if (dice < 12 && this.#options.hasSplits && this.#isTracked) await this.#split(shard);
-      else if (dice < 13) running.shift();
+      const [roll, shard] = [random.nextInt(100), random.nextInt(this.shards.length)];
+      if (roll < 4) this.shards[shard]!.elect();
+      else if (roll < 9) running.push(this.#recover(shard));
+      else if (roll < 12 && this.#options.hasSplits && this.#isTracked) await this.#split(shard);
+      else if (roll < 13) running.shift();
       else if (running.length < concurrency) running.push(this.#coordinate());
       const at = random.nextInt(Math.max(1, running.length));
       if (running[at]?.next().done === true) running.splice(at, 1);

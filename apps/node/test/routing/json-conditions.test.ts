@@ -2,7 +2,7 @@ import { type Compare, CompareOperator } from "@titan/proto";
 import { expect, test } from "vitest";
 import { toTxn } from "../../src/calls/rpc/kv-codec.js";
 import { openMachineRouter } from "../support/machine-router.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const key = Buffer.from("k");
 const thirty = Buffer.from("30");
@@ -55,14 +55,14 @@ test("numbers compare exactly from level 8, and long ones are refused below it",
 });
 
 test("a log entry keeps its meaning, and limits what is parsed", async () => {
-  const bench = await MachineBench.open();
+  const fixture = await MachineFixture.open();
   const value = Buffer.from("1790000000000000001");
   for (const one of [key, thirty])
-    await bench.run({ type: "put", keyspace: 1, key: one, value, ttlMs: 0 });
+    await fixture.run({ type: "put", keyspace: 1, key: one, value, ttlMs: 0 });
   const txn = txnWith({ jsonValue: Buffer.from("1790000000000000002") });
   const run = (keys: Buffer[], fields: object) => {
     const compares = keys.map((one) => ({ ...txn.compares[0]!, key: one, ...fields }));
-    return bench.run({ type: "txn", keyspace: 1, responseBytes: 1024, ...txn, compares });
+    return fixture.run({ type: "txn", keyspace: 1, responseBytes: 1024, ...txn, compares });
   };
   const exact = { exact: true, parseBytes: 10 };
   expect(await run([key], {})).toMatchObject({ succeeded: false });
@@ -82,10 +82,10 @@ test("fractions are rounded from level 9", async () => {
 });
 
 test("a known result counts only for its revision", async () => {
-  const bench = await MachineBench.open();
+  const fixture = await MachineFixture.open();
   const put = async (one: Buffer, text: string): Promise<number> => {
     const value = Buffer.from(text);
-    const answer = await bench.run({ type: "put", keyspace: 1, key: one, value, ttlMs: 0 });
+    const answer = await fixture.run({ type: "put", keyspace: 1, key: one, value, ttlMs: 0 });
     return (answer as { revision: number }).revision;
   };
   const txn = txnWith({ jsonValue: thirty });
@@ -96,9 +96,9 @@ test("a known result counts only for its revision", async () => {
     compares.push({ ...txn.compares[0]!, key: one, ...form, known });
   }
   const body = { type: "txn", keyspace: 1, responseBytes: 1024, ...txn, compares } as const;
-  expect(await bench.run(body)).toMatchObject({ succeeded: true });
+  expect(await fixture.run(body)).toMatchObject({ succeeded: true });
   await put(thirty, "40");
-  expect(await bench.run(body)).toMatchObject({ succeeded: false });
+  expect(await fixture.run(body)).toMatchObject({ succeeded: false });
   await put(key, "20");
-  await expect(bench.run(body)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
+  await expect(fixture.run(body)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
 });

@@ -74,12 +74,12 @@ test("no stamped ID reaches a log that an older release applies", async () => {
 
 test("shards are told to evict by expiry only from feature level 9", async () => {
   const { controls, open } = await setUp();
-  const told = vi.spyOn(SessionTable.prototype, "startEvictingByExpiry");
-  onTestFinished(() => told.mockRestore());
+  const reported = vi.spyOn(SessionTable.prototype, "startEvictingByExpiry");
+  onTestFinished(() => reported.mockRestore());
   controls.level = FEATURE_LEVELS.exactRequests;
   await open();
-  expect(told).not.toHaveBeenCalled();
+  expect(reported).not.toHaveBeenCalled();
   controls.level = FEATURE_LEVELS.evictionByExpiry;
   await open();
-  expect(told).toHaveBeenCalledTimes(4);
+  expect(reported).toHaveBeenCalledTimes(4);
 });

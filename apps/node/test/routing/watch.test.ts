@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
@@ -78,7 +78,7 @@ function text(bytes: Uint8Array): string {
 async function until(cluster: FakeCluster, test: () => boolean): Promise<void> {
   for (let passed = 0; !test(); passed += 1) {
     if (passed > 5_000) throw new Error(`never: ${test.toString()}`);
-    for (let turn = 0; turn < 10; turn += 1) await nextTurn();
+    for (let turn = 0; turn < 10; turn += 1) await yieldToEventLoop();
     cluster.clock.advance(5);
   }
 }
@@ -137,7 +137,7 @@ test("progress is told also while changes wait to be taken", async () => {
       // A slow reader, for whom there is always something more.
       for (let at = 0; at < 40; at += 1) apply(cluster, `k${at}`, `${types.length}`);
       cluster.clock.advance(300);
-      for (let turn = 0; turn < 10; turn += 1) await nextTurn();
+      for (let turn = 0; turn < 10; turn += 1) await yieldToEventLoop();
       if (isEnough) return;
     }
   })();
@@ -159,9 +159,9 @@ test("history that is gone on every replica is said; what one of them remembers 
   cluster.replica(0, 1).floor = revision - 1;
   cluster.replica(0, 2).floor = revision - 2;
   const from = new Map([[0, 0]]);
-  const told = new Reader(cluster, 1, { from });
-  await until(cluster, () => told.changes.length === revision);
-  await told.stop();
+  const reported = new Reader(cluster, 1, { from });
+  await until(cluster, () => reported.changes.length === revision);
+  await reported.stop();
   cluster.replica(0, 3).floor = revision;
   const gone = new Reader(cluster, 1, { from });
   await cluster.settled(gone.done);
@@ -205,7 +205,7 @@ test("a slow reader is waited for: nothing piles up, nothing is lost", async () 
   };
   for (let at = 0; at < 50; at += 1) {
     apply(cluster, `k${at}`, "x".repeat(100_000));
-    for (let turn = 0; turn < 5; turn += 1) await nextTurn();
+    for (let turn = 0; turn < 5; turn += 1) await yieldToEventLoop();
   }
   // What is held for it is bounded: the rest stays where it is.
   expect(asked).toBeLessThanOrEqual(5);
@@ -241,7 +241,7 @@ test("watches of other keys cost a write nothing: one question is asked for all 
   asked = 0;
   for (let at = 0; at < 20; at += 1) {
     apply(cluster, `other${at}`, "-");
-    for (let turn = 0; turn < 5; turn += 1) await nextTurn();
+    for (let turn = 0; turn < 5; turn += 1) await yieldToEventLoop();
   }
   expect(asked).toBeLessThanOrEqual(20);
   apply(cluster, "w4", "1");
@@ -252,7 +252,7 @@ test("watches of other keys cost a write nothing: one question is asked for all 
   // Nobody watches: nobody asks.
   asked = 0;
   apply(cluster, "w4", "3");
-  await nextTurn();
+  await yieldToEventLoop();
   expect(asked).toBe(0);
 });
 
@@ -333,7 +333,7 @@ test("leaders change, replicas fail and move, watches end and resume: each chang
         default:
           apply(cluster, `k${step % 7}`, `${step}`);
       }
-      for (let turn = random.nextInt(12); turn > 0; turn -= 1) await nextTurn();
+      for (let turn = random.nextInt(12); turn > 0; turn -= 1) await yieldToEventLoop();
       cluster.clock.advance(random.nextInt(30));
     }
     cluster.cuts.clear();
@@ -346,14 +346,14 @@ test("leaders change, replicas fail and move, watches end and resume: each chang
     await reader.stop();
     seen.push(...reader.changes);
     for (const shard of cluster.shards) {
-      const told = seen.filter((change) => {
+      const reported = seen.filter((change) => {
         const key = change.slice(0, change.indexOf("="));
         return cluster.router(1).shardOf(Buffer.from(key)) === shard.shard;
       });
       const made = shard.changes.map(
         ({ key, value, revision }) => `${text(key)}=${text(value)}@${revision}`,
       );
-      expect(told, `seed ${seed}`).toEqual(made);
+      expect(reported, `seed ${seed}`).toEqual(made);
     }
   }
 });

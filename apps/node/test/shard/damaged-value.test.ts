@@ -2,22 +2,22 @@
 import type { RaftGroup } from "@titan/raft";
 import { expect, test } from "vitest";
 import { ReadBarrier } from "../../src/shard/read-barrier.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const VALUE = "the value of a";
 const a = { keyspace: 1, key: Buffer.from("a") };
 
-async function filled(ttlMs: number): Promise<MachineBench> {
-  const bench = await MachineBench.open();
-  await bench.put("other", "1", { ttlMs: 9_000 });
-  await bench.put("a", "older", { ttlMs: 50 });
-  await bench.machine.sync();
-  await bench.put("a", VALUE, { ttlMs });
-  await bench.machine.sync();
-  return bench;
+async function filled(ttlMs: number): Promise<MachineFixture> {
+  const fixture = await MachineFixture.open();
+  await fixture.put("other", "1", { ttlMs: 9_000 });
+  await fixture.put("a", "older", { ttlMs: 50 });
+  await fixture.machine.sync();
+  await fixture.put("a", VALUE, { ttlMs });
+  await fixture.machine.sync();
+  return fixture;
 }
 
-function damage({ fileSystem }: MachineBench): void {
+function damage({ fileSystem }: MachineFixture): void {
   const path = fileSystem.paths().find((one) => one.endsWith(".data")) ?? "";
   fileSystem.flipBit(path, Buffer.from(fileSystem.contents(path)).indexOf(VALUE), 0);
 }
@@ -62,7 +62,7 @@ test("a replica whose damaged value was overwritten gives snapshots that others 
   damage(source);
   await source.put("a", "anew");
   const { index, bytes } = await source.snapshot();
-  const target = await MachineBench.open();
+  const target = await MachineFixture.open();
   await target.restore(index, bytes);
   expect(target.records()).toEqual(source.records());
   expect(source.fileSystem.paths().filter((path) => path.includes("checkpoint"))).toEqual([]);
@@ -71,16 +71,16 @@ test("a replica whose damaged value was overwritten gives snapshots that others 
 test.each(["CORRUPT", "NOT_SERVING"])(
   "whoever waits for an index is told %s as soon as the replica cannot get there",
   async (code) => {
-    const bench = await filled(0);
+    const fixture = await filled(0);
     const group = { expectCommits: () => undefined } as unknown as RaftGroup;
-    const barrier = new ReadBarrier(group, bench.machine, bench.clock);
+    const barrier = new ReadBarrier(group, fixture.machine, fixture.clock);
     const later = { type: "stale", maxStalenessMs: 0, atLeast: 100 } as const;
     // The clock stands still, so only the replica can end this wait.
     const waiting = barrier.pass(later, { timeoutMs: 600_000 }).catch((error) => error);
-    damage(bench);
+    damage(fixture);
     const body = { type: "increment", ...a, delta: 1, ttlMs: 0 } as const;
-    if (code === "CORRUPT") await bench.runAll([{ body, atMs: 0, writeId: undefined }]);
-    else await bench.machine.close();
+    if (code === "CORRUPT") await fixture.runAll([{ body, atMs: 0, writeId: undefined }]);
+    else await fixture.machine.close();
     expect(await waiting).toMatchObject({ code });
   },
 );

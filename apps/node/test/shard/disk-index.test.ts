@@ -1,19 +1,19 @@
 import { Bitcask, type IndexMode } from "@titan/bitcask";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const optionsOf = (index: IndexMode) => ({ store: { index, memtableEntries: 8 } });
-const hasRuns = ({ fileSystem }: MachineBench) =>
+const hasRuns = ({ fileSystem }: MachineFixture) =>
   fileSystem.paths().some((path) => path.endsWith(".run"));
 const KEY = { keyspace: 1, key: Buffer.from("key70") };
 
-async function filled(index: IndexMode, ttlMs = 0): Promise<MachineBench> {
-  const bench = await MachineBench.open(undefined, optionsOf(index));
-  for (let at = 10; at < 90; at++) await bench.put(`key${at}`, `value ${at}`, { ttlMs });
-  await bench.machine.close();
+async function filled(index: IndexMode, ttlMs = 0): Promise<MachineFixture> {
+  const fixture = await MachineFixture.open(undefined, optionsOf(index));
+  for (let at = 10; at < 90; at++) await fixture.put(`key${at}`, `value ${at}`, { ttlMs });
+  await fixture.machine.close();
   // Replaying this much history would wait for the manual clock.
-  bench.log.length = 0;
-  return bench.reopen(optionsOf(index));
+  fixture.log.length = 0;
+  return fixture.reopen(optionsOf(index));
 }
 
 test.each([
@@ -32,7 +32,7 @@ test.each([
       await source.put("key70", "new");
       const { index, bytes } = await source.snapshot();
       expect([bytes.includes("TITAN-BITCASK 1 "), bytes.includes(".run")]).toEqual([true, false]);
-      const target = await MachineBench.open(undefined, optionsOf(to));
+      const target = await MachineFixture.open(undefined, optionsOf(to));
       await target.restore(index, bytes);
       expect(target.records()).toEqual(source.records());
       expect([hasRuns(source), hasRuns(target)]).toEqual([from === "disk", to === "disk"]);
@@ -42,36 +42,36 @@ test.each([
 );
 
 test.each([0, 9_000])("one failed index read is no command's result (TTL %i)", async (ttlMs) => {
-  const bench = await filled("disk", ttlMs);
-  bench.fileSystem.faults.add({
+  const fixture = await filled("disk", ttlMs);
+  fixture.fileSystem.faults.add({
     kind: "read",
     path: /\.run$/,
     fault: { type: "error", code: "EIO" },
   });
-  await expect(bench.run({ type: "delete", ...KEY })).rejects.toMatchObject({
+  await expect(fixture.run({ type: "delete", ...KEY })).rejects.toMatchObject({
     code: "BITCASK_READ_FAILED",
   });
-  expect(bench.machine).toMatchObject({ loss: undefined, appliedIndex: 80 });
-  await bench.machine.close();
-  const again = await bench.reopen(optionsOf("disk"));
+  expect(fixture.machine).toMatchObject({ loss: undefined, appliedIndex: 80 });
+  await fixture.machine.close();
+  const again = await fixture.reopen(optionsOf("disk"));
   expect(await again.run({ type: "delete", ...KEY })).toMatchObject({ existed: true });
 });
 
 test("commands wait for their keys to be prefetched", async () => {
-  const bench = await filled("disk");
+  const fixture = await filled("disk");
   const prefetch = vi.spyOn(Bitcask.prototype, "prefetch").mockResolvedValue(undefined);
   onTestFinished(() => prefetch.mockRestore());
-  const answer = bench.run({ type: "delete", ...KEY });
+  const answer = fixture.run({ type: "delete", ...KEY });
   expect(prefetch).toHaveBeenCalledWith([Buffer.from("\0\u0001key70")]);
-  expect(bench.machine.appliedIndex).toBe(80);
+  expect(fixture.machine.appliedIndex).toBe(80);
   expect(await answer).toMatchObject({ existed: true });
 });
 
 test("a replica opens although the index block of its own records is damaged", async () => {
-  const bench = await filled("disk");
-  const records = bench.records();
-  await bench.machine.close();
-  const { fileSystem } = bench;
+  const fixture = await filled("disk");
+  const records = fixture.records();
+  await fixture.machine.close();
+  const { fileSystem } = fixture;
   for (const path of fileSystem.paths()) if (path.endsWith(".run")) fileSystem.flipBit(path, 10, 0);
-  expect((await bench.reopen(optionsOf("disk"))).records()).toEqual(records);
+  expect((await fixture.reopen(optionsOf("disk"))).records()).toEqual(records);
 });

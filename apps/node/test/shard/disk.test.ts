@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { failure, newWorld, putCommand } from "../support/shard-calls.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 import { LIMITS } from "../support/shard-world.js";
 
 const FILLS_THE_BUFFER = "x".repeat(70_000);
@@ -23,33 +23,33 @@ async function flush(): Promise<void> {
 }
 
 test("a full disk holds a shard up, and what waited is applied once there is room", async () => {
-  const bench = await MachineBench.open();
-  bench.fileSystem.capacityBytes = 0;
-  await bench.put("a", FILLS_THE_BUFFER);
-  const waiting = bench.put("b", "x".repeat(20_000));
+  const fixture = await MachineFixture.open();
+  fixture.fileSystem.capacityBytes = 0;
+  await fixture.put("a", FILLS_THE_BUFFER);
+  const waiting = fixture.put("b", "x".repeat(20_000));
   const isDone = settledBy(waiting);
   for (let turn = 0; turn < 3; turn += 1) {
     await flush();
-    bench.clock.advance(1000);
+    fixture.clock.advance(1000);
   }
   expect(isDone()).toBe(false);
-  expect(bench.machine.appliedIndex).toBe(1);
-  expect(bench.records()).toHaveLength(1);
-  bench.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
-  bench.clock.advance(1000);
+  expect(fixture.machine.appliedIndex).toBe(1);
+  expect(fixture.records()).toHaveLength(1);
+  fixture.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+  fixture.clock.advance(1000);
   await waiting;
-  expect(bench.machine.appliedIndex).toBe(2);
-  await bench.machine.close();
+  expect(fixture.machine.appliedIndex).toBe(2);
+  await fixture.machine.close();
 });
 
 test("closing does not wait for a full disk", async () => {
-  const bench = await MachineBench.open();
-  bench.fileSystem.capacityBytes = 0;
-  await bench.put("a", FILLS_THE_BUFFER);
-  const waiting = bench.put("b", "x".repeat(20_000));
+  const fixture = await MachineFixture.open();
+  fixture.fileSystem.capacityBytes = 0;
+  await fixture.put("a", FILLS_THE_BUFFER);
+  const waiting = fixture.put("b", "x".repeat(20_000));
   await flush();
   const refused = expect(waiting).rejects.toThrow();
-  await bench.machine.close();
+  await fixture.machine.close();
   await refused;
 });
 
@@ -103,19 +103,19 @@ test("a shard whose disk fails stops on its node and says so; the others go on",
 });
 
 test("a digest that meets damage says so to whoever asks, and the next one is worked out all the same", async () => {
-  const bench = await MachineBench.open();
-  await bench.put("a", "the value of a");
-  await bench.machine.sync();
-  const path = bench.fileSystem.paths().find((one) => one.endsWith(".data")) ?? "";
-  const at = Buffer.from(bench.fileSystem.contents(path)).indexOf("the value of a");
-  bench.fileSystem.flipBit(path, at, 0);
-  await bench.run({ type: "checksum" });
-  const first = bench.index;
-  await expect(bench.machine.checksum(first)).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
-  bench.fileSystem.flipBit(path, at, 0);
-  await bench.run({ type: "checksum" });
-  expect(await bench.machine.checksum(bench.index)).toMatchObject({ index: bench.index });
-  await bench.machine.close();
+  const fixture = await MachineFixture.open();
+  await fixture.put("a", "the value of a");
+  await fixture.machine.sync();
+  const path = fixture.fileSystem.paths().find((one) => one.endsWith(".data")) ?? "";
+  const at = Buffer.from(fixture.fileSystem.contents(path)).indexOf("the value of a");
+  fixture.fileSystem.flipBit(path, at, 0);
+  await fixture.run({ type: "checksum" });
+  const first = fixture.index;
+  await expect(fixture.machine.checksum(first)).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
+  fixture.fileSystem.flipBit(path, at, 0);
+  await fixture.run({ type: "checksum" });
+  expect(await fixture.machine.checksum(fixture.index)).toMatchObject({ index: fixture.index });
+  await fixture.machine.close();
 });
 
 test("a damaged value that was overwritten is no damage any more, once all the others could be read", async () => {

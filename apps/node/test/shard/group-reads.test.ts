@@ -156,16 +156,16 @@ test("a write that finds no majority is told so before its caller gives up", asy
   await world.found(3);
   const leader = await world.leader();
   world.isolate(nodeOf(world, leader));
-  const told: string[] = [];
+  const reported: string[] = [];
   // Between two ticks, at whatever point.
   for (let at = 0; at < 3; at += 1) {
     leader
       .propose(putCommand("a", "1"), { timeoutMs: 200 - 3 * at })
-      .catch((error: unknown) => told.push((error as KvError).code));
+      .catch((error: unknown) => reported.push((error as KvError).code));
     await world.run(3);
   }
   await world.run(191);
-  expect(told).toEqual(["TIMED_OUT", "TIMED_OUT", "TIMED_OUT"]);
+  expect(reported).toEqual(["TIMED_OUT", "TIMED_OUT", "TIMED_OUT"]);
 });
 
 test("a cancelled call ends at once, and a call without time is not begun", async () => {

@@ -4,18 +4,18 @@ import { historyFromLog } from "../../src/shard/history/earlier-history.js";
 import type { ShardHistory } from "../../src/shard/shard-replica.js";
 import { RecentValues } from "../../src/shard/state/change-history.js";
 import { commandOfEverySort } from "../support/shard-commands.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const PAGE = { changes: 100, bytes: 1 << 20 };
 const LIMITS = { changes: 6, bytes: 4096 };
-let bench: MachineBench;
+let fixture: MachineFixture;
 
 beforeEach(async () => {
-  bench = await MachineBench.open(undefined, { history: LIMITS });
+  fixture = await MachineFixture.open(undefined, { history: LIMITS });
 });
 
 function read(from: number, page = PAGE): ShardHistory {
-  return bench.machine.changes(from, page);
+  return fixture.machine.changes(from, page);
 }
 
 /** In words, such as `put a=1 @3`. */
@@ -30,9 +30,9 @@ function words(history: ShardHistory): readonly string[] {
 }
 
 test("every change of every key is told in the order of the log, and what changed nothing is not", async () => {
-  await bench.put("a", "1");
-  await bench.run({ type: "delete", keyspace: 1, key: Buffer.from("nothing") });
-  await bench.run({
+  await fixture.put("a", "1");
+  await fixture.run({ type: "delete", keyspace: 1, key: Buffer.from("nothing") });
+  await fixture.run({
     type: "batch",
     keyspace: 1,
     operations: [
@@ -40,7 +40,7 @@ test("every change of every key is told in the order of the log, and what change
       { type: "delete", key: Buffer.from("a") },
     ],
   });
-  await bench.run({ type: "expire" }, 100);
+  await fixture.run({ type: "expire" }, 100);
   expect(words(read(0))).toEqual([
     "put a=1 @1",
     "put b=2 @3",
@@ -54,7 +54,7 @@ test("every change of every key is told in the order of the log, and what change
 });
 
 test("a change carries its expiry and its keyspace", async () => {
-  await bench.run(
+  await fixture.run(
     { type: "put", keyspace: 300, key: Buffer.from("a"), value: Buffer.from("1"), ttlMs: 7 },
     50,
   );
@@ -62,15 +62,15 @@ test("a change carries its expiry and its keyspace", async () => {
 });
 
 test("a page ends behind a whole revision", async () => {
-  await bench.put("a", "1");
+  await fixture.put("a", "1");
   const operations = ["b", "c"].map((key) => ({
     type: "put" as const,
     key: Buffer.from(key),
     value: Buffer.from("2"),
     ttlMs: 0,
   }));
-  await bench.run({ type: "batch", keyspace: 1, operations });
-  await bench.put("d", "3");
+  await fixture.run({ type: "batch", keyspace: 1, operations });
+  await fixture.put("d", "3");
   expect(words(read(0, { changes: 2, bytes: 1 << 20 }))).toEqual([
     "put a=1 @1",
     "put b=2 @2",
@@ -81,10 +81,10 @@ test("a page ends behind a whole revision", async () => {
 });
 
 test("changes beyond the bounds are forgotten, oldest first, and that is said", async () => {
-  for (let at = 1; at <= 10; at += 1) await bench.put("k", `${at}`);
+  for (let at = 1; at <= 10; at += 1) await fixture.put("k", `${at}`);
   expect(words(read(3))).toEqual(["compacted 4"]);
   expect(words(read(4))).toHaveLength(LIMITS.changes + 1);
-  await bench.put("k", "x".repeat(LIMITS.bytes));
+  await fixture.put("k", "x".repeat(LIMITS.bytes));
   expect(words(read(10))).toEqual(["compacted 11"]);
   expect(words(read(11))).toEqual(["to 11"]);
 });
@@ -98,7 +98,7 @@ test("forgetting many leaves the rest in order", async () => {
       value: Buffer.from("v"),
       ttlMs: 0,
     } as const;
-    await bench.runAll(
+    await fixture.runAll(
       Array.from({ length: 50 }, () => ({ body: put, atMs: 0, writeId: undefined })),
     );
   }
@@ -107,30 +107,30 @@ test("forgetting many leaves the rest in order", async () => {
 });
 
 test("the history survives a clean end, and a crash as far as the log goes", async () => {
-  await bench.put("a", "1");
-  await bench.put("b", "2");
-  await bench.machine.close();
-  bench = await bench.reopen();
+  await fixture.put("a", "1");
+  await fixture.put("b", "2");
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
   expect(words(read(0))).toEqual(["put a=1 @1", "put b=2 @2", "to 2"]);
-  await bench.put("c", "3");
-  await bench.machine.sync();
-  const disk = bench.fileSystem.crash();
-  bench = await MachineBench.open(disk, {}, bench.log.slice(1));
+  await fixture.put("c", "3");
+  await fixture.machine.sync();
+  const disk = fixture.fileSystem.crash();
+  fixture = await MachineFixture.open(disk, {}, fixture.log.slice(1));
   expect(words(read(0))).toEqual(["compacted 1"]);
   expect(words(read(1))).toEqual(["put b=2 @2", "put c=3 @3", "to 3"]);
-  bench = await MachineBench.open(disk.crash());
+  fixture = await MachineFixture.open(disk.crash());
   expect(words(read(0))).toEqual(["compacted 3"]);
   expect(words(read(3))).toEqual(["to 3"]);
 });
 
 test("a history that does not belong to the state, or is damaged, is not taken", async () => {
-  await bench.put("a", "1");
-  await bench.machine.close();
+  await fixture.put("a", "1");
+  await fixture.machine.close();
   const path = "/data/shards/0/history";
-  const handle = await bench.fileSystem.open(path, "read-write");
+  const handle = await fixture.fileSystem.open(path, "read-write");
   await handle.write(Buffer.from("xx"), 10);
   await handle.close();
-  bench = await MachineBench.open(bench.fileSystem);
+  fixture = await MachineFixture.open(fixture.fileSystem);
   expect(words(read(0))).toEqual(["compacted 1"]);
 });
 
@@ -140,85 +140,91 @@ describe("after a crash", () => {
   const increment = { type: "increment", keyspace: 1, key, delta: 2, ttlMs: 0 } as const;
 
   test("what was written over since is told from the log", async () => {
-    for (const value of ["1", "2", "3"]) await bench.put("n", value);
-    await bench.run(increment);
-    await bench.run({ type: "delete", keyspace: 1, key });
-    const told = words(read(0));
-    expect(told).toContain("put n=5 @4");
-    await bench.machine.sync();
-    bench = await bench.reopen(ROOMY);
-    expect(words(read(0))).toEqual(told);
+    for (const value of ["1", "2", "3"]) await fixture.put("n", value);
+    await fixture.run(increment);
+    await fixture.run({ type: "delete", keyspace: 1, key });
+    const reported = words(read(0));
+    expect(reported).toContain("put n=5 @4");
+    await fixture.machine.sync();
+    fixture = await fixture.reopen(ROOMY);
+    expect(words(read(0))).toEqual(reported);
   });
 
   test.each([
     [true, ["put n=1 @3", "to 3"]],
     [false, ["compacted 2"]],
-  ])("a watch of the empty shard goes on if the log has all commands: %s", async (isAll, told) => {
-    bench.index = 2;
-    await bench.put("n", "1");
-    function* commands() {
-      yield* bench.log;
-      return isAll;
-    }
-    await historyFromLog(bench.machine.history, commands(), () => undefined, bench.clock);
-    expect(words(read(0))).toEqual(told);
-  });
+  ])(
+    "a watch of the empty shard goes on if the log has all commands: %s",
+    async (isAll, reported) => {
+      fixture.index = 2;
+      await fixture.put("n", "1");
+      function* commands() {
+        yield* fixture.log;
+        return isAll;
+      }
+      await historyFromLog(fixture.machine.history, commands(), () => undefined, fixture.clock);
+      expect(words(read(0))).toEqual(reported);
+    },
+  );
 
   test("the history begins behind a command of which nothing tells any more what it did", async () => {
-    await bench.put("n", "1");
-    await bench.run({ type: "delete", keyspace: 1, key });
-    await bench.put("a", "1");
-    await bench.machine.sync();
-    bench = await MachineBench.open(bench.fileSystem, ROOMY, bench.log.slice(1));
+    await fixture.put("n", "1");
+    await fixture.run({ type: "delete", keyspace: 1, key });
+    await fixture.put("a", "1");
+    await fixture.machine.sync();
+    fixture = await MachineFixture.open(fixture.fileSystem, ROOMY, fixture.log.slice(1));
     expect(words(read(1))).toEqual(["compacted 2"]);
     expect(words(read(2))).toEqual(["put a=1 @3", "to 3"]);
   });
 
   test("a log that cannot be read any further keeps no store from opening", async () => {
-    for (const value of ["1", "2", "3"]) await bench.put("n", value);
+    for (const value of ["1", "2", "3"]) await fixture.put("n", value);
     const damaged = {
       index: 1,
       get data(): Uint8Array {
         throw new Error("damaged");
       },
     } as Command;
-    await bench.machine.sync();
-    bench = await MachineBench.open(bench.fileSystem, ROOMY, [damaged, ...bench.log.slice(1)]);
+    await fixture.machine.sync();
+    fixture = await MachineFixture.open(fixture.fileSystem, ROOMY, [
+      damaged,
+      ...fixture.log.slice(1),
+    ]);
     expect(words(read(0))).toEqual(["compacted 1"]);
     expect(words(read(1))).toEqual(["put n=2 @2", "put n=3 @3", "to 3"]);
   });
 
   test("whatever is told is what was told before, wherever the log begins", async () => {
-    bench = await MachineBench.open(undefined, ROOMY);
+    fixture = await MachineFixture.open(undefined, ROOMY);
     const commands = Array.from({ length: 64 }, (_, number) => commandOfEverySort(number));
     for (const [at, command] of commands.entries()) {
       // Nothing before what has expired is known.
       if (command.body.type === "expire" && at > 20) continue;
       if (command.body.type === "drop-keyspace" && at > 20) continue;
-      await bench.runAll([at % 8 === 0 ? command : { ...command, writeId: undefined }]);
+      await fixture.runAll([at % 8 === 0 ? command : { ...command, writeId: undefined }]);
     }
-    await bench.machine.sync();
+    await fixture.machine.sync();
     let changes = 0;
-    for (let from = 0; from < bench.log.length; from += 1) {
-      const disk = bench.fileSystem;
-      const later = await MachineBench.open(disk, ROOMY, bench.log.slice(from));
+    for (let from = 0; from < fixture.log.length; from += 1) {
+      const disk = fixture.fileSystem;
+      const later = await MachineFixture.open(disk, ROOMY, fixture.log.slice(from));
       const { floor } = later.machine.history;
-      const told = later.machine.changes(floor, PAGE);
-      expect(words(told)).toEqual(words(read(floor)));
-      if (told.type === "changes") changes += told.changes.length;
+      const reported = later.machine.changes(floor, PAGE);
+      expect(words(reported)).toEqual(words(read(floor)));
+      if (reported.type === "changes") changes += reported.changes.length;
     }
     expect(changes).toBeGreaterThan(20);
   });
 });
 
 test("a snapshot brings the history along", async () => {
-  await bench.put("a", "1");
-  await bench.put("b", "2");
-  const { index, bytes } = await bench.snapshot();
-  bench = await MachineBench.open();
-  await bench.restore(index, bytes);
+  await fixture.put("a", "1");
+  await fixture.put("b", "2");
+  const { index, bytes } = await fixture.snapshot();
+  fixture = await MachineFixture.open();
+  await fixture.restore(index, bytes);
   expect(words(read(0))).toEqual(["put a=1 @1", "put b=2 @2", "to 2"]);
-  await bench.put("c", "3");
+  await fixture.put("c", "3");
   expect(words(read(1))).toEqual(["put b=2 @2", "put c=3 @3", "to 3"]);
 });
 
@@ -229,11 +235,11 @@ describe("large values", () => {
   const few = () => ({ history: LIMITS, recentValues: new RecentValues(2 * LARGE + 100) });
 
   beforeEach(async () => {
-    bench = await MachineBench.open(undefined, { ...few(), dataFileMaxBytes: 1 << 20 });
+    fixture = await MachineFixture.open(undefined, { ...few(), dataFileMaxBytes: 1 << 20 });
   });
 
   test("take no room from other changes, and are told from where they are stored", async () => {
-    for (const key of ["a", "b", "c", "d"]) await bench.put(key, large(key));
+    for (const key of ["a", "b", "c", "d"]) await fixture.put(key, large(key));
     expect(words(read(0))).toEqual([
       "put a=a.. @1",
       "put b=b.. @2",
@@ -245,7 +251,7 @@ describe("large values", () => {
   });
 
   test("of keys that were written again are kept while they are new; then only the value is gone", async () => {
-    for (const value of ["1", "2", "3"]) await bench.put("k", large(value));
+    for (const value of ["1", "2", "3"]) await fixture.put("k", large(value));
     expect(words(read(0))).toEqual(
       ["put k=?@1", "put k=2.. @2", "put k=3.. @3", "to 3"].map((line) =>
         line.replace("?@", "? @"),
@@ -257,21 +263,21 @@ describe("large values", () => {
     const put = (key: string, value: string) =>
       ({ type: "put", key: Buffer.from(key), value: Buffer.from(value), ttlMs: 0 }) as const;
     const operations = [put("k", large("1")), put("k", large("2"))];
-    await bench.run({ type: "batch", keyspace: 1, operations });
-    for (const key of ["a", "b"]) await bench.put(key, large(key));
+    await fixture.run({ type: "batch", keyspace: 1, operations });
+    for (const key of ["a", "b"]) await fixture.put(key, large(key));
     expect(words(read(0)).slice(0, 2)).toEqual(["put k=? @1", "put k=2.. @1"]);
   });
 
   test("survive a clean end, and come along with a snapshot as far as there is room", async () => {
-    for (const key of ["a", "b", "c"]) await bench.put(key, large(key));
+    for (const key of ["a", "b", "c"]) await fixture.put(key, large(key));
     const all = words(read(0));
-    await bench.machine.close();
-    bench = await bench.reopen(few());
+    await fixture.machine.close();
+    fixture = await fixture.reopen(few());
     expect(words(read(0))).toEqual(all);
-    await bench.put("d", "1");
-    const { index, bytes } = await bench.snapshot();
-    bench = await MachineBench.open(undefined, few());
-    await bench.restore(index, bytes);
+    await fixture.put("d", "1");
+    const { index, bytes } = await fixture.snapshot();
+    fixture = await MachineFixture.open(undefined, few());
+    await fixture.restore(index, bytes);
     expect(words(read(3))).toEqual(["put d=1 @4", "to 4"]);
     expect(words(read(0))).toEqual(["compacted 3"]);
   });

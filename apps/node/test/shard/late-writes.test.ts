@@ -7,7 +7,7 @@ import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { groupOfShard } from "../../src/model/map/cluster-map.js";
 import { newWorld, putCommand } from "../support/shard-calls.js";
 import { commandOfEverySort } from "../support/shard-commands.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 import { LIMITS, LINEARIZABLE } from "../support/shard-world.js";
 
 const COUNT = {
@@ -21,7 +21,7 @@ const CUT_OFTEN = { compaction: { checkpointEntries: 8, keepEntries: 0 } };
 const storeKey = (name: string): Uint8Array => toStoreKey(1, Buffer.from(name));
 
 test("puts are answered without a promise, and written together a second later", async () => {
-  const { machine, clock } = await MachineBench.open();
+  const { machine, clock } = await MachineFixture.open();
   for (let index = 1; index <= 20; index += 1) {
     const command = { index, term: 1, data: putCommand(`k${index}`, "v") } as Command;
     expect(machine.apply([command])).toHaveLength(1);
@@ -34,18 +34,18 @@ test("puts are answered without a promise, and written together a second later",
 test("scans and the count of keys are the same whether writes are buffered or stored", async () => {
   const random = new SeededRandom(7);
   const name = (): string => ["a", "ab", "b", "c", "é", "éa", "\u0000"][random.nextInt(7)]!;
-  const [late, prompt] = [await MachineBench.open(), await MachineBench.open()];
+  const [late, prompt] = [await MachineFixture.open(), await MachineFixture.open()];
   for (let step = 0; step < 150; step += 1) {
     const type = random.nextInt(3) === 0 ? "delete" : "put";
     const write = { keyspace: 1, key: Buffer.from(name()), value: Buffer.of(step), ttlMs: 0 };
     const bound = ["gt", "gte", "lt", "prefix"][random.nextInt(4)]!;
     const range = { gte: storeKey(""), [bound]: storeKey(name()), reverse: step % 2 === 0 };
-    const look = ({ machine }: MachineBench) => [
+    const look = ({ machine }: MachineFixture) => [
       [...machine.db.entriesSync(range)].map(({ key, value }) => Buffer.concat([key, value])),
       [...machine.db.keysSync(range)].map((key) => Buffer.from(key)),
       machine.stats()?.keys,
     ];
-    for (const bench of [late, prompt]) await bench.run({ type, ...write });
+    for (const fixture of [late, prompt]) await fixture.run({ type, ...write });
     await prompt.machine.sync();
     assert.deepEqual(look(late), look(prompt));
     if (step % 7 === 6) await late.machine.sync();
@@ -53,30 +53,30 @@ test("scans and the count of keys are the same whether writes are buffered or st
 });
 
 test("a scan keeps its state while the buffer changes and is written", async () => {
-  const bench = await MachineBench.open();
-  await bench.put("b", "1");
-  await bench.machine.sync();
-  for (const key of ["a", "c"]) await bench.put(key, "1");
+  const fixture = await MachineFixture.open();
+  await fixture.put("b", "1");
+  await fixture.machine.sync();
+  for (const key of ["a", "c"]) await fixture.put(key, "1");
   const seen: string[] = [];
-  for (const { value } of bench.machine.db.entriesSync({ gte: storeKey("") })) {
+  for (const { value } of fixture.machine.db.entriesSync({ gte: storeKey("") })) {
     seen.push(String.fromCodePoint(value.at(-1) ?? 0));
-    for (const key of ["b", "c", "d"]) await bench.put(key, "2");
-    await bench.machine.sync();
+    for (const key of ["b", "c", "d"]) await fixture.put(key, "2");
+    await fixture.machine.sync();
   }
   expect(seen).toEqual(["1", "1", "1"]);
 });
 
 test("killed between log and store, a shard replays to the same answers and records", async () => {
-  const bench = await MachineBench.open();
-  let again = await MachineBench.open();
+  const fixture = await MachineFixture.open();
+  let again = await MachineFixture.open();
   const answers: Uint8Array[] = [];
   for (let number = 0; number < 48; number += 1) {
     if (number % 10 === 0) await again.machine.sync();
-    answers.push(...(await bench.runAll([commandOfEverySort(number)])));
-    again = await MachineBench.open(again.fileSystem.crash());
-    const lost = bench.log.slice(again.index);
+    answers.push(...(await fixture.runAll([commandOfEverySort(number)])));
+    again = await MachineFixture.open(again.fileSystem.crash());
+    const lost = fixture.log.slice(again.index);
     assert.deepEqual(await again.machine.apply(lost), answers.slice(again.index));
-    assert.deepEqual(again.records(), bench.records());
+    assert.deepEqual(again.records(), fixture.records());
   }
 });
 

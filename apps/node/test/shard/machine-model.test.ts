@@ -6,7 +6,7 @@ import { decodeResult, type ShardCommand } from "../../src/shard/commands/comman
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
 import { readKeys } from "../../src/shard/shard-reads.js";
 import { ModelShard } from "../support/model-shard.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const KEYS = ["a", "b", "c", "dd"].map((key) => Buffer.from(key));
 const key = fc.constantFrom(...KEYS);
@@ -117,34 +117,34 @@ function hex(_: string, one: unknown): unknown {
 test("a shard does what an obvious twin does, whatever is asked, and however it ends in between", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(happening, { minLength: 1, maxLength: 12 }), async (happenings) => {
-      let bench = await MachineBench.open();
+      let fixture = await MachineFixture.open();
       const model = new ModelShard();
       for (const one of happenings) {
         if (one.type === "batch") {
-          const answers = await bench.runAll(one.commands);
+          const answers = await fixture.runAll(one.commands);
           const expected = one.commands.map((command) => model.run(command));
           expect(answers.map(outcome)).toEqual(JSON.parse(JSON.stringify(expected, hex)));
         } else if (one.type === "reopen") {
-          await bench.machine.close();
-          bench = await bench.reopen();
+          await fixture.machine.close();
+          fixture = await fixture.reopen();
         } else if (one.type === "crash") {
-          await bench.machine.sync();
-          bench = await MachineBench.open(bench.fileSystem.crash());
+          await fixture.machine.sync();
+          fixture = await MachineFixture.open(fixture.fileSystem.crash());
         } else {
-          const { index, bytes } = await bench.snapshot();
-          bench = await MachineBench.open();
-          await bench.restore(index, bytes);
+          const { index, bytes } = await fixture.snapshot();
+          fixture = await MachineFixture.open();
+          await fixture.restore(index, bytes);
         }
         for (const space of [1, 2]) {
-          const found = readKeys(bench.machine, space, KEYS).map(({ entry }) => entry);
+          const found = readKeys(fixture.machine, space, KEYS).map(({ entry }) => entry);
           const known = KEYS.map((name) => model.get(toStoreKey(space, name)));
           expect(JSON.parse(JSON.stringify(found, hex))).toEqual(
             JSON.parse(JSON.stringify(known, hex)),
           );
         }
-        expect(bench.machine.nowMs).toBe(model.nowMs);
+        expect(fixture.machine.nowMs).toBe(model.nowMs);
       }
-      await bench.machine.close();
+      await fixture.machine.close();
     }),
     { numRuns: 60 },
   );
@@ -154,7 +154,7 @@ test("a replica that applies the same log in other batches holds the same bytes"
   const log = fc.array(body as fc.Arbitrary<ShardWrite>, { minLength: 1, maxLength: 30 });
   await fc.assert(
     fc.asyncProperty(log, fc.integer({ min: 1, max: 7 }), async (bodies, size) => {
-      const [one, other] = [await MachineBench.open(), await MachineBench.open()];
+      const [one, other] = [await MachineFixture.open(), await MachineFixture.open()];
       const commands = bodies.map((each, at) => ({ body: each, atMs: at * 4, writeId: undefined }));
       await one.runAll(commands);
       for (let at = 0; at < commands.length; at += size) {

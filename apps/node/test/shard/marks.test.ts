@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { hasMark, lastMarkMsOf } from "../../src/shard/state/transaction-records.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
-async function mark(bench: MachineBench, atMs: number): Promise<[number, number]> {
-  await bench.run({ type: "mark", forBackup: true }, atMs);
-  return [lastMarkMsOf(bench.machine.db), bench.machine.state.revision];
+async function mark(fixture: MachineFixture, atMs: number): Promise<[number, number]> {
+  await fixture.run({ type: "mark", forBackup: true }, atMs);
+  return [lastMarkMsOf(fixture.machine.db), fixture.machine.state.revision];
 }
 
 test.each([0, 1, 5])(
   "a shard that resumes from a memory image and writes %i keys does not have a lost mark",
   async (writes) => {
-    const [original, resumed] = [await MachineBench.open(), await MachineBench.open()];
+    const [original, resumed] = [await MachineFixture.open(), await MachineFixture.open()];
     const shared = await mark(original, 1_000);
     await mark(resumed, 1_000);
     await original.put("lost", "1");
@@ -23,13 +23,13 @@ test.each([0, 1, 5])(
 );
 
 test("a shard knows its last 4,096 marks for backups, however many snapshots follow", async () => {
-  const bench = await MachineBench.open();
+  const fixture = await MachineFixture.open();
   const marks: [number, number][] = [];
-  for (let at = 1; at <= 4_096; at += 1) marks.push(await mark(bench, at));
-  for (let at = 0; at < 40; at += 1) await bench.run({ type: "mark", forBackup: false }, 5_000);
+  for (let at = 1; at <= 4_096; at += 1) marks.push(await mark(fixture, at));
+  for (let at = 0; at < 40; at += 1) await fixture.run({ type: "mark", forBackup: false }, 5_000);
   const areKnown = (...chosen: number[]) =>
-    chosen.map((at) => hasMark(bench.machine.db, ...(marks[at] as [number, number])));
+    chosen.map((at) => hasMark(fixture.machine.db, ...(marks[at] as [number, number])));
   expect(areKnown(0, 31, 32, 4_095)).toEqual([true, true, true, true]);
-  marks.push(await mark(bench, 6_000));
+  marks.push(await mark(fixture, 6_000));
   expect(areKnown(0, 31, 32, 4_096)).toEqual([false, false, true, true]);
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { encode, list, struct, versioned } from "../../src/model/layout.js";
 import { RESTORE_STEP, RestoreStepTable } from "../../src/shard/state/restore-steps.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const SUPERSEDED = { code: "CLUSTER_STATE", metadata: { restore: "superseded" } };
 const at = (run: number, step: number, restoreId = "r") => ({ restoreId, run, step });
@@ -13,27 +13,29 @@ const write = (
   step: ReturnType<typeof at>,
   ...operations: ReturnType<typeof put | typeof remove>[]
 ) => ({ type: "restore-write", at: step, keyspace: 1, onlyAbsent: false, operations }) as const;
-const entryOf = ({ machine }: MachineBench, key: string) =>
+const entryOf = ({ machine }: MachineFixture, key: string) =>
   machine.state.entry(toStoreKey(1, Buffer.from(key)));
-const valueOf = (bench: MachineBench, key: string) =>
-  Buffer.from(entryOf(bench, key)?.value ?? []).toString();
+const valueOf = (fixture: MachineFixture, key: string) =>
+  Buffer.from(entryOf(fixture, key)?.value ?? []).toString();
 
 test("a delayed write undoes neither a later step nor a later run, also after a restart", async () => {
-  let bench = await MachineBench.open();
-  await bench.run(write(at(1, 1), put("a", "1"), put("b", "1")));
-  await bench.run(write(at(1, 2), put("a", "2")));
-  await bench.run(write(at(1, 2), remove("b")));
-  await bench.machine.sync();
-  bench = await bench.reopen();
-  await expect(bench.run(write(at(1, 1), put("a", "1"), put("b", "1")))).rejects.toMatchObject(
+  let fixture = await MachineFixture.open();
+  await fixture.run(write(at(1, 1), put("a", "1"), put("b", "1")));
+  await fixture.run(write(at(1, 2), put("a", "2")));
+  await fixture.run(write(at(1, 2), remove("b")));
+  await fixture.machine.sync();
+  fixture = await fixture.reopen();
+  await expect(fixture.run(write(at(1, 1), put("a", "1"), put("b", "1")))).rejects.toMatchObject(
     SUPERSEDED,
   );
-  expect([valueOf(bench, "a"), entryOf(bench, "b")]).toEqual(["2", undefined]);
-  await bench.run({ type: "restore-fence", at: at(2, 0) });
-  await expect(bench.run(write(at(1, 9), put("a", "9")))).rejects.toMatchObject(SUPERSEDED);
-  expect(await bench.run({ type: "restore-fence", at: at(0, 0) })).toMatchObject({ highestRun: 2 });
-  await bench.run(write(at(1, 1, "other"), put("a", "other")));
-  expect(valueOf(bench, "a")).toBe("other");
+  expect([valueOf(fixture, "a"), entryOf(fixture, "b")]).toEqual(["2", undefined]);
+  await fixture.run({ type: "restore-fence", at: at(2, 0) });
+  await expect(fixture.run(write(at(1, 9), put("a", "9")))).rejects.toMatchObject(SUPERSEDED);
+  expect(await fixture.run({ type: "restore-fence", at: at(0, 0) })).toMatchObject({
+    highestRun: 2,
+  });
+  await fixture.run(write(at(1, 1, "other"), put("a", "other")));
+  expect(valueOf(fixture, "a")).toBe("other");
 });
 
 test("only the 2,048 latest restores are remembered", () => {
@@ -48,26 +50,26 @@ test("only the 2,048 latest restores are remembered", () => {
 });
 
 test("an expiry is absolute, and existing keys can be kept", async () => {
-  const bench = await MachineBench.open();
-  await bench.put("new", "mine");
-  await bench.put("expired", "mine", { ttlMs: 10 });
+  const fixture = await MachineFixture.open();
+  await fixture.put("new", "mine");
+  await fixture.put("expired", "mine", { ttlMs: 10 });
   const body = write(at(1, 1), put("new", "old"), put("expired", "old"), put("gone", "old", 5_000));
-  expect(await bench.run({ ...body, onlyAbsent: true }, 4_000)).toMatchObject({ kept: 1 });
-  expect(["new", "expired", "gone"].map((key) => valueOf(bench, key))).toEqual([
+  expect(await fixture.run({ ...body, onlyAbsent: true }, 4_000)).toMatchObject({ kept: 1 });
+  expect(["new", "expired", "gone"].map((key) => valueOf(fixture, key))).toEqual([
     "mine",
     "old",
     "old",
   ]);
-  expect(entryOf(bench, "gone")?.expiresAtMs).toBe(5_000);
+  expect(entryOf(fixture, "gone")?.expiresAtMs).toBe(5_000);
 });
 
 test("the watch history has restored writes and no refused ones, also after a crash", async () => {
-  const bench = await MachineBench.open();
-  await bench.run(write(at(1, 2), put("a", "2")));
-  await bench.run(write(at(1, 1), put("a", "1"))).catch(() => {});
-  await bench.run(write(at(1, 3), remove("a")));
-  await bench.machine.sync();
-  for (const { machine } of [bench, await bench.reopen()]) {
+  const fixture = await MachineFixture.open();
+  await fixture.run(write(at(1, 2), put("a", "2")));
+  await fixture.run(write(at(1, 1), put("a", "1"))).catch(() => {});
+  await fixture.run(write(at(1, 3), remove("a")));
+  await fixture.machine.sync();
+  for (const { machine } of [fixture, await fixture.reopen()]) {
     expect(machine.changes(0, { changes: 10, bytes: 1000 })).toMatchObject({
       changes: [{ revision: 1 }, { revision: 3 }],
     });
@@ -75,8 +77,12 @@ test("the watch history has restored writes and no refused ones, also after a cr
 });
 
 test("a bad ID or expiry is refused, and raises no step", async () => {
-  const bench = await MachineBench.open();
-  await expect(bench.run(write(at(5, 1, ""), put("a", "1")))).rejects.toThrow("restore_id");
-  await expect(bench.run(write(at(5, 1), put("a", "1", 2 ** 52)))).rejects.toThrow("expires_at_ms");
-  expect(await bench.run({ type: "restore-fence", at: at(0, 0) })).toMatchObject({ highestRun: 0 });
+  const fixture = await MachineFixture.open();
+  await expect(fixture.run(write(at(5, 1, ""), put("a", "1")))).rejects.toThrow("restore_id");
+  await expect(fixture.run(write(at(5, 1), put("a", "1", 2 ** 52)))).rejects.toThrow(
+    "expires_at_ms",
+  );
+  expect(await fixture.run({ type: "restore-fence", at: at(0, 0) })).toMatchObject({
+    highestRun: 0,
+  });
 });

@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import { StoreFailure } from "../../src/cluster/control/store-failure.js";
 import { silentLogger } from "../../src/model/logger.js";
 import { removeShardDirectory, ShardDirectory } from "../../src/shard/store/shard-directory.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
-async function filled(count: number, prefix: string): Promise<MachineBench> {
-  const bench = await MachineBench.open();
-  for (let at = 0; at < count; at += 1) await bench.put(`${prefix}${at}`, "v".repeat(100));
-  return bench;
+async function filled(count: number, prefix: string): Promise<MachineFixture> {
+  const fixture = await MachineFixture.open();
+  for (let at = 0; at < count; at += 1) await fixture.put(`${prefix}${at}`, "v".repeat(100));
+  return fixture;
 }
 
 async function names(fileSystem: MemoryFileSystem): Promise<readonly string[]> {
@@ -38,7 +38,7 @@ test("what a crash has left of a snapshot is removed at the next opening", async
   await source.machine.snapshot();
   expect(await names(source.fileSystem)).toContain("checkpoint-2");
   await source.machine.sync();
-  const again = await MachineBench.open(source.fileSystem.crash());
+  const again = await MachineFixture.open(source.fileSystem.crash());
   expect(await names(again.fileSystem)).toEqual(["current", "store-1"]);
 });
 
@@ -95,7 +95,7 @@ test("wherever the power is cut amid a restore, the state is the old one or the 
     const decisions = target.fileSystem.crashDecisions();
     const disk = target.fileSystem.snapshot();
     for (const choice of [[], decisions.map(({ options }) => options - 1)]) {
-      const again = await MachineBench.open(new MemoryFileSystem({}, disk.clone()).crash(choice));
+      const again = await MachineFixture.open(new MemoryFileSystem({}, disk.clone()).crash(choice));
       const isNew = again.machine.appliedIndex === index;
       expect(again.records()).toEqual(isNew ? source.records() : old);
       seen.add(isNew ? "new" : "old");
@@ -120,19 +120,19 @@ test("whichever sync fails amid a restore, the node ends, and has the old state 
     );
     if (isDone === true) return expect(skip).toBeGreaterThan(3);
     expect(failure.hasFailed, `sync ${skip}`).toBe(true);
-    const again = await MachineBench.open(new MemoryFileSystem({}, target.fileSystem.snapshot()));
+    const again = await MachineFixture.open(new MemoryFileSystem({}, target.fileSystem.snapshot()));
     expect(again.records()).toEqual(again.machine.appliedIndex === index ? source.records() : old);
   }
 });
 
 test("a directory that is removed opens as an empty one, also when that was cut short", async () => {
-  const bench = await filled(4, "s");
-  await bench.machine.close();
-  const half = bench.fileSystem;
+  const fixture = await filled(4, "s");
+  await fixture.machine.close();
+  const half = fixture.fileSystem;
   await removeShardDirectory(half, "/data/shards/0");
   expect(await half.stat("/data/shards/0")).toBeUndefined();
   await removeShardDirectory(half, "/data/shards/0");
-  const again = await MachineBench.open(half);
+  const again = await MachineFixture.open(half);
   expect(again.machine.appliedIndex).toBe(0);
   expect(again.records()).toEqual([]);
 });
@@ -162,11 +162,11 @@ test("an opening deletes no leftover store until the name `current` is durable",
 });
 
 test("a damaged lock in a shard's store does not keep the replica from opening", async () => {
-  const bench = await filled(3, "k");
-  await bench.machine.sync();
-  const disk = new MemoryFileSystem({}, bench.fileSystem.snapshot());
+  const fixture = await filled(3, "k");
+  await fixture.machine.sync();
+  const disk = new MemoryFileSystem({}, fixture.fileSystem.snapshot());
   disk.flipBit("/data/shards/0/store-1/lock", 20, 0);
-  expect((await MachineBench.open(disk)).records()).toEqual(bench.records());
+  expect((await MachineFixture.open(disk)).records()).toEqual(fixture.records());
 });
 
 test("a lack of descriptors amid a restore is no failed sync, and does not end the node", async () => {

@@ -8,7 +8,7 @@ import {
   MAX_SESSIONS,
   MAX_UNCONFIRMED,
 } from "../../src/shard/commands/session-table.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 const SESSION = Buffer.from("s1");
 const IDLE_MS = 1000;
@@ -19,10 +19,10 @@ const INCREMENT = {
   delta: 1,
   ttlMs: 0,
 } as const;
-let bench: MachineBench;
+let fixture: MachineFixture;
 
 function open(id: Buffer = SESSION, atMs = 0) {
-  return bench.run({ type: "open-session", sessionId: id, idleTimeoutMs: IDLE_MS }, atMs);
+  return fixture.run({ type: "open-session", sessionId: id, idleTimeoutMs: IDLE_MS }, atMs);
 }
 
 function id(sequence: number, acknowledgedBelow = 0, sessionId = SESSION): WriteId {
@@ -30,11 +30,11 @@ function id(sequence: number, acknowledgedBelow = 0, sessionId = SESSION): Write
 }
 
 function write(writeId: WriteId, atMs = 0, body: ShardWrite = INCREMENT) {
-  return bench.run(body, atMs, writeId);
+  return fixture.run(body, atMs, writeId);
 }
 
 beforeEach(async () => {
-  bench = await MachineBench.open();
+  fixture = await MachineFixture.open();
 });
 
 test("a write that is proposed again is applied once, and has the first answer", async () => {
@@ -47,7 +47,7 @@ test("a write that is proposed again is applied once, and has the first answer",
 test("so it is within one batch", async () => {
   await open();
   const command = { body: INCREMENT, atMs: 0, writeId: id(1) };
-  const [first, again, next] = await bench.runAll([
+  const [first, again, next] = await fixture.runAll([
     command,
     command,
     { ...command, writeId: id(2) },
@@ -58,9 +58,9 @@ test("so it is within one batch", async () => {
 
 test("a refusal is a first answer, too", async () => {
   await open();
-  await bench.put("n", "no number");
+  await fixture.put("n", "no number");
   await expect(write(id(1))).rejects.toMatchObject({ code: "NOT_A_COUNTER" });
-  await bench.put("n", "5");
+  await fixture.put("n", "5");
   await expect(write(id(1))).rejects.toMatchObject({ code: "NOT_A_COUNTER" });
   expect(await write(id(2))).toMatchObject({ value: 6 });
 });
@@ -68,12 +68,12 @@ test("a refusal is a first answer, too", async () => {
 test("sessions and answers survive a restart and a snapshot", async () => {
   await open();
   const first = await write(id(1));
-  await bench.machine.close();
-  bench = await bench.reopen();
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
   expect(await write(id(1))).toEqual(first);
-  const { index, bytes } = await bench.snapshot();
-  bench = await MachineBench.open();
-  await bench.restore(index, bytes);
+  const { index, bytes } = await fixture.snapshot();
+  fixture = await MachineFixture.open();
+  await fixture.restore(index, bytes);
   expect(await write(id(1))).toEqual(first);
   expect(await write(id(2))).toMatchObject({ value: 2 });
 });
@@ -91,7 +91,7 @@ test("a session that was never opened, was closed, or was idle for too long is r
     outcome: "not-applied",
   });
   await open();
-  await bench.run({ type: "close-session", sessionId: SESSION });
+  await fixture.run({ type: "close-session", sessionId: SESSION });
   await expect(write(id(1))).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
   await open(SESSION, 5000);
   expect(await write(id(1), 5000 + IDLE_MS - 1)).toMatchObject({ value: 1 });
@@ -100,13 +100,13 @@ test("a session that was never opened, was closed, or was idle for too long is r
 });
 
 test("an idle session is ended by expiry, with all that it kept", async () => {
-  const before = bench.records();
+  const before = fixture.records();
   await open();
   await write(id(1), 0, { type: "delete", keyspace: 1, key: Buffer.from("nothing") });
-  expect(bench.machine.earliestDueMs).toBe(IDLE_MS);
-  await bench.run({ type: "expire" }, IDLE_MS);
-  expect(bench.records()).toEqual(before);
-  expect(bench.machine.earliestDueMs).toBe(Number.POSITIVE_INFINITY);
+  expect(fixture.machine.earliestDueMs).toBe(IDLE_MS);
+  await fixture.run({ type: "expire" }, IDLE_MS);
+  expect(fixture.records()).toEqual(before);
+  expect(fixture.machine.earliestDueMs).toBe(Number.POSITIVE_INFINITY);
 });
 
 test.each([false, true])("the idlest sessions end first (reopened: %s)", async (isReopened) => {
@@ -116,10 +116,10 @@ test.each([false, true])("the idlest sessions end first (reopened: %s)", async (
   const usedLast = ids.slice(0, 4);
   for (const one of usedLast) await write(id(1, 0, one));
   if (isReopened) {
-    await bench.machine.close();
-    bench = await bench.reopen();
+    await fixture.machine.close();
+    fixture = await fixture.reopen();
   }
-  await bench.run({ type: "expire" }, IDLE_MS);
+  await fixture.run({ type: "expire" }, IDLE_MS);
   for (const [at, one] of usedLast.entries()) {
     await open(one, IDLE_MS);
     expect(await write(id(1, 0, one), IDLE_MS)).toMatchObject({ value: at + 1 });
@@ -129,12 +129,12 @@ test.each([false, true])("the idlest sessions end first (reopened: %s)", async (
 test("a stamped session stays closed after a restart and a snapshot", async () => {
   const stamped = (stamp: number) => Buffer.from(withStamp(Buffer.alloc(16), stamp));
   await open(stamped(5));
-  await bench.run({ type: "close-session", sessionId: stamped(5) });
-  await bench.machine.close();
-  bench = await bench.reopen();
-  const { index, bytes } = await bench.snapshot();
-  bench = await MachineBench.open();
-  await bench.restore(index, bytes);
+  await fixture.run({ type: "close-session", sessionId: stamped(5) });
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
+  const { index, bytes } = await fixture.snapshot();
+  fixture = await MachineFixture.open();
+  await fixture.restore(index, bytes);
   await expect(open(stamped(5))).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
   await open(stamped(6));
   expect(await write(id(1, 0, stamped(6)))).toMatchObject({ value: 1 });
@@ -171,7 +171,7 @@ test("writes beyond what may wait to be acknowledged are refused, and go on once
 
 test("an answer too large to be kept is not applied again", async () => {
   await open();
-  await bench.put("large", "x".repeat(MAX_ANSWER_BYTES + 1));
+  await fixture.put("large", "x".repeat(MAX_ANSWER_BYTES + 1));
   const write1 = (): Promise<unknown> =>
     write(id(1), 0, {
       type: "txn",
@@ -185,7 +185,7 @@ test("an answer too large to be kept is not applied again", async () => {
       otherwise: [],
     });
   await write1();
-  await bench.put("n", "1");
+  await fixture.put("n", "1");
   await expect(write1()).rejects.toMatchObject({ code: "ALREADY_ANSWERED", outcome: "unknown" });
   expect(await write(id(2))).toMatchObject({ value: 2 });
 });
@@ -200,14 +200,14 @@ test("of too many sessions the one that was not used for longest goes", async ()
     atMs: 0,
     writeId: undefined,
   }));
-  await bench.runAll(commands);
+  await fixture.runAll(commands);
   await write(id(1, 0, Buffer.from("s0")));
   await open(Buffer.from("one more"));
   expect(await write(id(2, 0, Buffer.from("s0")))).toMatchObject({ value: 2 });
   const gone = write(id(1, 0, Buffer.from("s1")));
   await expect(gone).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
-  await bench.machine.close();
-  bench = await bench.reopen();
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
   await open(Buffer.from("and one more"));
   expect(await write(id(3, 0, Buffer.from("s0")))).toMatchObject({ value: 3 });
   await expect(write(id(1, 0, Buffer.from("s2")))).rejects.toMatchObject({
@@ -221,14 +221,14 @@ function openMany(name: string, length: number, idleTimeoutMs: number, evictsByE
     ...opening,
     sessionId: Buffer.from(`${name}${at}`),
   }));
-  return bench.runAll(bodies.map((body) => ({ body, atMs: 0, writeId: undefined })));
+  return fixture.runAll(bodies.map((body) => ({ body, atMs: 0, writeId: undefined })));
 }
 
 test("by expiry, short sessions do not evict a long one, also after a restart", async () => {
   await openMany("long", 1, 10 * IDLE_MS);
   const first = await write(id(1, 0, Buffer.from("long0")));
-  await bench.machine.close();
-  bench = await bench.reopen();
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
   // A node that has yet to learn of the feature level does not bring the old rule back.
   await openMany("short", MAX_SESSIONS, IDLE_MS, false);
   expect(await write(id(1, 0, Buffer.from("long0")))).toEqual(first);
@@ -267,7 +267,7 @@ test.each<[string, ShardWrite]>([
   await open();
   await write(id(1));
   await expect(write(id(2), 0, body)).rejects.toHaveProperty("message", text);
-  const values = [...bench.machine.db.entriesSync({})].map(({ value }) => Buffer.from(value));
+  const values = [...fixture.machine.db.entriesSync({})].map(({ value }) => Buffer.from(value));
   expect(values.filter((value) => value.includes(text))).toHaveLength(1);
 });
 

@@ -11,7 +11,7 @@ import {
 } from "../../src/shard/commands/command-codec.js";
 import type { ShardTake } from "../../src/shard/commands/range-commands.js";
 import { HoldTable, MAX_HOLDS } from "../../src/shard/state/hold-table.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 
 type Body = ShardCommand["body"];
 
@@ -35,19 +35,19 @@ const command = (body: Body, atMs = 0): ShardCommand => ({ body, atMs, writeId: 
 const keysOf = (answer: ShardAnswer): string[] =>
   answer.type === "take" ? answer.entries.map(({ key }) => String(Buffer.from(key))) : [];
 
-async function filled(keys: readonly string[]): Promise<MachineBench> {
-  const bench = await MachineBench.open(undefined, ROOMY);
-  await bench.run(putAll(keys));
-  return bench;
+async function filled(keys: readonly string[]): Promise<MachineFixture> {
+  const fixture = await MachineFixture.open(undefined, ROOMY);
+  await fixture.run(putAll(keys));
+  return fixture;
 }
 
 test("holds survive a restart and a snapshot, and end by the shard's clock", async () => {
-  const bench = await filled(["a", "b"]);
-  await bench.run(take(1, 100), 1000);
-  const { index, bytes } = await bench.snapshot();
-  const restored = await MachineBench.open();
+  const fixture = await filled(["a", "b"]);
+  await fixture.run(take(1, 100), 1000);
+  const { index, bytes } = await fixture.snapshot();
+  const restored = await MachineFixture.open();
   await restored.restore(index, bytes);
-  for (const replica of [restored, await bench.reopen()]) {
+  for (const replica of [restored, await fixture.reopen()]) {
     expect(replica.machine.earliestDueMs).toBe(1100);
     expect(keysOf(await replica.run(take(9), 1099))).toEqual(["b"]);
     expect(keysOf(await replica.run(take(9), 1100))).toEqual(["a"]);
@@ -56,21 +56,21 @@ test("holds survive a restart and a snapshot, and end by the shard's clock", asy
 });
 
 test("lapsed holds are removed in bounded steps, and leave no record and no change", async () => {
-  const bench = await filled(Array.from({ length: 1001 }, (_, at) => `k${at}`));
-  const before = bench.records();
-  await bench.runAll([command(take(1000, 10)), command(take(1000, 10))]);
-  expect(await bench.run({ type: "expire" }, 10)).toMatchObject({ isMore: true });
-  expect(await bench.run({ type: "expire" }, 10)).toMatchObject({ isMore: false });
-  expect(bench.records()).toEqual(before);
-  expect(bench.machine).toMatchObject({ earliestDueMs: Infinity, latestChange: 1 });
+  const fixture = await filled(Array.from({ length: 1001 }, (_, at) => `k${at}`));
+  const before = fixture.records();
+  await fixture.runAll([command(take(1000, 10)), command(take(1000, 10))]);
+  expect(await fixture.run({ type: "expire" }, 10)).toMatchObject({ isMore: true });
+  expect(await fixture.run({ type: "expire" }, 10)).toMatchObject({ isMore: false });
+  expect(fixture.records()).toEqual(before);
+  expect(fixture.machine).toMatchObject({ earliestDueMs: Infinity, latestChange: 1 });
 });
 
 test("a shard at its limit of holds refuses further ones, and still removes keys", async () => {
-  const bench = await filled(["a"]);
+  const fixture = await filled(["a"]);
   using size = vi.spyOn(HoldTable.prototype, "size", "get");
   size.mockReturnValue(MAX_HOLDS);
-  await expect(bench.run(take(1, 10))).rejects.toMatchObject({ code: "INDEX_FULL" });
-  expect(keysOf(await bench.run(take(1)))).toEqual(["a"]);
+  await expect(fixture.run(take(1, 10))).rejects.toMatchObject({ code: "INDEX_FULL" });
+  expect(keysOf(await fixture.run(take(1)))).toEqual(["a"]);
 });
 
 test("takes among other writes of one batch give what a plain map gives", async () => {
@@ -85,7 +85,7 @@ test("takes among other writes of one batch give what a plain map gives", async 
     fc.array(step, { minLength: 40, maxLength: 60 }),
     async (steps) => {
       const heldUntil = new Map(Array.from({ length: 200 }, (_, at) => [String(100 + 2 * at), 0]));
-      const bench = await filled([...heldUntil.keys()]);
+      const fixture = await filled([...heldUntil.keys()]);
       const expected: string[][] = steps.map(() => []);
       const bodies = steps.map(({ kind, key, limit, holdMs, reverse }, nowMs): Body => {
         if (kind === "expire") return { type: "expire" };
@@ -105,7 +105,7 @@ test("takes among other writes of one batch give what a plain map gives", async 
         }
         return take(limit, holdMs, reverse);
       });
-      const answers = await bench.runAll(bodies.map((body, nowMs) => command(body, nowMs)));
+      const answers = await fixture.runAll(bodies.map((body, nowMs) => command(body, nowMs)));
       expect(answers.map((answer) => keysOf(decodeResult(answer)))).toEqual(expected);
     },
   );
@@ -114,11 +114,11 @@ test("takes among other writes of one batch give what a plain map gives", async 
 });
 
 test("the history rebuilt after a crash has removals and expiry changes, also of old keys", async () => {
-  const bench = await filled(["a", "b", "c"]);
+  const fixture = await filled(["a", "b", "c"]);
   const deleteB: Body = { type: "delete-range", range: { ...ALL, to: Buffer.from("c") } };
-  await bench.runAll([take(1), take(1, 50), SET_TTL, deleteB].map((body) => command(body)));
-  await bench.machine.sync();
-  const { machine } = await MachineBench.open(bench.fileSystem, ROOMY, bench.log.slice(1));
+  await fixture.runAll([take(1), take(1, 50), SET_TTL, deleteB].map((body) => command(body)));
+  await fixture.machine.sync();
+  const { machine } = await MachineFixture.open(fixture.fileSystem, ROOMY, fixture.log.slice(1));
   expect(machine.changes(1, { changes: 100, bytes: 10_000 })).toMatchObject({
     changes: [
       { kind: "delete", key: Buffer.from("a"), revision: 2 },
@@ -129,26 +129,26 @@ test("the history rebuilt after a crash has removals and expiry changes, also of
 });
 
 test("the rebuilt history begins after a removal that was too large to record", async () => {
-  const bench = await filled(["k".repeat(20_000)]);
-  await bench.run(DELETE_ALL);
-  await bench.machine.sync();
-  expect((await bench.reopen()).machine.history.floor).toBe(2);
+  const fixture = await filled(["k".repeat(20_000)]);
+  await fixture.run(DELETE_ALL);
+  await fixture.machine.sync();
+  expect((await fixture.reopen()).machine.history.floor).toBe(2);
 });
 
 test("large answers do not pile up in a session that acknowledges them", async () => {
-  const bench = await MachineBench.open(undefined, ROOMY);
+  const fixture = await MachineFixture.open(undefined, ROOMY);
   const sessionId = Buffer.from("s");
-  await bench.run({ type: "open-session", sessionId, idleTimeoutMs: 1000 });
-  await bench.run(putAll(["a", "b", "c"], Buffer.alloc(70_000)));
+  await fixture.run({ type: "open-session", sessionId, idleTimeoutMs: 1000 });
+  await fixture.run(putAll(["a", "b", "c"], Buffer.alloc(70_000)));
   for (const sequence of [1, 2, 3]) {
-    await bench.run(take(1), 0, { sessionId, sequence, acknowledgedBelow: sequence });
+    await fixture.run(take(1), 0, { sessionId, sequence, acknowledgedBelow: sequence });
   }
-  expect(bench.records().filter((record) => record.length > 70_000)).toHaveLength(1);
+  expect(fixture.records().filter((record) => record.length > 70_000)).toHaveLength(1);
 });
 
 test("a range in the server's own keyspace is refused", async () => {
-  const bench = await filled(["a"]);
-  const deleting = bench.run({ type: "delete-range", range: { ...ALL, keyspace: 0 } });
+  const fixture = await filled(["a"]);
+  const deleting = fixture.run({ type: "delete-range", range: { ...ALL, keyspace: 0 } });
   await expect(deleting).rejects.toMatchObject({ code: "FIELD_INVALID" });
 });
 
@@ -161,13 +161,13 @@ test("takes and range deletions are admitted on a full disk, and none of them ad
 });
 
 test("a range that lies within a cached run of held keys has nothing to take", async () => {
-  const bench = await filled(["a", "z", ...Array.from({ length: 40 }, (_, at) => `k${at}`)]);
+  const fixture = await filled(["a", "z", ...Array.from({ length: 40 }, (_, at) => `k${at}`)]);
   const within = (from: string, to: string, reverse = false): Body => ({
     ...take(99, 10),
     range: { ...ALL, from: Buffer.from(from), to: Buffer.from(to), reverse },
   });
-  expect(keysOf(await bench.run(within("k", "l")))).toHaveLength(40);
+  expect(keysOf(await fixture.run(within("k", "l")))).toHaveLength(40);
   for (const body of [within("k", "l"), within("k1", "k2"), within("k1", "k2", true)]) {
-    expect(keysOf(await bench.run(body))).toEqual([]);
+    expect(keysOf(await fixture.run(body))).toEqual([]);
   }
 });

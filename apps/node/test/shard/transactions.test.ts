@@ -11,7 +11,7 @@ import {
 import { readKeys } from "../../src/shard/shard-reads.js";
 import { MAX_PREPARED } from "../../src/shard/state/prepared-table.js";
 import { lastCommitOf } from "../../src/shard/state/transaction-records.js";
-import { MachineBench } from "../support/shard-machine.js";
+import { MachineFixture } from "../support/shard-machine.js";
 import {
   decide,
   finish,
@@ -28,18 +28,18 @@ const LOCKED = { code: "NOT_SERVING", outcome: "not-applied" };
 const sessionId = Buffer.from("session");
 const OPEN_SESSION = { type: "open-session", sessionId, idleTimeoutMs: 1e9 } as const;
 const writeId = { sessionId, sequence: 1, acknowledgedBelow: 1 };
-let bench: MachineBench;
+let fixture: MachineFixture;
 
 beforeEach(async () => {
-  bench = await MachineBench.open();
+  fixture = await MachineFixture.open();
 });
 
 function valueOf(key: string): string | undefined {
-  const [read] = readKeys(bench.machine, 1, [Buffer.from(key)]);
+  const [read] = readKeys(fixture.machine, 1, [Buffer.from(key)]);
   return read?.entry && Buffer.from(read.entry.value).toString();
 }
 
-function events({ machine }: MachineBench, from = 0): string[] {
+function events({ machine }: MachineFixture, from = 0): string[] {
   const history = machine.changes(from, { changes: Infinity, bytes: Infinity });
   assert(history.type === "changes");
   return history.changes.map(
@@ -48,9 +48,9 @@ function events({ machine }: MachineBench, from = 0): string[] {
   );
 }
 
-async function crashed(before: MachineBench): Promise<MachineBench> {
+async function crashed(before: MachineFixture): Promise<MachineFixture> {
   await before.machine.sync();
-  return MachineBench.open(before.fileSystem.crash(), {}, before.log);
+  return MachineFixture.open(before.fileSystem.crash(), {}, before.log);
 }
 
 describe("a participant", () => {
@@ -61,18 +61,18 @@ describe("a participant", () => {
   ] as const)(
     "applies the verdict %s once, after a crash and a snapshot",
     async (verdict, value) => {
-      const vote = await bench.run(prepare([put("é", "yes")], { otherwise: [put("é", "no")] }));
-      const { index, bytes } = await (await crashed(bench)).snapshot();
-      bench = await MachineBench.open();
-      await bench.restore(index, bytes);
+      const vote = await fixture.run(prepare([put("é", "yes")], { otherwise: [put("é", "no")] }));
+      const { index, bytes } = await (await crashed(fixture)).snapshot();
+      fixture = await MachineFixture.open();
+      await fixture.restore(index, bytes);
       expect(valueOf("é")).toBeUndefined();
-      await expect(bench.put("é", "plain")).rejects.toMatchObject(LOCKED);
-      await bench.run(finish(vote, verdict));
+      await expect(fixture.put("é", "plain")).rejects.toMatchObject(LOCKED);
+      await fixture.run(finish(vote, verdict));
       expect(valueOf("é")).toBe(value);
-      await bench.put("é", "plain");
-      expect(await bench.run(finish(vote))).toMatchObject({ applied: 0 });
+      await fixture.put("é", "plain");
+      expect(await fixture.run(finish(vote))).toMatchObject({ applied: 0 });
       expect(valueOf("é")).toBe("plain");
-      expect(bench.machine.stats()?.keys).toBe(bench.machine.ownRecords + 1);
+      expect(fixture.machine.stats()?.keys).toBe(fixture.machine.ownRecords + 1);
     },
   );
 
@@ -81,7 +81,7 @@ describe("a participant", () => {
     ["a comparison", prepare([], { compares: [hasRevision("k", 0)] })],
     ["a range", prepare([], { ranges: [range("j", "l"), range("b", "c"), range("j1", "j2")] })],
   ])("refuses every kind of write under the lock of %s", async (_, locking) => {
-    await bench.run(locking);
+    await fixture.run(locking);
     const on = { keyspace: 1, key: Buffer.from("k"), ttlMs: 0 };
     const writes: CommandBody[] = [
       put("k", "2"),
@@ -108,93 +108,93 @@ describe("a participant", () => {
         plan: [],
       },
     ];
-    for (const write of writes) await expect(bench.run(write)).rejects.toMatchObject(LOCKED);
-    expect(await bench.run(prepare([remove("k")]))).toMatchObject({ status: "locked" });
-    expect(events(bench)).toEqual([]);
+    for (const write of writes) await expect(fixture.run(write)).rejects.toMatchObject(LOCKED);
+    expect(await fixture.run(prepare([remove("k")]))).toMatchObject({ status: "locked" });
+    expect(events(fixture)).toEqual([]);
     const status = locking.then.length > 0 ? "locked" : "voted";
-    expect(await bench.run(prepare([get("k")]))).toMatchObject({ status });
-    await bench.put("l", "free");
-    await bench.run({ ...put("k", "free"), keyspace: 2 });
-    await bench.run({ type: "delete-range", range: range("c", "j") });
+    expect(await fixture.run(prepare([get("k")]))).toMatchObject({ status });
+    await fixture.put("l", "free");
+    await fixture.run({ ...put("k", "free"), keyspace: 2 });
+    await fixture.run({ type: "delete-range", range: range("c", "j") });
   });
 
   test("does not apply a prepare that arrives again after its finish", async () => {
     const body = prepare([put("a", "1")]);
-    const vote = await bench.run(body);
-    await bench.run(finish(vote));
-    await bench.put("a", "2");
-    expect(await bench.run(body)).toMatchObject({ ticket: 4, finishedThrough: 3 });
-    expect(await bench.run(finish(vote))).toMatchObject({ applied: 0 });
-    expect(await bench.run(prepare([]))).toMatchObject({ finishedThrough: 3 });
+    const vote = await fixture.run(body);
+    await fixture.run(finish(vote));
+    await fixture.put("a", "2");
+    expect(await fixture.run(body)).toMatchObject({ ticket: 4, finishedThrough: 3 });
+    expect(await fixture.run(finish(vote))).toMatchObject({ applied: 0 });
+    expect(await fixture.run(prepare([]))).toMatchObject({ finishedThrough: 3 });
     expect(valueOf("a")).toBe("2");
   });
 
   test("defers the expiry of a locked key, and repeats its vote", async () => {
-    await bench.put("lease", "1", { ttlMs: 10 });
-    await bench.put("other", "1", { ttlMs: 11 });
+    await fixture.put("lease", "1", { ttlMs: 10 });
+    await fixture.put("other", "1", { ttlMs: 11 });
     const body = prepare([put("work", "1", 50)], { compares: [hasRevision("lease", 1)] });
-    const vote = await bench.run(body);
-    await bench.run({ type: "expire" }, 100);
-    expect(bench.machine.earliestDueMs).toBe(Infinity);
-    await expect(bench.run(decide([get("lease")]))).rejects.toMatchObject(LOCKED);
-    expect(await bench.run(body)).toEqual(vote);
-    await bench.run(finish(vote));
-    await bench.run({ type: "expire" }, 149);
-    expect(events(bench, 2)).toEqual(["expire other= @4", "put work=1 @7", "expire lease= @8"]);
+    const vote = await fixture.run(body);
+    await fixture.run({ type: "expire" }, 100);
+    expect(fixture.machine.earliestDueMs).toBe(Infinity);
+    await expect(fixture.run(decide([get("lease")]))).rejects.toMatchObject(LOCKED);
+    expect(await fixture.run(body)).toEqual(vote);
+    await fixture.run(finish(vote));
+    await fixture.run({ type: "expire" }, 149);
+    expect(events(fixture, 2)).toEqual(["expire other= @4", "put work=1 @7", "expire lease= @8"]);
   });
 
   test("keeps no lock refusal in a session, and finishes whatever the session says", async () => {
-    await bench.run(OPEN_SESSION);
-    const vote = await bench.run(prepare([put("a", "1")]));
-    await expect(bench.run(put("a", "2"), 0, writeId)).rejects.toMatchObject(LOCKED);
-    await bench.run(finish(vote), 0, { ...writeId, sessionId: Buffer.from("expired") });
-    await bench.run(put("a", "2"), 0, writeId);
+    await fixture.run(OPEN_SESSION);
+    const vote = await fixture.run(prepare([put("a", "1")]));
+    await expect(fixture.run(put("a", "2"), 0, writeId)).rejects.toMatchObject(LOCKED);
+    await fixture.run(finish(vote), 0, { ...writeId, sessionId: Buffer.from("expired") });
+    await fixture.run(put("a", "2"), 0, writeId);
     const second = { ...writeId, sequence: 2 };
-    const first = await bench.run(finish(await bench.run(prepare([put("b", "1")]))), 0, second);
-    const retry = await bench.run(prepare([put("b", "2")]));
-    expect(await bench.run(finish(retry, "abort"), 0, second)).toEqual(first);
-    expect([valueOf("a"), valueOf("b"), bench.machine.hasLocks]).toEqual(["2", "1", false]);
+    const first = await fixture.run(finish(await fixture.run(prepare([put("b", "1")]))), 0, second);
+    const retry = await fixture.run(prepare([put("b", "2")]));
+    expect(await fixture.run(finish(retry, "abort"), 0, second)).toEqual(first);
+    expect([valueOf("a"), valueOf("b"), fixture.machine.hasLocks]).toEqual(["2", "1", false]);
   });
 
   test("stores a part that is larger than the largest value", async () => {
-    bench = await MachineBench.open(undefined, { maxValueBytes: 800_000 });
+    fixture = await MachineFixture.open(undefined, { maxValueBytes: 800_000 });
     const value = "v".repeat(800_000);
-    const vote = await bench.run(prepare(["a", "b", "c", "d"].map((key) => put(key, value))));
-    bench = await crashed(bench);
-    await bench.run(finish(vote));
+    const vote = await fixture.run(prepare(["a", "b", "c", "d"].map((key) => put(key, value))));
+    fixture = await crashed(fixture);
+    await fixture.run(finish(vote));
     expect(valueOf("d") === value).toBe(true);
-    expect((await crashed(bench)).machine.hasLocks).toBe(false);
+    expect((await crashed(fixture)).machine.hasLocks).toBe(false);
   });
 
   test("bounds its parts, and locks nothing for an invalid or skipped one", async () => {
-    await expect(bench.run(prepare([put("", "1")]))).rejects.toMatchObject({ code: "KEY_EMPTY" });
+    await expect(fixture.run(prepare([put("", "1")]))).rejects.toMatchObject({ code: "KEY_EMPTY" });
     const failing = prepare([put("a", "1")], {
       compares: [hasRevision("a", 7)],
       skipIfFalse: true,
     });
-    expect(await bench.run(failing)).toMatchObject({ ticket: 0 });
-    expect(bench.machine.hasLocks).toBe(false);
-    await bench.runAll(
+    expect(await fixture.run(failing)).toMatchObject({ ticket: 0 });
+    expect(fixture.machine.hasLocks).toBe(false);
+    await fixture.runAll(
       Array.from({ length: MAX_PREPARED }, () => ({
         body: prepare([]),
         atMs: 0,
         writeId: undefined,
       })),
     );
-    await expect(bench.run(prepare([]))).rejects.toMatchObject({ code: "OVERLOADED" });
+    await expect(fixture.run(prepare([]))).rejects.toMatchObject({ code: "OVERLOADED" });
   });
 
   test("counts prepared writes for quotas, memory and disk", async () => {
-    const { usage } = bench.machine;
+    const { usage } = fixture.machine;
     usage?.track(new Set([1]));
     usage?.countSlice();
     for (const [verdict, keys] of [
       ["abort", 0],
       ["then", 1],
     ] as const) {
-      const vote = await bench.run(prepare([put("a", "123")]));
+      const vote = await fixture.run(prepare([put("a", "123")]));
       expect(usage?.of(1)).toMatchObject({ keys: 1, bytes: 4 });
-      await bench.run(finish(vote, verdict));
+      await fixture.run(finish(vote, verdict));
       expect(usage?.of(1)).toMatchObject({ keys, bytes: 4 * keys });
     }
     for (const build of [prepare, decide]) {
@@ -208,16 +208,16 @@ describe("a participant", () => {
 
   test("prepares nothing behind a gate, until it lapses", async () => {
     const gate = { type: "gate", id: Buffer.from("backup"), closeMs: 100 } as const;
-    const vote = await bench.run(prepare([put("a", "1")]));
-    expect(await bench.run(gate)).toMatchObject({ prepared: 1, lastCommit: 0 });
-    bench = await crashed(bench);
-    await bench.run({ ...gate, id: Buffer.from("other"), closeMs: 0 });
-    expect(await bench.run(prepare([]))).toMatchObject({ status: "gated" });
-    await bench.run(finish(vote));
-    await bench.run(decide([put("alone", "1")]));
-    expect(await bench.run(gate)).toMatchObject({ prepared: 0, lastCommit: 5 });
-    expect(lastCommitOf(bench.machine.db)).toBe(5);
-    expect(await bench.run(prepare([]), 100)).toMatchObject({ status: "voted" });
+    const vote = await fixture.run(prepare([put("a", "1")]));
+    expect(await fixture.run(gate)).toMatchObject({ prepared: 1, lastCommit: 0 });
+    fixture = await crashed(fixture);
+    await fixture.run({ ...gate, id: Buffer.from("other"), closeMs: 0 });
+    expect(await fixture.run(prepare([]))).toMatchObject({ status: "gated" });
+    await fixture.run(finish(vote));
+    await fixture.run(decide([put("alone", "1")]));
+    expect(await fixture.run(gate)).toMatchObject({ prepared: 0, lastCommit: 5 });
+    expect(lastCommitOf(fixture.machine.db)).toBe(5);
+    expect(await fixture.run(prepare([]), 100)).toMatchObject({ status: "voted" });
   });
 });
 
@@ -225,38 +225,38 @@ describe("a home", () => {
   const deciding = (ticket: number, finishedThrough = 0) =>
     decide([put("a", String(ticket))], { participants: [{ shard: 3, ticket, finishedThrough }] });
   const resolve = (...tickets: number[]) =>
-    bench.run({ type: "resolve", parts: tickets.map((ticket) => ({ shard: 3, ticket })) });
+    fixture.run({ type: "resolve", parts: tickets.map((ticket) => ({ shard: 3, ticket })) });
 
   test("gives each part one verdict, also to a late duplicate", async () => {
-    await bench.run(deciding(5));
+    await fixture.run(deciding(5));
     expect(await resolve(7, 5, 6)).toMatchObject({ verdicts: ["abort", "then", "abort"] });
-    bench = await crashed(bench);
-    expect(await bench.run(deciding(7))).toMatchObject({ status: "aborted" });
-    await expect(bench.run(deciding(5))).rejects.toMatchObject({ outcome: "unknown" });
-    await bench.run(deciding(8, 4));
+    fixture = await crashed(fixture);
+    expect(await fixture.run(deciding(7))).toMatchObject({ status: "aborted" });
+    await expect(fixture.run(deciding(5))).rejects.toMatchObject({ outcome: "unknown" });
+    await fixture.run(deciding(8, 4));
     expect(await resolve(5)).toMatchObject({ verdicts: ["then"] });
-    await bench.run(deciding(9, 8));
-    await bench.run(deciding(8, 4));
+    await fixture.run(deciding(9, 8));
+    await fixture.run(deciding(8, 4));
     expect(await resolve(8, 9)).toMatchObject({ verdicts: ["forgotten", "then"] });
     expect(valueOf("a")).toBe("9");
   });
 
   test("commits one attempt of a write id", async () => {
-    await bench.run(OPEN_SESSION);
+    await fixture.run(OPEN_SESSION);
     await resolve(1);
-    expect(await bench.run(deciding(1), 0, writeId)).toMatchObject({ status: "aborted" });
-    const first = await bench.run(deciding(2), 0, writeId);
-    expect(await bench.run(deciding(3), 0, writeId)).toMatchObject({ revision: 4 });
+    expect(await fixture.run(deciding(1), 0, writeId)).toMatchObject({ status: "aborted" });
+    const first = await fixture.run(deciding(2), 0, writeId);
+    expect(await fixture.run(deciding(3), 0, writeId)).toMatchObject({ revision: 4 });
     expect(first).toMatchObject({ status: "committed", revision: 4 });
     expect(await resolve(2, 3)).toMatchObject({ verdicts: ["then", "abort"] });
   });
 
   test("refuses a response that is too large only for the branch that it takes", async () => {
     const others = { hold: true, bytesIfTrue: 5000, bytesIfFalse: 0 };
-    await expect(bench.run({ ...deciding(1), others })).rejects.toMatchObject({
+    await expect(fixture.run({ ...deciding(1), others })).rejects.toMatchObject({
       code: "RESPONSE_TOO_LARGE",
     });
-    await bench.run({ ...deciding(2), others: { ...others, hold: false } });
+    await fixture.run({ ...deciding(2), others: { ...others, hold: false } });
     expect(await resolve(1, 2)).toMatchObject({ verdicts: ["abort", "otherwise"] });
     expect(valueOf("a")).toBeUndefined();
   });
@@ -271,8 +271,8 @@ describe("a home", () => {
     [range("a", "", { b: 1, c: 3, d: 2 }), ["c"]],
     [range("a", "", { b: 1, d: 2, e: 3 }), ["e"]],
   ])("names the key by which range %# differs", async (condition, keys) => {
-    for (const write of [put("b", ""), put("d", ""), put("c", "", 1)]) await bench.run(write);
-    expect(await bench.run(decide([], { ranges: [condition] }), 5)).toMatchObject({
+    for (const write of [put("b", ""), put("d", ""), put("c", "", 1)]) await fixture.run(write);
+    expect(await fixture.run(decide([], { ranges: [condition] }), 5)).toMatchObject({
       succeeded: keys.length === 0,
       failedKeys: keys.map((key) => Buffer.from(key)),
     });
@@ -313,19 +313,19 @@ test.each(SEEDS)("crashes change no result, record or event (seed %i)", async (s
   const random = new SeededRandom(seed);
   const hasTtls = seed % 2 === 0;
   const tickets: number[] = [];
-  let twin = await MachineBench.open();
+  let twin = await MachineFixture.open();
   for (let atMs = 1; atMs <= 180; atMs += 1) {
     const commands = [{ body: randomCommand(random, tickets, hasTtls), atMs, writeId: undefined }];
-    const [result] = await bench.runAll(commands);
+    const [result] = await fixture.runAll(commands);
     assert.deepEqual(await twin.runAll(commands), [result]);
     if (commands[0]?.body.type === "prepare" && "ticket" in decodeResult(result!))
-      tickets.push(bench.index);
+      tickets.push(fixture.index);
     if (atMs % 60 !== 0) continue;
     // The replay is synchronous up to 63 commands.
     twin.log.splice(0, twin.log.length - 60);
     twin = await crashed(twin);
-    assert.deepEqual(twin.records(), bench.records());
+    assert.deepEqual(twin.records(), fixture.records());
     const from = atMs === 60 && !hasTtls ? 0 : twin.machine.history.floor;
-    assert.deepEqual(events(twin, from), events(bench, from));
+    assert.deepEqual(events(twin, from), events(fixture, from));
   }
 });

@@ -8,7 +8,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { Dice } from "@titan/testkit/world";
+import { TestRandom } from "@titan/testkit/world";
 import { describe, readFlags, runSuite, say, within } from "../harness/suite.js";
 import { TOTAL, totalOf } from "../support/accounts.js";
 import { HISTORY_BYTES, Sites, WAIT_MS } from "./sites.js";
@@ -43,7 +43,7 @@ class Soak {
 
   constructor(sites: Sites) {
     this.#sites = sites;
-    this.#workload = new Workload(sites.from, new Dice(flags.seed));
+    this.#workload = new Workload(sites.from, new TestRandom(flags.seed));
     this.#usage = new Usage(sites);
   }
 
@@ -269,17 +269,17 @@ class Soak {
   }
 
   /** Records a verdict, and never rejects. `work` may return a text with details. */
-  async #check(claim: string, work: () => unknown, isJudged = true): Promise<void> {
-    const note = isJudged ? "" : " [not judged: the run is too short]";
+  async #check(claim: string, work: () => unknown, isEnforced = true): Promise<void> {
+    const note = isEnforced ? "" : " [not judged: the run is too short]";
     try {
       const details = await work();
       this.#verdicts.push(
         `ok   ${claim}${typeof details === "string" ? `: ${details}` : ""}${note}`,
       );
     } catch (error) {
-      const verdict = `${isJudged ? "FAIL" : "no  "} ${claim}: ${describe(error)}${note}`;
+      const verdict = `${isEnforced ? "FAIL" : "no  "} ${claim}: ${describe(error)}${note}`;
       this.#verdicts.push(verdict);
-      if (!isJudged) return;
+      if (!isEnforced) return;
       this.#log(verdict);
       this.#failed.push(`Not met: ${claim}`);
     }

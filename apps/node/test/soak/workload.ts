@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
 import { Ledger } from "@titan/testkit/history";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import { assertLedger, follow } from "../harness/load.js";
 import { describe, say } from "../harness/suite.js";
 import { untilKeyspace } from "../harness/trial.js";
@@ -42,15 +42,15 @@ export class Workload {
   readonly problems: string[] = [];
   readonly rounds: Record<string, number> = {};
   readonly #client: TitanClient;
-  readonly #dice: Dice;
+  readonly #random: TestRandom;
   readonly #raft = new Ledger();
   readonly #quorum = new Ledger();
   #watchedJobs = QUEUE_LENGTH;
   #watchedExpiries = 0;
 
-  constructor(client: TitanClient, dice: Dice) {
+  constructor(client: TitanClient, random: TestRandom) {
     this.#client = client;
-    this.#dice = dice;
+    this.#random = random;
   }
 
   async prepare(): Promise<void> {
@@ -149,9 +149,9 @@ export class Workload {
   }
 
   async #transfer(): Promise<void> {
-    const from = this.#dice.pick(ACCOUNTS);
-    const to = this.#dice.pick(ACCOUNTS.filter((key) => key !== from));
-    const amount = this.#dice.between(1, 100);
+    const from = this.#random.pick(ACCOUNTS);
+    const to = this.#random.pick(ACCOUNTS.filter((key) => key !== from));
+    const amount = this.#random.between(1, 100);
     await this.#client.transaction(async (tx) => {
       const [source, target] = await tx.getMany([from, to]);
       tx.put(from, String(Number(source) - amount));

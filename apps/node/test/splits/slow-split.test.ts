@@ -108,7 +108,7 @@ test("a split whose transactions finish slowly gets more time at the next attemp
 test("the delay after a cancelled split begins when the shard resumes", () => {
   const cluster = new SplittingCluster(3, 1);
   const progress = new SplitProgress();
-  const backoffAt = (nowMs: number) => progress.judge(cluster.facts(), nowMs).splitBackoff;
+  const backoffAt = (nowMs: number) => progress.assess(cluster.facts(), nowMs).splitBackoff;
   cluster.grow(2);
   cluster.apply({ type: "begin-split", shard: 0 });
   progress.begun(0, 1);

@@ -16,7 +16,7 @@ async function stateOf(client: TitanClient): Promise<string | undefined> {
 }
 
 /** On a loaded machine, a delta may take longer than a call. */
-async function patiently<Result>(read: () => Promise<Result>): Promise<Result> {
+async function withRetries<Result>(read: () => Promise<Result>): Promise<Result> {
   for (let tries = 1; ; tries += 1) {
     try {
       return await read();
@@ -70,9 +70,9 @@ test("consistent reads keep the bank's total while restorers replace each other"
   const seen = new Set<string>();
   await duringTransfers(from, async () => {
     while (seen.size < 4) {
-      await using snapshot = await patiently(() => to.snapshot());
+      await using snapshot = await withRetries(() => to.snapshot());
       expect(await totalOf(snapshot.entries())).toBe(TOTAL);
-      const values = await patiently(() => to.getMany(ACCOUNTS, { consistent: true }));
+      const values = await withRetries(() => to.getMany(ACCOUNTS, { consistent: true }));
       expect(values.reduce((sum, value) => sum + Number(value), 0)).toBe(TOTAL);
       if (seen.has(values.join())) continue;
       if (seen.add(values.join()).size % 2 === 0) continue;
@@ -168,7 +168,7 @@ test.concurrent("after a crash within a delta, only plain reads work until a res
   const ends = await Promise.all(reads.map((read) => read.then(String, (error) => error.code)));
   for (const end of ends) expect(end).toMatch(/^CLIENT_(FAILED_PRECONDITION|TIMEOUT|UNAVAILABLE)$/);
   sites.restore();
-  await using snapshot = await patiently(() => to.snapshot());
+  await using snapshot = await withRetries(() => to.snapshot());
   expect([await snapshot.get("a"), await snapshot.view({ keyspace: "other" }).get("a")]).toEqual([
     "2",
     "2",

@@ -3,7 +3,7 @@
  * show, and a leader that the test names. What goes wrong is up to the test.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { BasicClock } from "@titan/platform";
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
@@ -327,7 +327,7 @@ export class FakeCluster {
     };
     promise.then(end, end);
     for (let passed = 0; passed < withinMs; passed += 5) {
-      for (let turn = 0; turn < 20 && !state.isDone; turn += 1) await nextTurn();
+      for (let turn = 0; turn < 20 && !state.isDone; turn += 1) await yieldToEventLoop();
       if (state.isDone) return promise;
       this.clock.advance(5);
     }

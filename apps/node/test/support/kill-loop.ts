@@ -8,7 +8,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Ledger } from "@titan/testkit/history";
-import { Dice } from "@titan/testkit/world";
+import { TestRandom } from "@titan/testkit/world";
 import { assertLedger } from "../harness/load.js";
 import { type SpawnedNode, withSpawnedNode } from "./spawned-node.js";
 import { bytes, connect, type TestClient } from "./test-node.js";
@@ -28,22 +28,22 @@ export class KillLoop {
   /** `killsInStart` are kills during a recovery, before the node served again. */
   readonly #report = { acknowledged: 0, unanswered: 0, killsInStart: 0, slowestStartMs: 0 };
   readonly #args: readonly string[];
-  readonly #dice: Dice;
+  readonly #random: TestRandom;
   readonly #ledger = new Ledger();
   #values = 0;
 
   constructor(directory: string, seed: number) {
     this.#args = ["--data-dir", directory, "--log-level", "warn"];
-    this.#dice = new Dice(seed);
+    this.#random = new TestRandom(seed);
     for (const row of ROWS) this.#ledger.record(row, COLUMNS.map(() => ABSENT).join());
   }
 
   /** @throws at the first violation */
   async run(rounds: number) {
     for (let round = 0; round < rounds; round += 1) {
-      const args = [...this.#args, "--sync", this.#dice.pick(["always", "interval", "never"])];
-      if (this.#dice.chance(0.15)) {
-        await withSpawnedNode(args, () => sleep(this.#dice.nextInt(MAX_START_KILL_MS)));
+      const args = [...this.#args, "--sync", this.#random.pick(["always", "interval", "never"])];
+      if (this.#random.chance(0.15)) {
+        await withSpawnedNode(args, () => sleep(this.#random.nextInt(MAX_START_KILL_MS)));
         this.#report.killsInStart += 1;
       }
       await this.#restart(args, `round ${round}`, (kv, node) => this.#writeAndKill(kv, node));
@@ -59,7 +59,7 @@ export class KillLoop {
       const report = this.#report;
       report.slowestStartMs = Math.max(report.slowestStartMs, performance.now() - startedMs);
       try {
-        await this.#verify(kv, `${when}, seed ${this.#dice.seed}`);
+        await this.#verify(kv, `${when}, seed ${this.#random.seed}`);
         await work(kv, node);
       } finally {
         channel.close();
@@ -68,7 +68,7 @@ export class KillLoop {
   }
 
   async #writeAndKill(kv: Kv, { child }: SpawnedNode): Promise<void> {
-    const target = this.#report.acknowledged + 1 + this.#dice.nextInt(MAX_ROUND_ANSWERS);
+    const target = this.#report.acknowledged + 1 + this.#random.nextInt(MAX_ROUND_ANSWERS);
     let hasEnough = (): void => undefined;
     const enough = new Promise<void>((resolve) => {
       hasEnough = resolve;
@@ -86,13 +86,13 @@ export class KillLoop {
       }
     });
     await Promise.race([enough, sleep(MAX_ROUND_MS), ...loops]);
-    await sleep(this.#dice.between(0, MAX_EXTRA_MS));
+    await sleep(this.#random.between(0, MAX_EXTRA_MS));
     child.kill("SIGKILL");
     await Promise.all(loops);
   }
 
   async #write(kv: Kv, row: string): Promise<void> {
-    const [kind, column] = [this.#dice.nextInt(10), this.#dice.pick(COLUMNS)];
+    const [kind, column] = [this.#random.nextInt(10), this.#random.pick(COLUMNS)];
     const value = String(++this.#values);
     const entry = (at: number) => ({ key: bytes(row + at), value: bytes(value) });
     const operations = COLUMNS.map((at) => ({

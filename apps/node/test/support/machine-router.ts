@@ -7,7 +7,7 @@ import { stampCommand } from "../../src/shard/commands/command-codec.js";
 import { readKeys, readPage } from "../../src/shard/shard-reads.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";
 import { FakeCluster, routerOf } from "./fake-cluster.js";
-import { MachineBench } from "./shard-machine.js";
+import { MachineFixture } from "./shard-machine.js";
 
 interface Controls {
   /** What the shards were asked, such as "propose 2" and "scan 0". */
@@ -46,7 +46,7 @@ export async function openMachineRouter() {
 }
 
 async function openReplica(shard: number, controls: Controls): Promise<ShardReplica> {
-  const bench = await MachineBench.open(undefined, { dataFileMaxBytes: 1 << 24 });
+  const fixture = await MachineFixture.open(undefined, { dataFileMaxBytes: 1 << 24 });
   let applied = Promise.resolve<Uint8Array[]>([]);
   return {
     shard,
@@ -57,16 +57,16 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
       const code = controls.refusal ?? "OVERLOADED";
       if (controls.failing === shard) throw new KvError({ code, message: "refused" });
       stampCommand(command, controls.nowMs);
-      applied = applied.then(() => bench.runBytes([command]));
+      applied = applied.then(() => fixture.runBytes([command]));
       const [answer] = await applied;
       if (controls.losing !== shard) return answer!;
       throw new KvError({ code, message: "the answer was lost", outcome: "unknown" });
     },
     scan(range, page) {
       controls.asked.push(`scan ${shard}`);
-      return readPage(bench.machine, range, page, () => Promise.resolve(), controls.nowMs);
+      return readPage(fixture.machine, range, page, () => Promise.resolve(), controls.nowMs);
     },
-    read: async (keyspace, keys) => readKeys(bench.machine, keyspace, keys, controls.nowMs),
+    read: async (keyspace, keys) => readKeys(fixture.machine, keyspace, keys, controls.nowMs),
     inspect: unused,
     validate: unused,
     isLocked: () => false,

@@ -115,13 +115,13 @@ export async function makeCalls(
   const ends: unknown[] = [];
   for (const call of some) ends.push(await endOf(make(client, tag, call)));
   await client.put(`${tag}end`, "");
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   for await (const event of watch) {
     if (event.type === "progress") continue;
     if (event.key === `${tag}end`) break;
-    told.push(event);
+    reported.push(event);
   }
-  return ranked({ ends, told });
+  return ranked({ ends, reported });
 }
 
 async function make(client: TitanClient, tag: string, call: Call): Promise<unknown> {

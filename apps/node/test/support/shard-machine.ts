@@ -13,7 +13,7 @@ import { resolveShardOptions, type ShardOptions } from "../../src/shard/shard-op
 
 let nextPid = 1;
 
-export class MachineBench {
+export class MachineFixture {
   readonly fileSystem: MemoryFileSystem;
   readonly machine: ShardMachine;
   readonly clock = new ManualClock();
@@ -41,11 +41,11 @@ export class MachineBench {
     fileSystem = new MemoryFileSystem(),
     options: ShardOptions = {},
     log: Command[] = [],
-  ): Promise<MachineBench> {
-    const bench = new MachineBench(fileSystem, options, log);
-    bench.index = await bench.machine.open();
-    await bench.machine.loadWatchHistory();
-    return bench;
+  ): Promise<MachineFixture> {
+    const fixture = new MachineFixture(fileSystem, options, log);
+    fixture.index = await fixture.machine.open();
+    await fixture.machine.loadWatchHistory();
+    return fixture;
   }
 
   /** Applies one command by itself. @throws KvError for a refusal */
@@ -80,8 +80,8 @@ export class MachineBench {
   }
 
   /** Another one on what a kill of the process leaves. */
-  reopen(options: ShardOptions = {}): Promise<MachineBench> {
-    return MachineBench.open(this.fileSystem, options, this.log);
+  reopen(options: ShardOptions = {}): Promise<MachineFixture> {
+    return MachineFixture.open(this.fileSystem, options, this.log);
   }
 
   /** All bytes of a snapshot, and its index. */

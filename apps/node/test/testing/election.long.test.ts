@@ -11,10 +11,10 @@ const LONG_TTL = { ttlMs: 20_000 };
 async function follow(
   client: TitanClient,
   signal: AbortSignal,
-  told: (Leader | undefined)[],
+  reported: (Leader | undefined)[],
 ): Promise<void> {
   try {
-    for await (const leader of client.election(KEY).observe({ signal })) told.push(leader);
+    for await (const leader of client.election(KEY).observe({ signal })) reported.push(leader);
   } catch (error) {
     if (!signal.aborted) throw error;
   }
@@ -23,9 +23,9 @@ async function follow(
 test("candidates lead one after the other, with growing tokens, and everybody is told who", async () => {
   await using cluster = await TestCluster.start();
   const over = new AbortController();
-  const told: (Leader | undefined)[] = [];
-  const following = follow(cluster.client(), over.signal, told);
-  await expect.poll(() => told).toEqual([undefined]);
+  const reported: (Leader | undefined)[] = [];
+  const following = follow(cluster.client(), over.signal, reported);
+  await expect.poll(() => reported).toEqual([undefined]);
   const first = await cluster.client().election(KEY).campaign("ada", LONG_TTL);
   const waiting = cluster.client().election(KEY).campaign("bob", LONG_TTL);
   await cluster.crash(await cluster.leaderOf(KEY));
@@ -35,19 +35,19 @@ test("candidates lead one after the other, with growing tokens, and everybody is
   await expect
     .poll(async () => (await reader.getEntry(KEY))?.revision)
     .toBeGreaterThan(first.token);
-  await expect.poll(() => told.at(-1)?.name).toBe("ada");
+  await expect.poll(() => reported.at(-1)?.name).toBe("ada");
   expect(await cluster.client().election(KEY).leader()).toEqual({ name: "ada", id: first.id });
   await first.resign();
   const second = await waiting;
   expect(second.token).toBeGreaterThan(first.token);
   expect(first.signal.aborted).toBe(true);
-  await expect.poll(() => told.at(-1)?.id).toBe(second.id);
+  await expect.poll(() => reported.at(-1)?.id).toBe(second.id);
   await second.resign();
-  await expect.poll(() => told.at(-1)).toBeUndefined();
+  await expect.poll(() => reported.at(-1)).toBeUndefined();
   expect(await cluster.client().election(KEY).leader()).toBeUndefined();
   over.abort();
   await following;
-  const names = told.flatMap((leader) => (leader === undefined ? [] : [leader.name]));
+  const names = reported.flatMap((leader) => (leader === undefined ? [] : [leader.name]));
   expect(names).toEqual(["ada", "bob"]);
 });
 

@@ -25,14 +25,14 @@ test(
         await client.put(`elsewhere-${at}`, "");
       }
     })();
-    const told: string[] = [];
-    while (told.length < KEYS) {
+    const reported: string[] = [];
+    while (reported.length < KEYS) {
       const { value } = await watch.next();
-      if (value?.type === "put") told.push(value.key);
+      if (value?.type === "put") reported.push(value.key);
     }
     await written;
     const all = Array.from({ length: KEYS }, (_, at) => `w${at}`);
-    expect(told.toSorted()).toEqual(all.toSorted());
+    expect(reported.toSorted()).toEqual(all.toSorted());
 
     // Another one goes on where that one stands.
     await watch.next();

@@ -21,9 +21,9 @@ import { MAX_NEW_CONNECTIONS, NEW_CONNECTION_MS } from "../../src/security/tls/c
 import { DRAIN_MS, type NodeTlsDeps, openTls } from "../../src/security/tls/node-tls.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";
-import { loggerInto, PATIENCE_MS, TlsRig, until } from "./rig.js";
+import { LONG_TIMEOUT_MS, loggerInto, TlsRig, until } from "./rig.js";
 
-vi.setConfig({ testTimeout: PATIENCE_MS });
+vi.setConfig({ testTimeout: LONG_TIMEOUT_MS });
 const rig = new TlsRig();
 afterAll(() => rig.close());
 const ca = await TestAuthority.create(rig.directory);

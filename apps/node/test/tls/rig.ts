@@ -10,10 +10,10 @@ import { MemoryDisk } from "../../src/testing/node-disk.js";
 import { type NodeOptions, startNode } from "../../src/wiring/node.js";
 import { abandon, type RunningNode } from "../../src/wiring/running-node.js";
 
-export const PATIENCE_MS = 60_000;
+export const LONG_TIMEOUT_MS = 60_000;
 
 export function until(condition: () => unknown): Promise<unknown> {
-  return vi.waitUntil(condition, { timeout: PATIENCE_MS, interval: 10 });
+  return vi.waitUntil(condition, { timeout: LONG_TIMEOUT_MS, interval: 10 });
 }
 
 export function loggerInto(lines: string[]): Logger {
@@ -41,7 +41,7 @@ export class TlsRig {
   }
 
   client(options: ClientOptions<"string", "string">): TitanClient {
-    const patience = { timeoutMs: PATIENCE_MS, connectTimeoutMs: PATIENCE_MS };
+    const patience = { timeoutMs: LONG_TIMEOUT_MS, connectTimeoutMs: LONG_TIMEOUT_MS };
     const client = new TitanClient({ ...patience, ...options });
     this.#clients.push(client);
     return client;

@@ -94,10 +94,10 @@ const topology = { ...flags, isProxied: true, variesPlacement: true };
 await runTrial("Strictly serializable, and no lock is left.", topology, async (trial) => {
   const roaming = trial.connect({ discovery: false, exactlyOnce: true });
   const callers = [roaming, ...trial.connectToEach()].map((client, at) =>
-    callerOf(`c${at}`, client, trial.dice.fork()),
+    callerOf(`c${at}`, client, trial.random.fork()),
   );
-  const checker = callerOf("checker", roaming, trial.dice.fork());
-  const tags = await checker.insist("the shards", (db) => findShardTags(db, flags.shards));
+  const checker = callerOf("checker", roaming, trial.random.fork());
+  const tags = await checker.retryUntilOk("the shards", (db) => findShardTags(db, flags.shards));
   for (let round = 1; round <= ROUNDS && !hasFailed(); round++) {
     const kinds = Object.entries(TRANSACTION_WORKLOADS).map(
       ([name, Kind]) => new Kind(environmentOf(roaming, tags, name, round)),

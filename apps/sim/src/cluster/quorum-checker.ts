@@ -184,7 +184,7 @@ export class QuorumChecker {
       if (copy.to !== to || !copy.body.includes(Buffer.from(key))) continue;
       this.#lateCopies.delete(copy);
       // If all arrived, the copy of the delete would hide a revived value.
-      if (this.#cluster.world.dice.chance(0.5)) continue;
+      if (this.#cluster.world.random.chance(0.5)) continue;
       this.#cluster.count("quorum: late copies sent");
       copy.send();
     }

@@ -92,14 +92,14 @@ function watchIndexes({ Bitcask }: Release): void {
     };
     cluster.count("disk indexes opened");
     const { ports } = options;
-    const clock = node.machine.dice.chance(0.5) ? withSlowReads(ports.clock) : ports.clock;
+    const clock = node.machine.random.chance(0.5) ? withSlowReads(ports.clock) : ports.clock;
     const store = await openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
     // A run's few keys are nearly always cached, so callers would seldom wait without these delays.
-    const { dice } = node.machine;
+    const { random } = node.machine;
     const prefetch = store.prefetch.bind(store);
     store.prefetch = (keys) =>
       prefetch(keys) ??
-      (dice.chance(0.2) ? currentProcess().sleep(dice.between(0, 20)) : undefined);
+      (random.chance(0.2) ? currentProcess().sleep(random.between(0, 20)) : undefined);
     return store;
   }) as typeof Bitcask.open;
 }
@@ -251,8 +251,8 @@ function stall<Steps>(
     const send = steps[method];
     steps[method] = function stalled(...args) {
       const { cluster, machine } = currentNode();
-      if (!isEnabled() || !machine.dice.chance(cluster.stallRate)) return send.apply(this, args);
-      const delayMs = machine.dice.between(0, machine.dice.pick(maxDelaysMs));
+      if (!isEnabled() || !machine.random.chance(cluster.stallRate)) return send.apply(this, args);
+      const delayMs = machine.random.between(0, machine.random.pick(maxDelaysMs));
       cluster.count("stalled requests");
       return currentProcess()
         .sleep(delayMs)
@@ -267,9 +267,9 @@ function disturbFrames({ TcpTransport }: Release): void {
   const { send } = TcpTransport.prototype;
   TcpTransport.prototype.send = function disturbed(to, frame) {
     const { lossRate, machine } = currentNode();
-    if (!machine.dice.chance(lossRate)) return send.call(this, to, frame);
-    for (let copies = machine.dice.nextInt(3); copies > 0; copies--) {
-      const delayMs = machine.dice.between(0, machine.dice.pick([5, 100, 3_000]));
+    if (!machine.random.chance(lossRate)) return send.call(this, to, frame);
+    for (let copies = machine.random.nextInt(3); copies > 0; copies--) {
+      const delayMs = machine.random.between(0, machine.random.pick([5, 100, 3_000]));
       currentProcess().post(() => send.call(this, to, frame), delayMs);
     }
     return true;

@@ -125,7 +125,7 @@ export class ReplicaChecker {
     this.#cluster.owners.onMap(map);
     for (const listener of this.mapListeners) listener(node, map);
     // Splits are brief, so the clients call right then.
-    if (isSplitting !== wasSplitting) for (const client of this.#cluster.clients) client.rouse();
+    if (isSplitting !== wasSplitting) for (const client of this.#cluster.clients) client.wakeUp();
     const nodes = map.nodes.map(({ id, number, state }) => `${number}=${id} ${state}`).join(", ");
     const shards = map.shards.map(({ replicas, move, split }) => ({ replicas, move, split }));
     world.note("map", `epoch ${map.epoch}: ${nodes}`, shards);

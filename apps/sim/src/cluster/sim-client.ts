@@ -1,7 +1,7 @@
 /** An application on a machine of its own, with the SDK. Every call is noted in the history. */
 import type { CallOptions, ClientOptions, TitanClient } from "@titan/client";
 import type { Result } from "@titan/testkit/transactions";
-import { type Dice, Machine, type Process } from "@titan/testkit/world";
+import { Machine, type Process, type TestRandom } from "@titan/testkit/world";
 import type { SimCluster } from "./sim-cluster.js";
 import type { SimNode } from "./sim-node.js";
 
@@ -16,12 +16,12 @@ export class SimClient {
   readonly cluster: SimCluster;
   readonly name: string;
   readonly process: Process;
-  readonly dice: Dice;
+  readonly random: TestRandom;
   readonly options: ClientOptions<"string", "string">;
   /** Functions given to `run` that have not ended. */
   tasks = 0;
   /** The share of calls that it gives up half-way. */
-  impatience = 0;
+  abortChance = 0;
   /** Chooses the node for a call, as a load balancer would. By default the SDK does. */
   chooseAddress: () => string | undefined = () => undefined;
   readonly #sdksByAddress = new Map<string, TitanClient>();
@@ -29,7 +29,7 @@ export class SimClient {
   readonly #sdks: TitanClient[] = [];
   #endpoints: readonly string[] = [];
   #values = 0;
-  readonly #roused = new Set<() => void>();
+  readonly #woken = new Set<() => void>();
   #isRetired = false;
 
   constructor(cluster: SimCluster, name: string, options: SimClient["options"] = {}) {
@@ -40,7 +40,7 @@ export class SimClient {
     // Collections run in browsers too, and have no ports for the clock and for randomness.
     this.process.hasGlobalClock = cluster.scenario.collections !== undefined;
     this.process.hasGlobalRandom = this.process.hasGlobalClock;
-    this.dice = this.process.machine.dice.fork();
+    this.random = this.process.machine.random.fork();
   }
 
   /** A client that talks only to this node. */
@@ -66,7 +66,7 @@ export class SimClient {
   get sdk(): TitanClient {
     if (this.isStranded) {
       const addresses = this.cluster.nodes.map(({ address }) => address);
-      const first = this.dice.nextInt(addresses.length);
+      const first = this.random.nextInt(addresses.length);
       const endpoints = [...addresses.slice(first), ...addresses.slice(0, first)];
       this.#endpoints = endpoints;
       this.#sdks.push(this.#connect({ endpoints, ...this.options }));
@@ -97,52 +97,54 @@ export class SimClient {
     const burst = async (): Promise<void> => {
       for (let count = 0; count < CALLS_PER_BURST; count++) {
         await step();
-        await this.process.sleep(this.dice.between(0, 2 * scenario.latencyMs + 4));
+        await this.process.sleep(this.random.between(0, 2 * scenario.latencyMs + 4));
       }
     };
     const rest = async (delayMs: number): Promise<void> => {
       if (scenario.splits === undefined) return this.process.sleep(delayMs);
       const endMs = this.nowMs + delayMs;
-      while (!(await this.#sleepUnlessRoused(endMs - this.nowMs))) await burst();
+      while (!(await this.#sleepUnlessWoken(endMs - this.nowMs))) await burst();
     };
     this.run(async () => {
       for (const burstMs of scenario.burstsMs) {
         const waitMs = beganMs + burstMs - this.nowMs;
         if (waitMs < -2_000) continue;
-        await rest(waitMs - this.dice.between(0, 4 * scenario.latencyMs + 4));
+        await rest(waitMs - this.random.between(0, 4 * scenario.latencyMs + 4));
         for (let count = 0; count < CALLS_PER_BURST; count++) {
           await step();
-          await rest(this.dice.between(0, this.dice.pick([1, 20, 1_000])));
+          await rest(this.random.between(0, this.random.pick([1, 20, 1_000])));
         }
       }
-      this.onRoused(burst);
+      this.onWoken(burst);
     });
   }
 
   /** Runs `step` a number of times after a delay, with pauses of a few round trips. */
   async burst(delayMs: number, times: number, step: () => Promise<unknown>): Promise<void> {
-    const { dice, cluster } = this;
+    const { random, cluster } = this;
     await this.sleep(delayMs);
     for (let count = 0; count < times; count++) {
-      await this.sleep(dice.between(0, dice.pick([1, 10, 30]) * (cluster.scenario.latencyMs + 1)));
+      await this.sleep(
+        random.between(0, random.pick([1, 10, 30]) * (cluster.scenario.latencyMs + 1)),
+      );
       await step();
     }
   }
 
   /** Runs `task` whenever a split begins or ends, unless it is still running. */
-  onRoused(task: () => Promise<void>): void {
+  onWoken(task: () => Promise<void>): void {
     if (this.cluster.scenario.splits === undefined) return;
     const listener = (): void =>
       this.run(async () => {
         await task();
-        this.#roused.add(listener);
+        this.#woken.add(listener);
       });
-    this.#roused.add(listener);
+    this.#woken.add(listener);
   }
 
-  rouse(): void {
-    const listeners = [...this.#roused];
-    this.#roused.clear();
+  wakeUp(): void {
+    const listeners = [...this.#woken];
+    this.#woken.clear();
     if (!this.#isRetired) for (const listener of listeners) listener();
   }
 
@@ -152,12 +154,12 @@ export class SimClient {
   }
 
   /** @returns false if the client was roused first */
-  #sleepUnlessRoused(delayMs: number): Promise<boolean> {
+  #sleepUnlessWoken(delayMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const listener = (): void => this.process.post(() => resolve(false));
-      this.#roused.add(listener);
+      this.#woken.add(listener);
       this.process.schedule(delayMs, () => {
-        this.#roused.delete(listener);
+        this.#woken.delete(listener);
         resolve(true);
       });
     });
@@ -191,7 +193,10 @@ export class SimClient {
   }
 
   /** Makes a call that has to succeed, since the cluster has healed. It must be safe to repeat. */
-  async insist<Answer>(what: string, call: (sdk: TitanClient) => Promise<Answer>): Promise<Answer> {
+  async retryUntilOk<Answer>(
+    what: string,
+    call: (sdk: TitanClient) => Promise<Answer>,
+  ): Promise<Answer> {
     const endMs = this.nowMs + ANSWER_WITHIN_MS;
     for (;;) {
       const result = await this.call(what, call);
@@ -201,8 +206,8 @@ export class SimClient {
     }
   }
 
-  fail(judge: string, message: string): void {
-    this.cluster.world.fail(judge, `${this.name}: ${message}`);
+  fail(checker: string, message: string): void {
+    this.cluster.world.fail(checker, `${this.name}: ${message}`);
   }
 
   async close(): Promise<void> {
@@ -225,10 +230,10 @@ export class SimClient {
   }
 
   #limits(): CallOptions {
-    const { dice } = this;
-    if (!dice.chance(this.impatience)) return { timeoutMs: dice.pick([700, 2_000, 5_000]) };
-    const afterMs = Math.ceil(dice.between(0.5, 4 * this.cluster.scenario.latencyMs + 2));
-    if (dice.chance(0.5)) return { timeoutMs: afterMs };
+    const { random } = this;
+    if (!random.chance(this.abortChance)) return { timeoutMs: random.pick([700, 2_000, 5_000]) };
+    const afterMs = Math.ceil(random.between(0.5, 4 * this.cluster.scenario.latencyMs + 2));
+    if (random.chance(0.5)) return { timeoutMs: afterMs };
     const controller = new AbortController();
     this.process.post(() => controller.abort(), afterMs);
     return { signal: controller.signal };

@@ -110,7 +110,7 @@ export class SimCluster {
     const node = new SimNode(this, `${this.#site?.name ?? "n"}${this.#all.length + 1}`, entry);
     this.#all.push(node);
     this.place(node, host);
-    this.world.after(node.machine.dice.between(0, 5), () => node.start());
+    this.world.after(node.machine.random.between(0, 5), () => node.start());
     return node;
   }
 
@@ -177,9 +177,9 @@ export class SimCluster {
     this.count("nodes replaced");
     node.retire();
     this.dismiss(node);
-    const { dice } = node.machine;
+    const { random } = node.machine;
     void this.until(() => this.entryOf(node)?.state !== "active").then(() => {
-      this.add("join", dice.chance(0.5) ? node.host : undefined);
+      this.add("join", random.chance(0.5) ? node.host : undefined);
     });
   }
 

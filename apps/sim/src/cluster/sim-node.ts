@@ -55,7 +55,8 @@ export class SimNode {
     this.id = id;
     this.entry = entry;
     this.machine = new Machine(cluster.world, id);
-    if (cluster.scenario.isLong) this.machine.rate += this.machine.dice.between(-1, 1) * MAX_DRIFT;
+    if (cluster.scenario.isLong)
+      this.machine.rate += this.machine.random.between(-1, 1) * MAX_DRIFT;
     this.isUpgraded = !cluster.scenario.isUpgrade;
   }
 
@@ -173,7 +174,7 @@ export class SimNode {
       ...this.cluster.seedsFor(this),
       ...(this.isUpgraded && { cacheBytes: this.cluster.scenario.cacheBytes }),
       ...(this.isUpgraded &&
-        this.cluster.scenario.diskIndex && { index: machine.dice.pick(INDEX_MODES) }),
+        this.cluster.scenario.diskIndex && { index: machine.random.pick(INDEX_MODES) }),
       ...(this.zone !== "" && { zone: this.zone }),
       nodeId: this.id,
       dataDir: "/data",

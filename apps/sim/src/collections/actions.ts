@@ -1,7 +1,7 @@
 /** The calls of the collections workload, each beside a model of what it must answer and change. */
 import type { CallOptions } from "@titan/client";
 import type { Records } from "@titan/collections";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 
 export interface Item {
   readonly id: number;
@@ -75,52 +75,52 @@ export const MIGRATIONS = {
 /** What a callback throws. Its message says what the callback has read. */
 export class Refusal extends Error {}
 
-export function anyItem(dice: Dice, version: string): Item {
-  const [id, email] = [dice.nextInt(IDS), `e${dice.nextInt(EMAILS)}`];
-  return { id, version, email, group: dice.nextInt(GROUPS), rank: dice.nextInt(RANKS) };
+export function anyItem(random: TestRandom, version: string): Item {
+  const [id, email] = [random.nextInt(IDS), `e${random.nextInt(EMAILS)}`];
+  return { id, version, email, group: random.nextInt(GROUPS), rank: random.nextInt(RANKS) };
 }
 
-export function anyQuery(dice: Dice, mayUseRank: boolean): Query {
+export function anyQuery(random: TestRandom, mayUseRank: boolean): Query {
   return {
-    index: dice.pick([undefined, "group", "group", mayUseRank ? "rank" : "group"]),
-    group: dice.nextInt(GROUPS),
-    reverse: dice.chance(0.5),
-    limit: dice.pick([1, 2, 2, 3, IDS, IDS]),
+    index: random.pick([undefined, "group", "group", mayUseRank ? "rank" : "group"]),
+    group: random.nextInt(GROUPS),
+    reverse: random.chance(0.5),
+    limit: random.pick([1, 2, 2, 3, IDS, IDS]),
   };
 }
 
-export function anyWrite(dice: Dice, item: Item): Action {
-  return dice.pick([
+export function anyWrite(random: TestRandom, item: Item): Action {
+  return random.pick([
     () => insert(item),
     () => insert(item),
     () => insert(item),
     () => put(item),
-    () => putMany([item, anyItem(dice, `${item.version}b`)]),
+    () => putMany([item, anyItem(random, `${item.version}b`)]),
     () => remove(item.id),
-    () => (dice.chance(0.5) ? remove(item.id) : deleteMany("group", item.group, item.id)),
+    () => (random.chance(0.5) ? remove(item.id) : deleteMany("group", item.group, item.id)),
     () => update(item, "replace"),
-    () => update(item, dice.pick(["replace", "remove", "keep", "throw"])),
+    () => update(item, random.pick(["replace", "remove", "keep", "throw"])),
   ])();
 }
 
-export function anyRead(dice: Dice, item: Item, mayUseRank: boolean): Action {
-  return dice.pick([
+export function anyRead(random: TestRandom, item: Item, mayUseRank: boolean): Action {
+  return random.pick([
     () => get(item.id),
     () => lookUp(item.email),
     () => lookUp(item.email),
     () => update(item, "keep"),
     () => update(item, "throw"),
-    () => page(anyQuery(dice, mayUseRank)),
-    () => count(anyQuery(dice, mayUseRank)),
+    () => page(anyQuery(random, mayUseRank)),
+    () => count(anyQuery(random, mayUseRank)),
   ])();
 }
 
 /** A call of the newer version. It sees each record on its shelf, whichever version wrote it. */
-export function anyUpgraded(dice: Dice, item: Item, mayWrite: boolean): Action {
-  const query = { ...anyQuery(dice, false), index: "shelf", group: item.group } as const;
-  if (!mayWrite || dice.chance(0.6)) return dice.pick([page, count])(query);
-  if (dice.chance(0.5)) return deleteMany("shelf", item.group, item.id);
-  const write = dice.chance(0.5) ? put(withShelf(item)) : update(withShelf(item), "replace");
+export function anyUpgraded(random: TestRandom, item: Item, mayWrite: boolean): Action {
+  const query = { ...anyQuery(random, false), index: "shelf", group: item.group } as const;
+  if (!mayWrite || random.chance(0.6)) return random.pick([page, count])(query);
+  if (random.chance(0.5)) return deleteMany("shelf", item.group, item.id);
+  const write = random.chance(0.5) ? put(withShelf(item)) : update(withShelf(item), "replace");
   return { ...write, text: `${write.text} with its shelf`, isUpgraded: true };
 }
 

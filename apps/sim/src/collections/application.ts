@@ -66,7 +66,7 @@ export function createCollections(cluster: SimCluster, names: readonly string[])
   const operator = new SimClient(cluster, "operator");
   return runClient(operator, async () => {
     for (const name of names) {
-      await operator.insist(`create ${name}`, async (sdk) => {
+      await operator.retryUntilOk(`create ${name}`, async (sdk) => {
         const items = await open(cluster, sdk, name, { indexes: FIRST_INDEXES });
         await items.putMany(FIRST_ITEMS.filter((item) => item !== undefined));
       });
@@ -93,13 +93,13 @@ export class Application {
   }
 
   async step(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const at = dice.pick([0, 0, 0, 1]);
-    if (this.#hasNewerVersion(at) && dice.chance(0.7)) return this.useBothVersions(client);
+    const { random } = client;
+    const at = random.pick([0, 0, 0, 1]);
+    if (this.#hasNewerVersion(at) && random.chance(0.7)) return this.useBothVersions(client);
     const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client, at)]);
     const read = (): Promise<void> => this.#call(client, [at, this.#anyRead(client, at)]);
-    const pages = (): Promise<void> => this.#pages(client, at, anyQuery(dice, this.#mayRank(at)));
-    await dice.pick([
+    const pages = (): Promise<void> => this.#pages(client, at, anyQuery(random, this.#mayRank(at)));
+    await random.pick([
       // The next call often reaches a replica that has not applied the write.
       () => write().then(pages),
       () => write().then(() => Promise.all([read(), read(), read()])),
@@ -114,15 +114,15 @@ export class Application {
 
   /** The older version rewrites a record, which then lacks the migration, during a call of the newer. */
   async useBothVersions(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const item = { ...anyItem(dice, client.unique()), email: client.unique() };
+    const { random } = client;
+    const item = { ...anyItem(random, client.unique()), email: client.unique() };
     const write = (): Promise<void> =>
       this.#call(client, [UPGRADED, put({ ...item, version: client.unique() })]);
     await write();
     await Promise.all([
-      this.#call(client, [UPGRADED, anyUpgraded(dice, item, true)]),
+      this.#call(client, [UPGRADED, anyUpgraded(random, item, true)]),
       client
-        .sleep(dice.between(0, 20 * this.#cluster.scenario.latencyMs))
+        .sleep(random.between(0, 20 * this.#cluster.scenario.latencyMs))
         .then(write)
         .then(write),
     ]);
@@ -139,7 +139,7 @@ export class Application {
     this.#migration = "registered";
     await this.#call(client, [UPGRADED, page({ ...ALL, index: "shelf" })]);
     // Its reads migrate records, which most runs leave to the other calls.
-    if (client.dice.chance(0.3)) this.follow(client, UPGRADED, { ...ALL, index: "shelf" });
+    if (client.random.chance(0.3)) this.follow(client, UPGRADED, { ...ALL, index: "shelf" });
     while (!(await this.#maintain(client, "migrate", build))) await client.sleep(500);
     this.#migration = "complete";
     this.#cluster.count("collections: migrated");
@@ -186,7 +186,7 @@ export class Application {
       Promise.all(this.#liveQueries.map((query) => query.check(checker)));
     const rewriteAll = (): Promise<void> => {
       const items = Array.from({ length: IDS }, (_, id) => ({
-        ...anyItem(checker.dice, checker.unique()),
+        ...anyItem(checker.random, checker.unique()),
         id,
         email: `e${id}`,
       }));
@@ -208,20 +208,20 @@ export class Application {
   }
 
   async listWhileLagging(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const query = { ...anyQuery(dice, false), limit: IDS };
+    const { random } = client;
+    const query = { ...anyQuery(random, false), limit: IDS };
     const write = (): Promise<void> => {
       // A write that succeeds, and that the page has to show.
       const version = client.unique();
-      const item = { ...anyItem(dice, version), email: version, group: query.group };
-      return this.#call(client, [0, dice.chance(0.7) ? put(item) : remove(item.id)]);
+      const item = { ...anyItem(random, version), email: version, group: query.group };
+      return this.#call(client, [0, random.chance(0.7) ? put(item) : remove(item.id)]);
     };
     await readWhileLagging(client, write, () => this.#call(client, [0, page(query)]));
   }
 
   /** What a callback reads first may be stale, but must not reach its caller. */
   async getWhileLagging(client: SimClient): Promise<void> {
-    const item = { ...anyItem(client.dice, ""), email: client.unique() };
+    const item = { ...anyItem(client.random, ""), email: client.unique() };
     const write = (): Promise<void> =>
       this.#call(client, [0, put({ ...item, version: client.unique() })]);
     for (const action of [update(item, "throw"), update(item, "keep"), lookUp(item.email)]) {
@@ -229,12 +229,12 @@ export class Application {
     }
   }
 
-  async judge(judge: SimClient): Promise<void> {
+  async checkAtEnd(checker: SimClient): Promise<void> {
     for (const at of this.#names.keys()) {
-      while (!(await this.verify(judge, at))) await judge.sleep(500);
+      while (!(await this.verify(checker, at))) await checker.sleep(500);
       const shelves = this.#hasNewerVersion(at) ? [page({ ...ALL, index: "shelf" })] : [];
       for (const action of [page(ALL), lookUp("e0"), ...shelves]) {
-        await this.#callUntilAnswered(judge, [at, action]);
+        await this.#callUntilAnswered(checker, [at, action]);
       }
     }
     const initial = this.#names.map((): Table => ({ items: FIRST_ITEMS, hasRank: false }));
@@ -264,17 +264,17 @@ export class Application {
   }
 
   #anyWrite(client: SimClient, at: number): Action {
-    const { dice } = client;
-    const fresh = anyItem(dice, client.unique());
-    const id = dice.chance(0.3) ? (this.#written[at] ?? fresh).id : fresh.id;
+    const { random } = client;
+    const fresh = anyItem(random, client.unique());
+    const id = random.chance(0.3) ? (this.#written[at] ?? fresh).id : fresh.id;
     const item = { ...fresh, id };
     this.#written[at] = item;
-    return anyWrite(dice, item);
+    return anyWrite(random, item);
   }
 
-  #anyRead({ dice }: SimClient, at: number): Action {
-    const item = (dice.chance(0.8) && this.#written[at]) || anyItem(dice, "");
-    return anyRead(dice, item, this.#mayRank(at));
+  #anyRead({ random }: SimClient, at: number): Action {
+    const item = (random.chance(0.8) && this.#written[at]) || anyItem(random, "");
+    return anyRead(random, item, this.#mayRank(at));
   }
 
   async #pages(client: SimClient, at: number, first: Query): Promise<void> {
@@ -299,17 +299,17 @@ export class Application {
   }
 
   #transaction(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const kind = dice.pick(["commit", "commit", "commit", "throw", "read", "snapshot"]);
+    const { random } = client;
+    const kind = random.pick(["commit", "commit", "commit", "throw", "read", "snapshot"]);
     const mayWrite = kind === "commit" || kind === "throw";
-    const steps = [0, 1, dice.nextInt(2)].map((at): Step => {
-      const isWrite = mayWrite && dice.chance(0.7);
-      const isUpgraded = this.#hasNewerVersion(at) && dice.chance(0.3);
-      const item = anyItem(dice, client.unique());
-      if (isWrite && dice.chance(0.1))
+    const steps = [0, 1, random.nextInt(2)].map((at): Step => {
+      const isWrite = mayWrite && random.chance(0.7);
+      const isUpgraded = this.#hasNewerVersion(at) && random.chance(0.3);
+      const item = anyItem(random, client.unique());
+      if (isWrite && random.chance(0.1))
         return [at, deleteMany(isUpgraded ? "shelf" : "group", item.group)];
       // A snapshot cannot migrate what the older version has written, so it may always be refused.
-      if (isUpgraded && kind !== "snapshot") return [at, anyUpgraded(dice, item, isWrite)];
+      if (isUpgraded && kind !== "snapshot") return [at, anyUpgraded(random, item, isWrite)];
       return [at, isWrite ? this.#anyWrite(client, at) : this.#anyRead(client, at)];
     });
     return this.#record(client, steps, kind === "commit", async (sdk, options, mayCommit) => {

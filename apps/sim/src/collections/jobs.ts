@@ -47,9 +47,9 @@ export class Jobs {
   }
 
   async add(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const kind = dice.pick(["directly", "and commit", "and commit", "and commit", "and throw"]);
-    const delayMs = dice.pick([0, 0, 0, 1_000]);
+    const { random } = client;
+    const kind = random.pick(["directly", "and commit", "and commit", "and commit", "and throw"]);
+    const delayMs = random.pick([0, 0, 0, 1_000]);
     let job: Job | undefined;
     const result = await client.call(`add a job ${kind}`, async (sdk, options) => {
       const queue = await this.#open(sdk, options);
@@ -77,8 +77,8 @@ export class Jobs {
   }
 
   /** Due times and leases follow the clocks of clients, which the general faults rarely set. */
-  jumpClock({ name, dice, process }: SimClient): void {
-    const offsetMs = dice.pick(CLOCK_JUMPS_MS);
+  jumpClock({ name, random, process }: SimClient): void {
+    const offsetMs = random.pick(CLOCK_JUMPS_MS);
     this.#cluster.world.note(name, `has its clock set to an offset of ${offsetMs} ms`);
     this.#cluster.time.setWallClock(process.machine, offsetMs);
     this.#cluster.count("collections: jumps of a client's clock");
@@ -87,9 +87,9 @@ export class Jobs {
   async check(checker: SimClient): Promise<void> {
     await this.#drain(checker);
     const receipts = new Map(
-      await checker.insist("read receipts", (sdk) => scanAll(sdk, RECEIPTS)),
+      await checker.retryUntilOk("read receipts", (sdk) => scanAll(sdk, RECEIPTS)),
     );
-    const letters = await checker.insist("list dead letters", async (sdk) => {
+    const letters = await checker.retryUntilOk("list dead letters", async (sdk) => {
       const found: DeadLetter<string>[] = [];
       for await (const letter of (await this.#open(sdk)).deadLetters()) found.push(letter);
       return found;
@@ -132,7 +132,7 @@ export class Jobs {
       this.#workers.push(this.#startWorker(checker));
     }
     const count = (): Promise<number> =>
-      checker.insist("count jobs", async (sdk) => (await this.#open(sdk)).count());
+      checker.retryUntilOk("count jobs", async (sdk) => (await this.#open(sdk)).count());
     if (!(await waitUntil(checker, async () => (await count()) === 0, LONG_JOB_MS)))
       checker.fail("no job is lost", `${await count()} jobs stay in the queue`);
     await Promise.all(this.#workers.map((worker) => worker.stop(checker)));
@@ -142,8 +142,8 @@ export class Jobs {
   #newJob(client: SimClient, hasReceipt: boolean): Job {
     const job: Job = {
       name: client.unique(),
-      failures: client.dice.pick([0, 0, 0, 1, Infinity]),
-      durationMs: client.dice.pick([0, 0, LONG_JOB_MS]),
+      failures: client.random.pick([0, 0, 0, 1, Infinity]),
+      durationMs: client.random.pick([0, 0, LONG_JOB_MS]),
       hasReceipt,
       attempts: new Set(),
       outcome: "unknown",
@@ -159,7 +159,7 @@ export class Jobs {
       open: (sdk, options) => this.#open(sdk, options),
       run: (queue, signal) =>
         queue.work((name, context) => this.#handle(client, name, context), {
-          concurrency: client.dice.pick([1, 3, 3]),
+          concurrency: client.random.pick([1, 3, 3]),
           signal,
           onError: (error) => this.#cluster.world.note(client.name, "the worker reports", error),
         }),
@@ -176,7 +176,7 @@ export class Jobs {
     await client.sleep(job.durationMs);
     if (signal.aborted) this.#cluster.count("collections: jobs that lost their lease");
     // Some handlers ignore their signal, and succeed late.
-    if (attempt <= job.failures || (signal.aborted && client.dice.chance(0.7)))
+    if (attempt <= job.failures || (signal.aborted && client.random.chance(0.7)))
       throw new Error(`${name} has failed`);
     job.hasSucceeded = true;
   }

@@ -17,14 +17,14 @@ export async function readWhileLagging(
   write: () => Promise<void>,
   read: () => Promise<void>,
 ): Promise<void> {
-  const { cluster, dice } = client;
+  const { cluster, random } = client;
   const { world, members, shardTags, scenario } = cluster;
-  const group = FIRST_SHARD_GROUP + dice.nextInt(shardTags.length);
+  const group = FIRST_SHARD_GROUP + random.nextInt(shardTags.length);
   const leader = members.find(({ raft }) => raft?.group(group)?.role === "leader");
   const others = members.filter((node) => node !== leader);
   if (leader === undefined || others.length < 2) return;
-  const reader = dice.pick(others);
-  const writer = dice.pick(others.filter((node) => node !== reader));
+  const reader = random.pick(others);
+  const writer = random.pick(others.filter((node) => node !== reader));
   const at = (node: SimNode, call: () => Promise<void>): Promise<void> => {
     client.chooseAddress = () => node.address;
     return call();
@@ -35,8 +35,8 @@ export async function readWhileLagging(
   await at(reader, read);
   const held: (() => void)[] = [];
   let early: Promise<void> | undefined;
-  if (dice.chance(0.6)) {
-    let skipped = dice.nextInt(2);
+  if (random.chance(0.6)) {
+    let skipped = random.nextInt(2);
     cluster.onBarrier = (node, pass) => node === reader && skipped-- === 0 && held.push(pass) > 0;
     early = at(reader, read);
     await pause();

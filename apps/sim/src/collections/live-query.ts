@@ -15,7 +15,7 @@ export class LiveQuery {
   #lastPage = "no page";
 
   constructor(client: SimClient, collection: string, query: Query, open: Open) {
-    const { cluster, dice } = client;
+    const { cluster, random } = client;
     const name = `the live query "${collection} ${page(query).text}"`;
     const run = async (items: Items, signal: AbortSignal): Promise<void> => {
       for await (const text of livePages(items, query, signal)) {
@@ -23,7 +23,7 @@ export class LiveQuery {
         cluster.world.note(client.name, `${name} shows ${text}`);
         cluster.count("collections: live pages");
         // A slow reader skips pages, but not the last one.
-        if (dice.chance(0.3)) await client.sleep(dice.between(0, 500));
+        if (random.chance(0.3)) await client.sleep(random.between(0, 500));
       }
     };
     this.#query = query;
@@ -37,7 +37,7 @@ export class LiveQuery {
     let expected = "";
     // It lists each time, since a write that has timed out may still be applied.
     const isCurrent = async (): Promise<boolean> => {
-      expected = await checker.insist(list.text, async (sdk) =>
+      expected = await checker.retryUntilOk(list.text, async (sdk) =>
         list.run(await this.#open(sdk, {}), {}),
       );
       return this.#lastPage === expected;

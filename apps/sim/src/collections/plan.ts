@@ -1,5 +1,5 @@
 /** What a seed stands for in a run with collections. */
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 
 /** These leave stale replicas that clients still reach, or locks. */
@@ -26,22 +26,22 @@ const TAGGED = [
  */
 export function collectionPlanOf(
   seed: number,
-  dice: Dice,
+  random: TestRandom,
   settings: ClusterPlan["settings"],
 ): Pick<ClusterPlan, "collections" | "nodes" | "settings"> {
   const plan: Pick<ClusterPlan, "collections" | "nodes" | "settings"> = {
-    collections: seed % 2 === 0 ? UNTAGGED : dice.pick(TAGGED),
-    nodes: dice.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4]),
+    collections: seed % 2 === 0 ? UNTAGGED : random.pick(TAGGED),
+    nodes: random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4]),
     settings: {
       ...settings,
-      maxConcurrentRequests: dice.chance(0.1) ? 8 : 1_024,
-      shards: dice.pick([2, 2, 2, 3]),
-      replicationFactor: dice.pick([2, 3, 3, 3, 3, 3, 3, 3]),
-      ...(dice.chance(0.8) && { leaderPlacement: "even" }),
+      maxConcurrentRequests: random.chance(0.1) ? 8 : 1_024,
+      shards: random.pick([2, 2, 2, 3]),
+      replicationFactor: random.pick([2, 3, 3, 3, 3, 3, 3, 3]),
+      ...(random.chance(0.8) && { leaderPlacement: "even" }),
     },
   };
   if (![2, 3].includes(seed % 8)) return plan;
-  return { ...plan, nodes: dice.pick([5, 5, 6]), settings: { ...plan.settings, shards: 4 } };
+  return { ...plan, nodes: random.pick([5, 5, 6]), settings: { ...plan.settings, shards: 4 } };
 }
 
 /** Whether the clock of a client jumps while it adds or runs jobs. */

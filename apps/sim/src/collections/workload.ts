@@ -21,12 +21,12 @@ export const collections: Workload = (cluster) => {
     const burst = (atMs: number): Promise<void> =>
       client.burst(atMs, STEPS_PER_BURST, () => application.step(client));
     for (const atMs of [...times, ...lateTimes]) client.run(() => burst(atMs));
-    client.onRoused(() => client.burst(0, 1, () => application.step(client)));
+    client.onWoken(() => client.burst(0, 1, () => application.step(client)));
   }
-  const builder = world.dice.pick(clients);
+  const builder = world.random.pick(clients);
   builder.run(async () => {
     // The other clients have used the first definition by then, and write again afterwards.
-    const changes = builder.dice.pick([[true], [true], [true, false, true]]);
+    const changes = builder.random.pick([[true], [true], [true, false, true]]);
     for (const [number, hasRank] of changes.entries()) {
       const atMs = cluster.beganMs + (times[number + 1] ?? 0);
       await builder.sleep(Math.max(0, atMs - builder.nowMs));
@@ -35,23 +35,23 @@ export const collections: Workload = (cluster) => {
       if (hasRank) await application.verify(builder, 0);
     }
   });
-  const upgrader = world.dice.pick(clients);
+  const upgrader = world.random.pick(clients);
   upgrader.run(() => upgrader.burst(times[0] ?? 0, 1, () => application.upgrade(upgrader)));
   // The queries of one client share a watch if they are on the same collection.
-  const viewer = world.dice.pick(clients);
-  for (const at of [0, viewer.dice.nextInt(2)]) {
-    application.follow(viewer, at, anyQuery(viewer.dice, false));
+  const viewer = world.random.pick(clients);
+  for (const at of [0, viewer.random.nextInt(2)]) {
+    application.follow(viewer, at, anyQuery(viewer.random, false));
   }
   const jobs = startJobs(cluster, times);
-  return async (judge) => {
+  return async (checker) => {
     // These writes could repair an index, so it is checked before them too.
-    await application.verify(judge, 0);
+    await application.verify(checker, 0);
     // These stop the workers and live queries, whose barriers would disturb the lagging reads.
-    await jobs.check(judge);
-    await application.checkLiveQueries(judge, viewer);
-    for (let count = 0; count < LAGGING_READS; count++) await application.listWhileLagging(judge);
-    await application.getWhileLagging(judge);
-    await application.judge(judge);
+    await jobs.check(checker);
+    await application.checkLiveQueries(checker, viewer);
+    for (let count = 0; count < LAGGING_READS; count++) await application.listWhileLagging(checker);
+    await application.getWhileLagging(checker);
+    await application.checkAtEnd(checker);
   };
 };
 
@@ -59,15 +59,15 @@ export const collections: Workload = (cluster) => {
 function startJobs(cluster: SimCluster, times: readonly number[]): Jobs {
   const { clients, scenario, world } = cluster;
   const jobs = new Jobs(cluster);
-  for (const atMs of times.flatMap((timeMs) => [timeMs - world.dice.nextInt(500), timeMs])) {
-    const client = world.dice.pick(clients);
+  for (const atMs of times.flatMap((timeMs) => [timeMs - world.random.nextInt(500), timeMs])) {
+    const client = world.random.pick(clients);
     client.run(() => client.burst(atMs, 1, () => jobs.add(client)));
   }
-  const producer = world.dice.pick(clients);
-  producer.onRoused(() => jobs.add(producer));
+  const producer = world.random.pick(clients);
+  producer.onWoken(() => jobs.add(producer));
   if (jumpsClientClock(scenario.seed)) {
-    const client = world.dice.pick(clients);
-    client.run(() => client.sleep(client.dice.pick(times)).then(() => jobs.jumpClock(client)));
+    const client = world.random.pick(clients);
+    client.run(() => client.sleep(client.random.pick(times)).then(() => jobs.jumpClock(client)));
   }
   return jobs;
 }

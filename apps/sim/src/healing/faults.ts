@@ -2,7 +2,7 @@
 import { sample } from "@titan/testkit/transactions";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
-import { cut, type Strike } from "../faults.js";
+import { cut, type InjectFault } from "../faults.js";
 import { describeGroups } from "../placement-check.js";
 import { setFactor } from "../replication.js";
 import { HealingInvariant } from "./invariant.js";
@@ -25,18 +25,18 @@ const DOMAINS = {
 };
 
 export const HEALING_FAULTS = {
-  "brief outage": (strike: Strike): Promise<void> => outage(strike, strike.last),
+  "brief outage": (inject: InjectFault): Promise<void> => outage(inject, inject.last),
 
-  "lasting outage": (strike: Strike): Promise<void> =>
-    outage(strike, (down) => awaitHealing(strike, down)),
+  "lasting outage": (inject: InjectFault): Promise<void> =>
+    outage(inject, (down) => awaitHealing(inject, down)),
 
   /** The new node is in the zone of another, on the same host or on a new one. */
-  async "join on a host"({ cluster, dice, node, tell }: Strike): Promise<void> {
-    const host = dice.chance(0.5) ? node.host : hostAt(countHosts(cluster.nodes));
+  async "join on a host"({ cluster, random, node, tell }: InjectFault): Promise<void> {
+    const host = random.chance(0.5) ? node.host : hostAt(countHosts(cluster.nodes));
     tell(`${cluster.addAt("join", { host, zone: node.zone }).id} on ${host}`);
   },
 
-  async "other replication factor"({ cluster, tell }: Strike): Promise<void> {
+  async "other replication factor"({ cluster, tell }: InjectFault): Promise<void> {
     const factor = factorOf(cluster) === 3 ? 5 : 3;
     tell(String(factor));
     await setFactor(cluster, factor);
@@ -44,26 +44,26 @@ export const HEALING_FAULTS = {
 };
 
 async function outage(
-  strike: Strike,
+  inject: InjectFault,
   meanwhile: (down: readonly SimNode[]) => Promise<void>,
 ): Promise<void> {
-  const { cluster, dice, tell } = strike;
+  const { cluster, random, tell } = inject;
   const { world } = cluster;
-  await awaitStep(strike);
-  const down = chooseMinority(strike);
-  const how = dice.pick(["kill", "power cut", "partition", "partition"]);
+  await awaitStep(inject);
+  const down = chooseMinority(inject);
+  const how = random.pick(["kill", "power cut", "partition", "partition"]);
   tell(`${how} of ${down.map(({ id }) => id).join(" ")}`);
   for (const operation of operationsUnderWay(cluster)) cluster.count(`outages during ${operation}`);
   watchRemovals(cluster, down);
   const stopWatching = watchHolders(cluster, down);
   const ended = checkStatusDuring(cluster, down, meanwhile(down));
   const others = cluster.nodes.filter((node) => !down.includes(node)).map(({ machine }) => machine);
-  const spreadMs = dice.pick([0, RETURN_WITHIN_MS]);
-  const last = (): Promise<void> => ended.then(() => world.sleep(dice.between(0, spreadMs)));
+  const spreadMs = random.pick([0, RETURN_WITHIN_MS]);
+  const last = (): Promise<void> => ended.then(() => world.sleep(random.between(0, spreadMs)));
   await Promise.all(
     down.map((node) =>
       how === "partition"
-        ? cut({ ...strike, last, tell: () => undefined }, [node.machine], others, true)
+        ? cut({ ...inject, last, tell: () => undefined }, [node.machine], others, true)
         : node.restart(how, last),
     ),
   );
@@ -87,9 +87,9 @@ function watchHolders(cluster: SimCluster, down: readonly SimNode[]): () => void
 }
 
 /** Waits until shortly after one of the next changes of the map, if an operation makes any. */
-function awaitStep({ cluster: { world, replicas }, dice }: Strike): Promise<void> {
-  let skipped = dice.pick([0, 1, 1, 2, 3]);
-  const delayMs = dice.between(0, dice.pick([5, 50, 400]));
+function awaitStep({ cluster: { world, replicas }, random }: InjectFault): Promise<void> {
+  let skipped = random.pick([0, 1, 1, 2, 3]);
+  const delayMs = random.between(0, random.pick([5, 50, 400]));
   return new Promise((resolve) => {
     world.after(STEP_WITHIN_MS, resolve);
     replicas.mapListeners.add(() => {
@@ -99,17 +99,17 @@ function awaitStep({ cluster: { world, replicas }, dice }: Strike): Promise<void
 }
 
 /** Any minority can be chosen, but several nodes that can be replaced have the most to show. */
-function chooseMinority({ cluster, dice }: Strike): SimNode[] {
+function chooseMinority({ cluster, random }: InjectFault): SimNode[] {
   const { nodes } = cluster;
   const most = Math.floor((nodes.filter((node) => numberOf(node) > 0).length - 1) / 2);
   for (;;) {
-    const domainOf = dice.pick(Object.values(DOMAINS));
+    const domainOf = random.pick(Object.values(DOMAINS));
     const all = [...new Set(nodes.map(domainOf))];
-    const domains = sample(dice, all, Math.min(all.length, 1 + dice.nextInt(most)));
+    const domains = sample(random, all, Math.min(all.length, 1 + random.nextInt(most)));
     const down = nodes.filter((node) => domains.includes(domainOf(node)));
     if (down.length > most) continue;
     const canHeal = new HealingInvariant(cluster, down).obstacle() === undefined;
-    if (dice.chance((canHeal ? 1 : 0.2) * (down.length > 1 ? 1 : 0.1))) return down;
+    if (random.chance((canHeal ? 1 : 0.2) * (down.length > 1 ? 1 : 0.1))) return down;
   }
 }
 
@@ -143,7 +143,10 @@ async function checkStatusDuring(
 }
 
 /** Waits until the invariant holds and the balancer is at rest, since a later step could do harm. */
-async function awaitHealing({ cluster, last }: Strike, down: readonly SimNode[]): Promise<void> {
+async function awaitHealing(
+  { cluster, last }: InjectFault,
+  down: readonly SimNode[],
+): Promise<void> {
   const { world, replicas } = cluster;
   const invariant = new HealingInvariant(cluster, down);
   let changedMs = world.nowMs;

@@ -1,5 +1,5 @@
 /** The hosts, zones and schedule of a run in which a minority stays down. */
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import type { WorkloadName } from "../workloads/all.js";
 
@@ -60,10 +60,10 @@ const BRIEF_EVERY = 11;
 /** Replaces the nodes and the faults of a scenario. */
 export function withOutage(
   base: Draft,
-  dice: Dice,
+  random: TestRandom,
 ): Draft & { readonly faults: readonly OutageFault[] } {
   const isBrief = base.seed % BRIEF_EVERY === 0;
-  const locations = dice
+  const locations = random
     .pick(LAYOUTS)
     .split(" ")
     .flatMap((word, at) =>
@@ -71,24 +71,24 @@ export function withOutage(
     );
   const faults: OutageFault[] = [];
   const add = (name: OutageFault["name"], atMs: number, forMs: number): void => {
-    faults.push({ number: faults.length + 1, name, atMs, forMs, seed: dice.fork().seed });
+    faults.push({ number: faults.length + 1, name, atMs, forMs, seed: random.fork().seed });
   };
-  const operation = dice.pick(OPERATIONS);
+  const operation = random.pick(OPERATIONS);
   if (operation !== undefined) {
     // A node that joined later could be on a host that is down, or on both sides of a partition.
-    const isLate = operation !== "join on a host" && dice.chance(0.2);
-    add(operation, OUTAGE_AT_MS + (isLate ? dice.nextInt(REPLACE_AFTER_MS) : -1), 0);
+    const isLate = operation !== "join on a host" && random.chance(0.2);
+    add(operation, OUTAGE_AT_MS + (isLate ? random.nextInt(REPLACE_AFTER_MS) : -1), 0);
   }
-  if (dice.chance(0.15)) {
-    add(dice.pick(DISTURBANCES), REPLACE_AFTER_MS + dice.nextInt(REPLACE_AFTER_MS), 300);
+  if (random.chance(0.15)) {
+    add(random.pick(DISTURBANCES), REPLACE_AFTER_MS + random.nextInt(REPLACE_AFTER_MS), 300);
   }
-  if (isBrief) add("brief outage", OUTAGE_AT_MS, dice.nextInt(BRIEF_MS));
+  if (isBrief) add("brief outage", OUTAGE_AT_MS, random.nextInt(BRIEF_MS));
   else add("lasting outage", OUTAGE_AT_MS, 2 * REPLACE_AFTER_MS);
   const settings = {
     ...base.settings,
     ...(base.quorum && { repairInterval: 3_000 }),
-    shards: operation === "split" ? 2 : dice.pick([2, 3, 4]),
-    replicationFactor: dice.chance(locations.length >= 7 ? 0.5 : 0.1) ? 5 : 3,
+    shards: operation === "split" ? 2 : random.pick([2, 3, 4]),
+    replicationFactor: random.chance(locations.length >= 7 ? 0.5 : 0.1) ? 5 : 3,
     replaceAfter: isBrief ? 2 * BRIEF_MS : REPLACE_AFTER_MS,
   };
   return {
@@ -101,7 +101,7 @@ export function withOutage(
     settings,
     ...(base.quorum
       ? { quorum: { ...base.quorum, checksLoneNode: false } }
-      : { workloads: [dice.pick(["ledger", "ledger", "transactions"])] }),
+      : { workloads: [random.pick(["ledger", "ledger", "transactions"])] }),
     ...(operation === "split" && { splits: { mostShards: 3, isAuto: false } }),
     faults,
   };

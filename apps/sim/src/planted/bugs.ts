@@ -17,14 +17,14 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: 'if (mode === "always") return',
       after: 'if (mode === "never") return',
       needs: ["ledger", "queue", "power cut", "all stop", "crash in a write"],
-      suits: ({ nodes }) => nodes === 1,
+      appliesTo: ({ nodes }) => nodes === 1,
     },
     {
       name: "unanswered-join-founds-a-cluster",
       file: "apps/node/src/cluster/join/membership.ts",
       before: "reportWaiting(problems);",
       after: "return foundAlone(deps);",
-      suits: ({ founding }) => founding === "join",
+      appliesTo: ({ founding }) => founding === "join",
     },
     {
       name: "join-at-a-leaving-nodes-address-is-refused",
@@ -40,7 +40,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "number: self, seeds }",
       after: "number: self, seeds: [] }",
       needs: ["new address"],
-      suits: ({ nodes }) => nodes === 2 || nodes === 3,
+      appliesTo: ({ nodes }) => nodes === 2 || nodes === 3,
       wasReal: true, // 08c3f24
     },
     {
@@ -49,7 +49,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "isOutcomeUnknown ? request.isRepeatable : true",
       after: "true",
       needs: ["ledger", "overload", "reset connections", "kill"],
-      suits: ({ nodes }) => nodes >= 3,
+      appliesTo: ({ nodes }) => nodes >= 3,
     },
     {
       name: "timed-out-proposal-counts-as-not-applied",
@@ -64,7 +64,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "await this.#group.readIndex(",
       after: 'if (this.#group.role !== "follower") await this.#group.readIndex(',
       needs: ["registers", "partition", "slow links"],
-      suits: ({ nodes }) => nodes >= 3,
+      appliesTo: ({ nodes }) => nodes >= 3,
     },
     {
       name: "leader-reads-without-a-majority",
@@ -72,7 +72,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "await this.#group.readIndex(",
       after: 'if (this.#group.role !== "leader") await this.#group.readIndex(',
       needs: ["frozen leader"],
-      suits: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
+      appliesTo: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
     },
     {
       name: "grouped-scan-skips-its-read-barriers",
@@ -80,7 +80,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "const confirmed = call.isConfirmed",
       after: "const confirmed = true",
       needs: ["ledger"],
-      suits: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
+      appliesTo: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
     },
     {
       name: "replica-stays-down-after-a-disk-error",
@@ -88,7 +88,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "else replicas.reopen(shardOfGroup(group));",
       after: "",
       needs: ["failed read"],
-      suits: ({ nodes, settings }) => nodes === 3 && settings.replicationFactor >= 3,
+      appliesTo: ({ nodes, settings }) => nodes === 3 && settings.replicationFactor >= 3,
       wasReal: true, // 2f43069
     },
     {
@@ -97,7 +97,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: 'checkShare(this.#requests, client, 1, "requests");',
       after: "",
       needs: ["overload"],
-      suits: ({ settings }) => settings.maxConcurrentRequests === 8,
+      appliesTo: ({ settings }) => settings.maxConcurrentRequests === 8,
     },
     {
       name: "replica-that-moved-away-is-kept",
@@ -106,7 +106,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       after:
         "if (this.#place(shard).founders.includes(self) || this.#isWanted(shard)) return false;",
       needs: ["join"],
-      suits: ({ nodes, settings }) => nodes >= 3 && settings.shards === 3,
+      appliesTo: ({ nodes, settings }) => nodes >= 3 && settings.shards === 3,
     },
     {
       name: "store-that-lost-its-end-never-opens",
@@ -114,7 +114,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "isBehind && !lostBy",
       after: "false",
       needs: ["damaged byte"],
-      suits: ({ nodes, compaction }) => nodes >= 3 && (compaction.keepEntries ?? 30) < 30,
+      appliesTo: ({ nodes, compaction }) => nodes >= 3 && (compaction.keepEntries ?? 30) < 30,
       wasReal: true, // 2f43069
     },
     {
@@ -124,7 +124,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "addresses.hear(known.number, facts);",
       after: "void addresses;",
       needs: ["new address", "copied folder"],
-      suits: ({ nodes }) => nodes === 2,
+      appliesTo: ({ nodes }) => nodes === 2,
       wasReal: true, // 3b31b9b
     },
   ]),
@@ -163,7 +163,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "await db.sync();",
       after: "",
       needs: ["power cut", "crash in a write", "all stop"],
-      suits: ({ compaction }) => (compaction.everyEntries ?? Infinity) <= 20,
+      appliesTo: ({ compaction }) => (compaction.everyEntries ?? Infinity) <= 20,
     },
     {
       name: "snapshot-lacks-the-buffer",
@@ -171,7 +171,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "await this.loadWatchHistory();\n    await store.write();",
       after: "await this.loadWatchHistory();",
       needs: ["kill", "stop", "join"],
-      suits: ({ compaction }) => compaction.everyEntries === 8,
+      appliesTo: ({ compaction }) => compaction.everyEntries === 8,
     },
     {
       name: "buffered-removal-is-not-seen",
@@ -193,7 +193,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: 'hasCode(error, "BITCASK_CORRUPT", "BITCASK_READ_FAILED")',
       after: "false",
       needs: ["damaged byte"],
-      suits: ({ nodes }) => nodes >= 3,
+      appliesTo: ({ nodes }) => nodes >= 3,
       wasReal: true, // a7dc168
     },
   ]),
@@ -204,7 +204,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "this.#cursor = page.cursor;",
       after: "",
       needs: ["ledger"],
-      suits: ({ settings }) => settings.scanPageKeys === 3,
+      appliesTo: ({ settings }) => settings.scanPageKeys === 3,
     },
     {
       name: "closed-client-keeps-its-leases",
@@ -220,7 +220,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "waiting.isSent ? failure : connectionLost(",
       after: "connectionLost(",
       needs: ["ledger", "queue", "all stop", "reset connections", "kill"],
-      suits: ({ nodes }) => nodes <= 2,
+      appliesTo: ({ nodes }) => nodes <= 2,
     },
     {
       name: "update-ignores-a-conflict",
@@ -244,7 +244,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "!metaVoters.includes(number)",
       after: "true",
       needs: ["leave"],
-      suits: ({ nodes, settings }) => settings.replicationFactor === 1 && nodes > 1,
+      appliesTo: ({ nodes, settings }) => settings.replicationFactor === 1 && nodes > 1,
       wasReal: true, // c4608de
     },
     {
@@ -260,7 +260,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         },
       ],
       needs: ["kill", "stop", "power cut"],
-      suits: ({ nodes, settings }) => nodes > settings.replicationFactor,
+      appliesTo: ({ nodes, settings }) => nodes > settings.replicationFactor,
     },
     {
       name: "finished-move-keeps-the-old-replica",
@@ -282,7 +282,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "if (atMs <= since)",
       after: "if (atMs === since)",
       needs: ["transfer leader"],
-      suits: ({ settings }) => settings.leaderPlacement === "even",
+      appliesTo: ({ settings }) => settings.leaderPlacement === "even",
     },
   ]),
   ...inPart("watches", [
@@ -361,7 +361,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       before: "wallMs: clock.wallMs?.() }",
       after: "wallMs: undefined }",
       needs: ["locks"],
-      suits: ({ workloads }) => !workloads.includes("leases"),
+      appliesTo: ({ workloads }) => !workloads.includes("leases"),
       wasReal: true, // 693fd0b
     },
     {

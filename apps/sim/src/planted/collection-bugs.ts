@@ -25,21 +25,21 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     file: FETCH,
     before: "{ keys, spans, writesSpans",
     after: "{ keys, spans: [], writesSpans",
-    suits: readsSeveralReplicas,
+    appliesTo: readsSeveralReplicas,
   },
   {
     name: "fetch-takes-its-barriers-before-the-read",
     file: FETCH,
     before: "const isBarrierFirst = planned.length === 1;",
     after: "const isBarrierFirst = true;",
-    suits: readsSeveralReplicas,
+    appliesTo: readsSeveralReplicas,
   },
   {
     name: "remote-fetch-is-not-validated",
     file: FETCH_STEPS,
     before: "if (isUnchanged) return readValues(",
     after: "return readValues(",
-    suits: readsAtPeers,
+    appliesTo: readsAtPeers,
   },
   {
     name: "guessed-absence-is-not-validated",
@@ -59,7 +59,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     before: "this.#isHandling = true;",
     after:
       "if (this.#plan.excused > 0) return void (await this.#move(() => [])); this.#isHandling = true;",
-    suits: hasClockJump,
+    appliesTo: hasClockJump,
   },
   {
     name: "job-is-added-outside-its-transaction",

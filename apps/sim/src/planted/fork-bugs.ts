@@ -18,14 +18,14 @@ export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
     file: `${HOST}/identity/term-starts.ts`,
     before: "host.ports.random.nextInt(2 ** 32)",
     after: "1",
-    suits: (scenario) => forks(scenario) && scenario.rollback?.lostTerms === 1,
+    appliesTo: (scenario) => forks(scenario) && scenario.rollback?.lostTerms === 1,
   },
   {
     name: "idle-commit-index-is-not-written",
     file: `${HOST}/group/hosted-group.ts`,
     before: "this.appends.tick();",
     after: "",
-    suits: ({ rollback }) =>
+    appliesTo: ({ rollback }) =>
       rollback?.minority === "down" && rollback.losesKeyspace && rollback.lostTerms === 0,
   },
   {
@@ -33,34 +33,34 @@ export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
     file: `${NODE}/shard/read-barrier.ts`,
     before: "if (this.isForked()) throw forkedReplica();",
     after: "",
-    suits: forksOnlyShards,
+    appliesTo: forksOnlyShards,
   },
   {
     name: "fork-is-forgotten-at-a-restart",
     file: `${NODE}/cluster/open/open-cluster.ts`,
     before: "await forks.load();",
     after: "",
-    suits: forks,
+    appliesTo: forks,
   },
   {
     name: "forked-replica-is-deleted",
     file: `${NODE}/cluster/control/replica-reconciler.ts`,
     before: "slot.replica?.isForked === true ||",
     after: "",
-    suits: forksOnlyShards,
+    appliesTo: forksOnlyShards,
   },
   {
     name: "forked-map-is-used",
     file: `${NODE}/cluster/open/start-host.ts`,
     before: "failure.quarantine(forkedMap());",
     after: "",
-    suits: forksMap,
+    appliesTo: forksMap,
   },
   {
     name: "rescue-prefers-the-longer-log",
     file: `${NODE}/recovery/backup/stale-pins.ts`,
     before: "if (view.hasFork?.(shard) === true)",
     after: "if (false)",
-    suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,
+    appliesTo: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,
   },
 ]);

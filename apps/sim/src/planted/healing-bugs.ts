@@ -24,7 +24,7 @@ export const HEALING_BUGS: readonly PlantedBug[] = inPart("healing", [
       },
     ],
     needs: ["lasting outage"],
-    suits: ({ locations = [] }) => locations.every(({ zone }) => zone === ""),
+    appliesTo: ({ locations = [] }) => locations.every(({ zone }) => zone === ""),
     wasReal: true,
   },
   {
@@ -33,7 +33,7 @@ export const HEALING_BUGS: readonly PlantedBug[] = inPart("healing", [
     before: "countZones(respondingNodes(facts)) < needed",
     after: "false",
     needs: ["lasting outage"],
-    suits: hasThreeZones,
+    appliesTo: hasThreeZones,
     wasReal: true,
   },
   {
@@ -42,7 +42,7 @@ export const HEALING_BUGS: readonly PlantedBug[] = inPart("healing", [
     before: "facts.defersRemoval === true",
     after: "false",
     needs: ["lasting outage"],
-    suits: hasThreeZones,
+    appliesTo: hasThreeZones,
   },
   {
     name: "dead-replica-is-in-its-place",
@@ -58,7 +58,7 @@ export const HEALING_BUGS: readonly PlantedBug[] = inPart("healing", [
     before: "const { outage } = this.#deps.balancer;",
     after: "const outage = NO_OUTAGE;",
     needs: ["lasting outage"],
-    suits: hasThreeZones,
+    appliesTo: hasThreeZones,
     wasReal: true,
   },
   {
@@ -66,7 +66,7 @@ export const HEALING_BUGS: readonly PlantedBug[] = inPart("healing", [
     file: "apps/node/src/model/map/zones.ts",
     before: "featureLevelOf(map) < FEATURE_LEVELS.hostZones",
     after: "true",
-    suits: ({ locations = [] }) =>
+    appliesTo: ({ locations = [] }) =>
       locations.every(({ zone }) => zone === "") &&
       new Set(locations.map(({ host }) => host)).size === 3,
     wasReal: true,

@@ -52,13 +52,14 @@ export async function huntPlantedBugs(args: Arguments, bundle: string): Promise<
 }
 
 /** All of 1 to 1,000: first the recorded one, then those that have most of what the bug needs. */
-function jobsFor({ part, needs = [], suits }: PlantedBug, recorded: number | undefined): Job[] {
+function jobsFor({ part, needs = [], appliesTo }: PlantedBug, recorded: number | undefined): Job[] {
   const mode = MODES.find((name) => name === part);
   const ranked = Array.from({ length: MAX_SEED }, (_, index) => {
     const scenario = scenarioOf(index + 1, { mode });
     const { seed, faults, workloads } = scenario;
     const hasWorkload = workloads.some((name) => needs.includes(name));
-    const fit = seed === recorded ? 3 : Number(hasWorkload) + Number(suits?.(scenario) === true);
+    const fit =
+      seed === recorded ? 3 : Number(hasWorkload) + Number(appliesTo?.(scenario) === true);
     const faultMs = faults
       .filter(({ name }) => needs.includes(name))
       .reduce((sum, { forMs }) => sum + Math.min(forMs, LONG_FAULT_MS), 0);
@@ -76,11 +77,12 @@ async function find(jobs: readonly Job[], planted: Runner, sound: Runner, minute
     if (performance.now() > endMs) break;
     if (startsOnFirstRelease(job) && !hasFirstRelease()) continue;
     const { violation } = await planted.run(job);
-    if (violation?.judge === "worker") return undefined;
+    if (violation?.checker === "worker") return undefined;
     // A replacement that names a variable which is gone only throws, and tests no check.
     if (/\w is not defined/.test(violation?.message ?? "")) return undefined;
     if (violation === undefined) continue;
-    if ((await sound.run(job)).violation === undefined) return [job.seed, violation.judge] as const;
+    if ((await sound.run(job)).violation === undefined)
+      return [job.seed, violation.checker] as const;
     console.error(`This fails without any planted bug: ${commandOf(job, undefined)}`);
   }
   return undefined;

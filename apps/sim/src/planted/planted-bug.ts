@@ -15,7 +15,7 @@ export interface PlantedBug {
   /** Seeds with one of these workloads and much of these faults are tried first, to save time. */
   readonly needs?: readonly (FaultName | WorkloadName)[];
   /** The same for the cluster and its settings. */
-  readonly suits?: (scenario: Scenario) => boolean;
+  readonly appliesTo?: (scenario: Scenario) => boolean;
   /** Titan once had this bug. */
   readonly wasReal?: true;
 }

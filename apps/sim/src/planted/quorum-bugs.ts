@@ -21,7 +21,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "return incarnation >= this.#first && incarnation < this.#next;",
     after: "return incarnation > 0;",
     needs: ["sets", "power cut before a sync"],
-    suits: hasStrictQuorums,
+    appliesTo: hasStrictQuorums,
   },
   {
     name: "quorum-store-is-not-synced",
@@ -36,7 +36,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "Math.floor(replicas / 2) + 1",
     after: "Math.max(1, Math.floor(replicas / 2))",
     needs: ["contexts", "isolation", "partition", "minority reboot"],
-    suits: hasStrictQuorums,
+    appliesTo: hasStrictQuorums,
   },
   {
     name: "context-replaces-unseen-siblings",
@@ -50,7 +50,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     file: `${DATA_PLANE}/quorum-writes.ts`,
     before: "mergeContexts(before.context, found.context)",
     after: "before.context",
-    suits: isScript(96),
+    appliesTo: isScript(96),
   },
   {
     name: "failed-quorum-counts-as-not-applied",
@@ -64,7 +64,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     file: `${DATA_PLANE}/siblings.ts`,
     before: "return clock.expiry?.nowMs() ?? (clock.isGuess ? -Infinity : clock.nowMs());",
     after: "return clock.nowMs();",
-    suits: ({ quorum, nodes }) => quorum?.checksLoneNode === true && nodes === 3,
+    appliesTo: ({ quorum, nodes }) => quorum?.checksLoneNode === true && nodes === 3,
   },
   {
     name: "hint-is-acknowledged-but-dropped",
@@ -72,7 +72,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "await this.#hints.add(target, storeKey, record);",
     after: "",
     needs: ["contexts", "sets", "last holder lost"],
-    suits: ({ quorum, nodes, settings }) =>
+    appliesTo: ({ quorum, nodes, settings }) =>
       quorum?.sloppy === true && nodes > 3 && settings.replicationFactor === 3,
   },
   {
@@ -81,7 +81,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "holders.includes(target) ? [target] : holders",
     after: "[target]",
     needs: ["lost machine"],
-    suits: hasStrictQuorums,
+    appliesTo: hasStrictQuorums,
   },
   {
     name: "fence-is-not-checked",
@@ -89,7 +89,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "if (epoch >= this.#fence) return;",
     after: "return;",
     needs: ["contexts"],
-    suits: ({ quorum, nodes }) => quorum?.hasLateCopies === true && nodes >= 3,
+    appliesTo: ({ quorum, nodes }) => quorum?.hasLateCopies === true && nodes >= 3,
   },
   {
     name: "tombstones-are-collected-before-the-flush",
@@ -97,7 +97,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: 'await this.#complete(first, { kind: "flush", id });',
     after: "",
     needs: ["stranded hints"],
-    suits: collectsWhileHintsWait,
+    appliesTo: collectsWhileHintsWait,
   },
   {
     name: "anti-entropy-overwrites-the-record",
@@ -105,7 +105,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "mergeRecords(own, record)",
     after: "record",
     needs: ["sets", "isolation", "partition", "minority reboot"],
-    suits: hasStrictQuorums,
+    appliesTo: hasStrictQuorums,
   },
   {
     name: "anti-entropy-omits-tombstones",
@@ -113,49 +113,49 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     before: "if (run.length === 1) keys",
     after: "if (run.length === 1 && !run[0].isTombstone) keys",
     needs: ["ordinary", "contexts", "isolation", "partition", "minority reboot"],
-    suits: ({ settings }) => settings.maxHintBytes === 300,
+    appliesTo: ({ settings }) => settings.maxHintBytes === 300,
   },
   {
     name: "second-fence-is-skipped",
     file: `${REPAIR}/collector.ts`,
     before: "await this.#fence(first)",
     after: "first",
-    suits: isScript(91),
+    appliesTo: isScript(91),
   },
   {
     name: "sweep-removes-a-rewritten-record",
     file: `${REPAIR}/local-records.ts`,
     before: "summarize(key, own).digest === digest",
     after: "true",
-    suits: isScript(92),
+    appliesTo: isScript(92),
   },
   {
     name: "move-does-not-wait-for-its-copy",
     file: `${REPAIR}/handover.ts`,
     before: "if (move === undefined) continue;",
     after: "continue;",
-    suits: isScript(93),
+    appliesTo: isScript(93),
   },
   {
     name: "lowering-the-factor-skips-the-quorum-copy",
     file: `${REPAIR}/handover.ts`,
     before: "if (move === undefined) continue;",
     after: "if (move?.add === undefined) continue;",
-    suits: isScript(97),
+    appliesTo: isScript(97),
   },
   {
     name: "absent-node-leaves-without-a-handover",
     file: "apps/node/src/cluster/balancer/quorum-gates.ts",
     before: "nodeOf(map, node)?.isForced === true",
     after: "true",
-    suits: isScript(94),
+    appliesTo: isScript(94),
   },
   {
     name: "reported-expiry-is-not-saved",
     file: EXPIRY_CLOCK,
     before: "this.#deps.save(reachedMs)",
     after: "undefined",
-    suits: isScript(95),
+    appliesTo: isScript(95),
     wasReal: true,
   },
   {
@@ -163,7 +163,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     file: EXPIRY_CLOCK,
     before: "return time.isGuess && expiresAtMs",
     after: "return false && expiresAtMs",
-    suits: isScript(95),
+    appliesTo: isScript(95),
     wasReal: true,
   },
   {
@@ -171,7 +171,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
     file: "apps/node/src/shard/live-reads.ts",
     before: "return (entry) => endOf(entry) > nowMs;",
     after: "return () => true;",
-    suits: isScript(95),
+    appliesTo: isScript(95),
     wasReal: true,
   },
 ]);

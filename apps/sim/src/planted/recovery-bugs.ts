@@ -30,7 +30,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     before: "this.marks.pin(state.revision, () => store.viewAt(state.head));",
     after: `const { revision } = state;
       queueMicrotask(() => this.marks.pin(revision, () => store.viewAt(state.head)));`,
-    suits: ({ nodes, latencyMs }) => nodes >= 3 && latencyMs < 10,
+    appliesTo: ({ nodes, latencyMs }) => nodes >= 3 && latencyMs < 10,
   },
   {
     // Transactions still wait, so that only the real-time order suffers.
@@ -38,7 +38,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     ...FREEZE,
     after: `return this.#freeze !== undefined &&
       ${JSON.stringify(Object.values(KINDS))}.includes(command[1]);`,
-    suits: hasSlowSteps,
+    appliesTo: hasSlowSteps,
   },
   {
     // A finish alone changes no view: the verdict that it follows is in the home's.
@@ -46,14 +46,14 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     ...FREEZE,
     after: `return this.#freeze !== undefined && command !== this.#freeze.mark &&
       command[1] !== ${KINDS.decide} && command[1] !== ${KINDS.finish};`,
-    suits: hasSlowSteps,
+    appliesTo: hasSlowSteps,
   },
   {
     name: "verdict-is-read-from-the-live-state",
     file: `${NODE}/shard/cut/replica-cuts.ts`,
     before: "verdictsIn(machine.marks.find(revision).view, parts)",
     after: "verdictsIn(machine.db, parts)",
-    suits: (scenario) => hasSlowSteps(scenario) && scenario.recovery?.stallsBarriers === true,
+    appliesTo: (scenario) => hasSlowSteps(scenario) && scenario.recovery?.stallsBarriers === true,
   },
   {
     name: "caller-joins-a-started-cut",
@@ -62,14 +62,14 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     after: `const result = this.#refusal() ?? (await this.#attempt());
       for (const late of this.#waiting) waiters.add(late);
       this.#waiting.clear();`,
-    suits: hasSlowSteps,
+    appliesTo: hasSlowSteps,
   },
   {
     name: "cut-is-reused-after-a-write",
     file: `${NODE}/recovery/cuts/cut-attempt.ts`,
     before: "return leaders.every(",
     after: "return leaders.some(",
-    suits: ({ recovery, settings }) => recovery !== undefined && settings.shards > 1,
+    appliesTo: ({ recovery, settings }) => recovery !== undefined && settings.shards > 1,
   },
   {
     name: "backup-continues-at-a-later-cut",
@@ -83,7 +83,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     file: CHANGE_PAGES,
     before: "for (const storeKey of view.overlayKeys()) {",
     after: "for (const storeKey of []) {",
-    suits: hasSlowSteps,
+    appliesTo: hasSlowSteps,
   },
   {
     name: "delta-omits-deletes",
@@ -114,14 +114,14 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     before: "if (failures.length > 0) throw failures[0];",
     after: "",
     needs: ["failing storage"],
-    suits: ({ recovery }) => recovery?.follow.spoolBytes === 0,
+    appliesTo: ({ recovery }) => recovery?.follow.spoolBytes === 0,
   },
   {
     name: "old-restore-step-is-accepted",
     file: `${NODE}/shard/state/restore-steps.ts`,
     before: "return isBefore(at, this.highest(at.restoreId));",
     after: "return false;",
-    suits: endsIn("standby"),
+    appliesTo: endsIn("standby"),
   },
   {
     name: "standby-is-promoted-in-a-delta",
@@ -135,13 +135,13 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
         after: "const acceptPartial = true;",
       },
     ],
-    suits: ({ recovery }) => recovery?.disaster === "standby" && recovery.site.shards > 1,
+    appliesTo: ({ recovery }) => recovery?.disaster === "standby" && recovery.site.shards > 1,
   },
   {
     name: "dependency-is-not-recorded",
     file: `${NODE}/shard/commands/transaction-steps.ts`,
     before: "state.transactions.dependOn(part.home, decision);",
     after: "void 0;",
-    suits: endsIn("rescue"),
+    appliesTo: endsIn("rescue"),
   },
 ]);

@@ -26,7 +26,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     before: "if (this.#isMisrouted(head, data)) {",
     after: "if (false) {",
     needs: ["ledger", "overload", "mirrors", "split"],
-    suits: (scenario) => isReplicated(scenario) && scenario.latencyMs > 1,
+    appliesTo: (scenario) => isReplicated(scenario) && scenario.latencyMs > 1,
   },
   {
     name: "seal-accepts-prepared-parts",
@@ -35,7 +35,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     after: "if (false) return",
     also: [{ file: DRIVER, before: "replica.lockStats().prepared > 0", after: "false" }],
     needs: ["bank", "split"],
-    suits: ({ settings, transactions }) =>
+    appliesTo: ({ settings, transactions }) =>
       settings.shards === 2 && (transactions?.stallRate ?? 0) > 0.1,
   },
   {
@@ -44,7 +44,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     before: "Math.floor(founders.length / 2) + 1",
     after: "1",
     needs: ["interrupted split", "slow disk"],
-    suits: isReplicated,
+    appliesTo: isReplicated,
   },
   {
     name: "empty-replica-founds-the-child",
@@ -52,7 +52,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     before: "await this.#remove(child);\n      return false;",
     after: `await this.#remove(child);
       return this.#deps.map.current.shards[child].founders.includes(this.#deps.self);`,
-    suits: script(95),
+    appliesTo: script(95),
   },
   {
     name: "replayed-seal-overwrites-the-child",
@@ -67,21 +67,21 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     before: "new TransactionRecords(",
     after: `for (const key of db.keysSync({ prefix: Uint8Array.of(0, 0, 2) })) removeRecord(key);
       new TransactionRecords(`,
-    suits: script(91),
+    appliesTo: script(91),
   },
   {
     name: "home-is-chosen-by-number",
     file: `${ROUTING}/transactions/plan.ts`,
     before: "layout.positionOf(a.shard) - layout.positionOf(b.shard)",
     after: "a.shard - b.shard",
-    suits: script(91),
+    appliesTo: script(91),
   },
   {
     name: "refused-decision-aborts-committed-parts",
     file: `${ROUTING}/attempts.ts`,
     before: "if (isOutdated()) throw mayBeApplied ? withUnknownOutcome(error) : error;",
     after: "if (isOutdated()) throw error;",
-    suits: script(92),
+    appliesTo: script(92),
   },
   {
     name: "watch-of-a-child-begins-now",
@@ -110,7 +110,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
         after: "true",
       },
     ],
-    suits: script(93),
+    appliesTo: script(93),
   },
   {
     name: "quorum-listing-keeps-old-shards",
@@ -119,6 +119,6 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
       "return acrossEpochs(deadline, async () => {\n    const shards = shardsOf(placement.table.layout);",
     after:
       "const shards = shardsOf(placement.table.layout);\n  return acrossEpochs(deadline, async () => {",
-    suits: script(94),
+    appliesTo: script(94),
   },
 ]);

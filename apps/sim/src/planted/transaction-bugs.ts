@@ -17,7 +17,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     file: `${SHARD}/running-replica.ts`,
     before: "const footprint = keysFootprint(keyspace, keys, false);",
     after: "const footprint = keysFootprint(keyspace, [], false);",
-    suits: stalls("append"),
+    appliesTo: stalls("append"),
   },
   {
     name: "shared-locks-are-omitted",
@@ -25,14 +25,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     before: "part.otherwise.forEach(addStep);",
     after: `part.otherwise.forEach(addStep);
       for (const [name, writes] of keys) if (!writes && part.type === "prepare") keys.delete(name);`,
-    suits: stalls("append"),
+    appliesTo: stalls("append"),
   },
   {
     name: "ranges-are-not-locked",
     file: `${SHARD}/commands/footprints.ts`,
     before: "const spans = ranges.map(",
     after: 'const spans = (part.type === "prepare" ? [] : ranges).map(',
-    suits: stalls("skew"),
+    appliesTo: stalls("skew"),
   },
   {
     name: "participant-aborts-alone",
@@ -46,7 +46,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     file: STEPS,
     before: "(oldest?.ticket ?? state.revision) - 1",
     after: "Math.max(0, ticket - 1)",
-    suits: stalls("bank"),
+    appliesTo: stalls("bank"),
     needs: ["interrupted decision"],
   },
   {
@@ -58,21 +58,21 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
       const key = body.then[0]?.key;
       const ticket = key ? ((prepare.tickets ??= {})[toMapKey(body.id) + toMapKey(key)] ??= state.revision) : state.revision;`,
     needs: ["batches"],
-    suits: ({ transactions }) => transactions?.hasLateCopies === true,
+    appliesTo: ({ transactions }) => transactions?.hasLateCopies === true,
   },
   {
     name: "locked-key-expires",
     file: `${SHARD}/state/prepared-table.ts`,
     before: "(expiresAtMs > 0 && expiresAtMs <= nowMs)",
     after: "false",
-    suits: stalls("guards"),
+    appliesTo: stalls("guards"),
   },
   {
     name: "second-read-pass-is-skipped",
     file: `${COORDINATOR}/consistent-read.ts`,
     before: "requests.validate(part, vote.revision, deadline.scope())",
     after: "true",
-    suits: ({ settings }) => settings.shards > 2,
+    appliesTo: ({ settings }) => settings.shards > 2,
   },
   {
     name: "pin-is-taken-outside-the-gate",
@@ -80,7 +80,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     before: "if (lastCommit !== request.lastCommit) throw startOver(CUT_LOST);",
     // No pin from behind the gate fits, so each is replaced after the gate has reopened.
     after: "lastCommit += 1;",
-    suits: stalls("bank"),
+    appliesTo: stalls("bank"),
   },
   {
     name: "commit-responds-before-its-finish",
@@ -88,7 +88,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     before: "if (isSmall(steps)) {",
     after: "if (isSmall(steps)) return void this.#enqueue(part, verdict, true);\n{",
     needs: ["batches"],
-    suits: ({ workloads, transactions }) =>
+    appliesTo: ({ workloads, transactions }) =>
       workloads.includes("batches") && (transactions?.stallRate ?? 0) > 0.1,
     wasReal: true,
   },

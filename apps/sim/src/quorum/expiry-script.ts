@@ -48,7 +48,7 @@ async function rebootAlone(stage: Stage, keyspace: string, wallOffsetMs: number)
   const [other, node] = [stage.holder(0), stage.holder(-1)];
   const [seen, unseen] = [`seen ${wallOffsetMs}`, `unseen ${wallOffsetMs}`];
   await stage.at(node, (client) =>
-    client.insist("put", async (sdk) => {
+    client.retryUntilOk("put", async (sdk) => {
       await sdk.keyspace(keyspace).put(seen, "", { ttlMs: TTL_MS });
       await sdk.keyspace(keyspace).put(unseen, "", { ttlMs: 3 * TTL_MS });
     }),

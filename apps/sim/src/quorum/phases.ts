@@ -14,7 +14,7 @@ export async function runClient(client: SimClient, task: () => Promise<unknown>)
 export function createKeyspace(cluster: SimCluster, sloppy: boolean): Promise<void> {
   const operator = new SimClient(cluster, "operator");
   return runClient(operator, () =>
-    operator.insist("create the keyspace", (sdk) =>
+    operator.retryUntilOk("create the keyspace", (sdk) =>
       sdk.admin.createKeyspace(KEYSPACE, { quorum: { sloppy } }),
     ),
   );
@@ -33,12 +33,12 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
   const { nodes, replicas, time, world } = cluster;
   if (nodes.length > (replicas.map?.replicationFactor ?? 0)) return;
   // A store that the reboot finds damaged refuses reads until the others have refilled it.
-  const node = world.dice.pick(nodes.filter((one) => one !== cluster.victim));
+  const node = world.random.pick(nodes.filter((one) => one !== cluster.victim));
   const client = SimClient.at(node);
   const options = { consistency: "one" } as const;
   const writer = new SimClient(cluster, "writer");
   await runClient(writer, () =>
-    writer.insist("put for an hour and for a day", async (sdk) => {
+    writer.retryUntilOk("put for an hour and for a day", async (sdk) => {
       await sdk.keyspace(KEYSPACE).put("hour", "", { consistency: "all", ttlMs: HOUR_MS });
       await sdk.keyspace(KEYSPACE).put("day", "", { consistency: "all", ttlMs: 24 * HOUR_MS });
     }),
@@ -46,14 +46,14 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
   const last = async (): Promise<void> => {
     await node.restart("power cut", async () => time.setWallClock(node.machine, 5 * HOUR_MS));
     await runClient(client, async () => {
-      await client.insist("put alone", (sdk) =>
+      await client.retryUntilOk("put alone", (sdk) =>
         sdk.keyspace(KEYSPACE).put("alone", "yes", options),
       );
-      const value = await client.insist("get alone", (sdk) =>
+      const value = await client.retryUntilOk("get alone", (sdk) =>
         sdk.keyspace(KEYSPACE).get("alone", options),
       );
       if (value !== "yes") client.fail("nothing lost", "a lone node does not return its own write");
-      const isKept = await client.insist("has day", (sdk) =>
+      const isKept = await client.retryUntilOk("has day", (sdk) =>
         sdk.keyspace(KEYSPACE).has("day", options),
       );
       // The node cannot tell a wrong clock from five hours without power, so it may refuse this.
@@ -66,5 +66,5 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
     });
   };
   const tell = (): void => cluster.count("quorum: lone nodes checked");
-  await isolate({ cluster, dice: world.dice, node, last, tell });
+  await isolate({ cluster, random: world.random, node, last, tell });
 }

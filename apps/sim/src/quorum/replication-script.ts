@@ -29,7 +29,7 @@ export async function lowerFactor(stage: Stage): Promise<void> {
       const key = `without ${first.id} and ${second.id}`;
       storing = nodes.filter((node) => node !== first && node !== second);
       await stage.at(storing[0] as SimNode, (client) =>
-        client.insist(`put ${key}`, (sdk) => sdk.keyspace(KEYSPACE).put(key, "v")),
+        client.retryUntilOk(`put ${key}`, (sdk) => sdk.keyspace(KEYSPACE).put(key, "v")),
       );
       keys.push(key);
     }
@@ -42,7 +42,9 @@ export async function lowerFactor(stage: Stage): Promise<void> {
     silent = stage.holder(at);
     await stage.at(stage.holder((at + 1) % 3), async (client) => {
       for (const key of keys) {
-        const isFound = await client.insist(`has ${key}`, (sdk) => sdk.keyspace(KEYSPACE).has(key));
+        const isFound = await client.retryUntilOk(`has ${key}`, (sdk) =>
+          sdk.keyspace(KEYSPACE).has(key),
+        );
         if (!isFound) client.fail("nothing lost", `a majority lacks the key "${key}"`);
       }
     });

@@ -12,19 +12,19 @@ function setsOf(sdk: TitanClient) {
 
 /** An addition is recorded as a put that replaces nothing, and a removal as a delete of one value. */
 async function change(client: SimClient, key: string, writes: Write[]): Promise<void> {
-  const { dice, process, nowMs: startMs } = client;
-  const value = dice.chance(0.3) ? undefined : client.unique();
-  const level = dice.pick(LEVELS);
+  const { random, process, nowMs: startMs } = client;
+  const value = random.chance(0.3) ? undefined : client.unique();
+  const level = random.pick(LEVELS);
   const seen: string[] = [];
   const write: Write = { value, seen, level, ttlMs: undefined, startMs, ...UNANSWERED };
   writes.push(write);
-  const ports = { now: () => process.machine.wallMs(), random: () => dice.between(0, 1) };
+  const ports = { now: () => process.machine.wallMs(), random: () => random.between(0, 1) };
   const apply = (set: ORSet<string> | undefined): ORSet<string> => {
     if (value !== undefined) return ORSet.add(set, value, ports);
     seen.splice(0, 1, ...ORSet.values(set).slice(0, 1));
     return ORSet.remove(set, seen[0] ?? "", ports);
   };
-  const options = { consistency: level, retryUnknown: dice.chance(0.5) };
+  const options = { consistency: level, retryUnknown: random.chance(0.5) };
   const what = `update ${key} at ${level}: ${value === undefined ? "remove" : `add ${value}`}`;
   const { outcome } = await client.call(what, async (sdk, limits) => {
     await setsOf(sdk).update(key, apply, { ...limits, ...options });
@@ -38,13 +38,13 @@ export const sets: Workload = (cluster) => {
   const keys = ["set/a", "set/b", "set/c"].map((key) => ({ key, writes: [] as Write[] }));
   for (const client of cluster.clients) {
     client.repeat(() => {
-      const { key, writes } = client.dice.pick(keys);
+      const { key, writes } = client.random.pick(keys);
       return change(client, key, writes);
     });
   }
-  return async (judge) => {
+  return async (checker) => {
     for (const { key, writes } of keys) {
-      const { value } = await judge.insist(`get ${key}`, (sdk) =>
+      const { value } = await checker.retryUntilOk(`get ${key}`, (sdk) =>
         setsOf(sdk).get(key, { consistency: "one" }),
       );
       const [problem] = checkRead(writes, {
@@ -53,7 +53,7 @@ export const sets: Workload = (cluster) => {
         hadToFind: () => false,
         mayHaveExpired: () => false,
       });
-      if (problem !== undefined) judge.fail(problem[0], `${key}: ${problem[1]}`);
+      if (problem !== undefined) checker.fail(problem[0], `${key}: ${problem[1]}`);
     }
   };
 };

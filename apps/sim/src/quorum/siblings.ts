@@ -40,32 +40,34 @@ class SiblingWorkload {
   }
 
   async step(client: SimClient): Promise<void> {
-    const { dice } = client;
+    const { random } = client;
     // Keys go out of use, so that later writes do not hide an error.
-    if (this.#keys.length === 0 || dice.chance(0.15)) {
+    if (this.#keys.length === 0 || random.chance(0.15)) {
       const name = `${this.#mix.prefix}${this.#keys.length}`;
       this.#keys.push({ name, writes: [], contexts: [{ values: [], context: "" }] });
     }
-    const key = dice.pick(this.#keys.slice(-ACTIVE_KEYS));
-    if (dice.chance(0.05)) await this.#scan(client);
-    else if (dice.chance(0.15)) await this.#read(client, dice.pick(this.#keys));
-    else if (dice.chance(this.#mix.ordinary)) await this.#write(client, key, undefined);
+    const key = random.pick(this.#keys.slice(-ACTIVE_KEYS));
+    if (random.chance(0.05)) await this.#scan(client);
+    else if (random.chance(0.15)) await this.#read(client, random.pick(this.#keys));
+    else if (random.chance(this.#mix.ordinary)) await this.#write(client, key, undefined);
     else {
-      const fresh = dice.chance(0.7) ? await this.#read(client, key) : undefined;
-      await this.#write(client, key, fresh ?? dice.pick(key.contexts));
+      const fresh = random.chance(0.7) ? await this.#read(client, key) : undefined;
+      await this.#write(client, key, fresh ?? random.pick(key.contexts));
     }
   }
 
-  async verify(judge: SimClient): Promise<void> {
-    const startMs = judge.nowMs;
-    const found = await judge.insist("scan", (sdk) => this.#entries(sdk, { consistency: "one" }));
+  async verify(checker: SimClient): Promise<void> {
+    const startMs = checker.nowMs;
+    const found = await checker.retryUntilOk("scan", (sdk) =>
+      this.#entries(sdk, { consistency: "one" }),
+    );
     for (const key of this.#keys) {
       const values = found.get(key.name) ?? [];
-      this.#check(judge, key, values, (write) => isDurable(this.#cluster, write));
+      this.#check(checker, key, values, (write) => isDurable(this.#cluster, write));
       for (const { value = "", ackMs, ttlMs = Infinity } of key.writes) {
         const lateMs = startMs - ackMs - ttlMs;
         if (!values.includes(value) || lateMs <= 2 * this.#cluster.time.toleranceMs) continue;
-        judge.fail("eventual expiry", `${key.name}: ${value} is present ${lateMs} ms too long`);
+        checker.fail("eventual expiry", `${key.name}: ${value} is present ${lateMs} ms too long`);
       }
     }
   }
@@ -83,7 +85,7 @@ class SiblingWorkload {
   }
 
   async #scan(client: SimClient): Promise<void> {
-    const call = { level: client.dice.pick(LEVELS), startMs: client.nowMs };
+    const call = { level: client.random.pick(LEVELS), startMs: client.nowMs };
     const scan = await client.call(`scan at ${call.level}`, (sdk) =>
       this.#entries(sdk, { consistency: call.level }),
     );
@@ -96,7 +98,7 @@ class SiblingWorkload {
   }
 
   async #read(client: SimClient, key: Key): Promise<Context | undefined> {
-    const call = { level: client.dice.pick(LEVELS), startMs: client.nowMs };
+    const call = { level: client.random.pick(LEVELS), startMs: client.nowMs };
     const read = await client.call(`get ${key.name} at ${call.level}`, async (sdk, options) => {
       const { values, context } = await sdk
         .quorum(KEYSPACE)
@@ -117,10 +119,10 @@ class SiblingWorkload {
     { name, writes, contexts }: Key,
     base: Context | undefined,
   ): Promise<void> {
-    const { dice, nowMs: startMs } = client;
-    const value = dice.chance(0.3) ? undefined : client.unique();
-    const level = dice.pick(LEVELS);
-    const ttlMs = value === undefined ? undefined : dice.pick(this.#mix.ttlsMs);
+    const { random, nowMs: startMs } = client;
+    const value = random.chance(0.3) ? undefined : client.unique();
+    const level = random.pick(LEVELS);
+    const ttlMs = value === undefined ? undefined : random.pick(this.#mix.ttlsMs);
     const write: Write = { value, seen: base?.values, level, ttlMs, startMs, ...UNANSWERED };
     writes.push(write);
     const what =
@@ -177,7 +179,7 @@ function workloadOf(mix: Mix): Workload {
   return (cluster) => {
     const workload = new SiblingWorkload(cluster, mix);
     for (const client of cluster.clients) client.repeat(() => workload.step(client));
-    return (judge) => workload.verify(judge);
+    return (checker) => workload.verify(checker);
   };
 }
 

@@ -36,12 +36,12 @@ export class Stage {
       value === undefined
         ? sdk.keyspace(KEYSPACE).delete("k", { consistency })
         : sdk.keyspace(KEYSPACE).put("k", value, { consistency });
-    return this.at(node, (client) => client.insist(`write ${value ?? "a delete"}`, write));
+    return this.at(node, (client) => client.retryUntilOk(`write ${value ?? "a delete"}`, write));
   }
 
   expect(node: SimNode, value: string | undefined): Promise<void> {
     return this.at(node, async (client) => {
-      const found = await client.insist("get", (sdk) =>
+      const found = await client.retryUntilOk("get", (sdk) =>
         sdk.keyspace(KEYSPACE).get("k", { consistency: "all" }),
       );
       if (found === value) return;
@@ -59,6 +59,6 @@ export class Stage {
   isolated(node: SimNode, last: () => Promise<void>): Promise<void> {
     const { cluster } = this;
     const tell = (what: string): void => cluster.world.note("FAULT", what);
-    return isolate({ cluster, dice: cluster.world.dice, node, last, tell });
+    return isolate({ cluster, random: cluster.world.random, node, last, tell });
   }
 }

@@ -1,6 +1,6 @@
 /** An object store that all machines reach. A request takes effect even if its sender has died. */
 import type { BackupStorage } from "@titan/client/backup";
-import { currentProcess, type Dice } from "@titan/testkit/world";
+import { currentProcess, type TestRandom } from "@titan/testkit/world";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 
 export class ObjectStore {
@@ -14,11 +14,11 @@ export class ObjectStore {
   readonly listeners = new Set<() => unknown>();
   readonly storage: BackupStorage;
   readonly #cluster: SimCluster;
-  readonly #dice: Dice;
+  readonly #random: TestRandom;
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
-    this.#dice = cluster.world.dice.fork();
+    this.#random = cluster.world.random.fork();
     this.storage = cluster.releases.checkout.backups.memoryStorage({
       intercept: (operation, name, run) => this.#request(operation, name, run),
     });
@@ -27,11 +27,11 @@ export class ObjectStore {
   #request<Result>(operation: string, name: string, run: () => Result): Promise<Result> {
     const { world } = this.#cluster;
     const process = currentProcess();
-    const dice = this.#dice;
+    const random = this.#random;
     const failure =
       this.outages > 0
         ? "request"
-        : dice.chance(this.failureRate) && dice.pick(["request", "answer"]);
+        : random.chance(this.failureRate) && random.pick(["request", "answer"]);
     if (failure) this.#cluster.count("recovery: failed storage requests");
     const serve = (): Result => {
       if (failure === "request") throw new Error("the request was lost");
@@ -44,8 +44,8 @@ export class ObjectStore {
       return result;
     };
     return new Promise((resolve, reject) => {
-      world.after(dice.between(0, this.latencyMs), () => {
-        const delayMs = dice.between(0, this.latencyMs);
+      world.after(random.between(0, this.latencyMs), () => {
+        const delayMs = random.between(0, this.latencyMs);
         try {
           const result = serve();
           process.post(() => resolve(result), delayMs);

@@ -1,5 +1,5 @@
 import type { FollowOptions } from "@titan/client/backup";
-import type { Dice } from "@titan/testkit/world";
+import type { TestRandom } from "@titan/testkit/world";
 
 export const SIDE_KEYSPACES = { cache: {}, carts: { quorum: true } } as const;
 export type SideKeyspace = keyof typeof SIDE_KEYSPACES;
@@ -18,19 +18,19 @@ export interface RecoveryPlan {
   readonly site: { readonly nodes: number; readonly shards: number };
 }
 
-export function recoveryPlanOf(seed: number, dice: Dice): RecoveryPlan {
-  const bases = { baseIntervalMs: 4_000, fullIntervalMs: 8_000, keep: dice.pick([1, undefined]) };
+export function recoveryPlanOf(seed: number, random: TestRandom): RecoveryPlan {
+  const bases = { baseIntervalMs: 4_000, fullIntervalMs: 8_000, keep: random.pick([1, undefined]) };
   const spoolBytes = [0, 1_500][seed % 7];
   return {
     disaster: DISASTERS[seed % DISASTERS.length] ?? "rescue",
-    stallRate: dice.pick([0.05, 0.15, 0.3]),
+    stallRate: random.pick([0.05, 0.15, 0.3]),
     stallsBarriers: seed % 10 === 9,
     follow: {
-      intervalMs: dice.pick([500, 1_000, 1_000]),
-      ...(dice.chance(0.25) && bases),
+      intervalMs: random.pick([500, 1_000, 1_000]),
+      ...(random.chance(0.25) && bases),
       spoolBytes,
     },
-    site: { nodes: dice.chance(0.1) ? 3 : 1, shards: dice.pick([1, 2, 2, 3]) },
-    keyspaces: (["cache", "carts"] as const).filter(() => dice.chance(0.4)),
+    site: { nodes: random.chance(0.1) ? 3 : 1, shards: random.pick([1, 2, 2, 3]) },
+    keyspaces: (["cache", "carts"] as const).filter(() => random.chance(0.4)),
   };
 }

@@ -17,7 +17,7 @@ const EXPLAINED =
   /^(CLIENT_(UNAVAILABLE|TIMEOUT|OVERLOADED|RESOURCE_EXHAUSTED|FAILED_PRECONDITION)|BACKUP_(IO|SHARD_UNAVAILABLE)):|another (follower|restorer|writer)/;
 
 /** Fails the run unless a fault explains the error. */
-export function judgeError(client: SimClient, error: unknown, alsoExplained?: RegExp): void {
+export function checkError(client: SimClient, error: unknown, alsoExplained?: RegExp): void {
   const { world, releases } = client.cluster;
   const { isClientError, backups } = releases.checkout;
   if (!isClientError(error) && !backups.isBackupError(error)) throw error;
@@ -77,7 +77,7 @@ export class Program {
         await this.#main(client.sdk, { signal, onWarning });
         await client.close();
       } catch (error) {
-        if (error !== signal.reason) judgeError(client, error, this.#alsoExplained);
+        if (error !== signal.reason) checkError(client, error, this.#alsoExplained);
         void this.restart(() => cluster.world.sleep(RESTART_MS));
       }
     });

@@ -15,31 +15,31 @@ type Doubts = NonNullable<BackupContents["inDoubt"]>;
 export async function rescue(backup: Backup): Promise<void> {
   const { cluster } = backup;
   const { world, nodes } = cluster;
-  const { dice, network } = world;
-  const survivors = sample(dice, nodes, Math.max(1, Math.floor((nodes.length - 1) / 2)));
+  const { random, network } = world;
+  const survivors = sample(random, nodes, Math.max(1, Math.floor((nodes.length - 1) / 2)));
   const doomed = nodes.filter((node) => !survivors.includes(node));
   const transferMs = 8 * network.latencyMs + 10;
   const stopTransfers = keepTransferring(cluster, 2, doomed);
-  await world.sleep(dice.between(0, 3 * transferMs));
+  await world.sleep(random.between(0, 3 * transferMs));
   makeLag(cluster, doomed, survivors);
-  await world.sleep(dice.between(0, dice.pick([2, 8]) * transferMs));
+  await world.sleep(random.between(0, random.pick([2, 8]) * transferMs));
   world.note("world", `${doomed.map(({ id }) => id).join(" ")} are destroyed`);
   stopTransfers();
   destroy(doomed);
-  for (const node of survivors.filter(() => dice.chance(0.3))) {
-    await node.restart(dice.pick(["kill", "power cut"]), () => world.sleep(100));
+  for (const node of survivors.filter(() => random.chance(0.3))) {
+    await node.restart(random.pick(["kill", "power cut"]), () => world.sleep(100));
   }
-  await world.sleep(dice.pick([100, 2_000]));
+  await world.sleep(random.pick([100, 2_000]));
   await runCommand(cluster, "rescue", (operator) => checkRescue(backup, operator));
   destroy(survivors);
 }
 
 /** The survivors miss the entries of some leaders, so each of their shards ends at another time. */
 function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[]): void {
-  const { dice, network } = world;
-  const [node] = sample(dice, doomed, Math.min(1, doomed.length));
+  const { random, network } = world;
+  const [node] = sample(random, doomed, Math.min(1, doomed.length));
   if (node === undefined) return;
-  if (dice.chance(0.2)) for (const one of doomed) one.lossRate = 0.3;
+  if (random.chance(0.2)) for (const one of doomed) one.lossRate = 0.3;
   else for (const { machine } of survivors) network.link(node.machine, machine).cuts += 1;
 }
 

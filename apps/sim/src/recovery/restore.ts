@@ -5,7 +5,7 @@ import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Backup } from "./backup.js";
 import { factsOf, openFeed } from "./feed-audit.js";
-import { judgeError } from "./program.js";
+import { checkError } from "./program.js";
 import { checkSideKeys } from "./side-keyspaces.js";
 import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
 import type { Contents } from "./write-log.js";
@@ -17,7 +17,7 @@ const SUPERSEDED = /has taken over|^BACKUP_NOT_EMPTY/;
 
 export async function restoreMoments(backup: Backup): Promise<void> {
   const { cluster } = backup;
-  const { dice, network } = cluster.world;
+  const { random, network } = cluster.world;
   destroy(cluster.nodes);
   const site = foundSite(cluster, false);
   await awaitSite(site);
@@ -28,10 +28,10 @@ export async function restoreMoments(backup: Backup): Promise<void> {
       at ??= await chooseMoment(backup, operator);
       contents = await restoreMoment(backup, operator, { at, existing, resume });
     };
-    await runCommand(site, "restore", main, dice.pick([0, 80 + 20 * network.latencyMs]));
+    await runCommand(site, "restore", main, random.pick([0, 80 + 20 * network.latencyMs]));
     return contents;
   };
-  const rival = dice.pick(["none", "first", "second"]);
+  const rival = random.pick(["none", "first", "second"]);
   if (rival !== "first") await run(undefined);
   if (rival === "none") await run("replace");
   else await overlap(backup, site, rival === "first" ? undefined : "replace", () => run("replace"));
@@ -52,7 +52,7 @@ async function overlap(
   other: () => Promise<Contents>,
 ): Promise<void> {
   const rival = new SimClient(site, "rival");
-  let steps = 1 + rival.dice.nextInt(12);
+  let steps = 1 + rival.random.nextInt(12);
   let restored: Contents | undefined;
   site.replicas.listeners.add(() => {
     if (--steps === 0) rival.process.freeze();
@@ -61,7 +61,7 @@ async function overlap(
     const options = { at: await chooseMoment(backup, rival), existing, resume: false };
     const isOthers = (contents: Contents): boolean => isDeepStrictEqual(contents, restored);
     await restoreMoment(backup, rival, options, isOthers).catch(async (error: unknown) => {
-      judgeError(rival, error, SUPERSEDED);
+      checkError(rival, error, SUPERSEDED);
       site.count("checked: superseded restores");
       if (!isOthers(await readAll(rival)))
         rival.fail("one restore", "it has failed, but changed keys");
@@ -75,14 +75,14 @@ async function overlap(
 }
 
 function readAll(client: SimClient): Promise<Contents> {
-  return client.insist("read all", (sdk) => collect(sdk.entries()));
+  return client.retryUntilOk("read all", (sdk) => collect(sdk.entries()));
 }
 
-async function chooseMoment(backup: Backup, { dice }: SimClient): Promise<number> {
-  const { from, to } = dice.pick(await (await openFeed(backup)).intervals());
+async function chooseMoment(backup: Backup, { random }: SimClient): Promise<number> {
+  const { from, to } = random.pick(await (await openFeed(backup)).intervals());
   const [fromMs, toMs] = [Date.parse(from), Date.parse(to)];
-  const between = (): number => fromMs + dice.nextInt(toMs - fromMs + 1);
-  return dice.pick([fromMs, toMs, between(), between()]);
+  const between = (): number => fromMs + random.nextInt(toMs - fromMs + 1);
+  return random.pick([fromMs, toMs, between(), between()]);
 }
 
 async function restoreMoment(

@@ -24,10 +24,10 @@ async function readAll(client: SimClient, primary: SimCluster): Promise<string[]
 }
 
 async function write(client: SimClient, name: SideKeyspace): Promise<void> {
-  const { dice } = client;
-  const key = dice.pick(["a", "b", "c", name === "cache" ? BRIEF : "d"]);
-  const ttlMs = key === BRIEF ? dice.pick([200, 1_500]) : dice.pick([undefined, LONG_TTL_MS]);
-  const value = dice.chance(0.8) && client.unique();
+  const { random } = client;
+  const key = random.pick(["a", "b", "c", name === "cache" ? BRIEF : "d"]);
+  const ttlMs = key === BRIEF ? random.pick([200, 1_500]) : random.pick([undefined, LONG_TTL_MS]);
+  const value = random.chance(0.8) && client.unique();
   await client.call<unknown>(`set ${name}/${key} to ${value} for ${ttlMs} ms`, (sdk, options) => {
     const keyspace = sdk.keyspace(name);
     const sent = value
@@ -41,14 +41,14 @@ async function write(client: SimClient, name: SideKeyspace): Promise<void> {
 export const keyspaces: Workload = (cluster) => {
   const { scenario, clients, world } = cluster;
   for (const name of scenario.recovery?.keyspaces ?? []) {
-    const client = world.dice.pick(clients);
+    const client = world.random.pick(clients);
     for (const atMs of scenario.burstsMs)
       client.run(() => client.burst(atMs, 2, () => write(client, name)));
   }
-  return async (judge) => {
-    const waitMs = (lastFailureMs.get(cluster) ?? -Infinity) + IN_FLIGHT_MS - judge.nowMs;
-    if (waitMs > 0) await judge.sleep(waitMs);
-    const lines = await judge.insist("read the keyspaces", () => readAll(judge, cluster));
+  return async (checker) => {
+    const waitMs = (lastFailureMs.get(cluster) ?? -Infinity) + IN_FLIGHT_MS - checker.nowMs;
+    if (waitMs > 0) await checker.sleep(waitMs);
+    const lines = await checker.retryUntilOk("read the keyspaces", () => readAll(checker, cluster));
     const lasting = lines.filter((line) => !line.includes(BRIEF));
     finalKeys.set(cluster, lasting);
   };
@@ -63,7 +63,7 @@ export async function checkSideKeys(
   const expected = finalKeys.get(primary);
   if (expected === undefined) return;
   for (const endMs = reader.nowMs + withinMs; ; await reader.sleep(3_000)) {
-    const found = await reader.insist("read the keyspaces", () => readAll(reader, primary));
+    const found = await reader.retryUntilOk("read the keyspaces", () => readAll(reader, primary));
     if (isDeepStrictEqual(found, expected)) break;
     if (reader.nowMs > endMs)
       reader.fail("all keyspaces", `[${found.join()}] is not [${expected.join()}]`);

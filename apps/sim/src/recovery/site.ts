@@ -2,7 +2,7 @@
 import { SimClient } from "../cluster/sim-client.js";
 import { SimCluster } from "../cluster/sim-cluster.js";
 import { sendLateCopies } from "../transactions/phases.js";
-import { judgeError } from "./program.js";
+import { checkError } from "./program.js";
 
 const FOUND_WITHIN_MS = 60_000;
 const COMMAND_WITHIN_MS = 120_000;
@@ -15,7 +15,7 @@ export function foundSite(primary: SimCluster, isStandby: boolean): SimCluster {
   const settings = { ...plan.settings, shards, ...(isStandby && { standby: true }) };
   const place = { primary, name: "s", subnet: 1 };
   const site = new SimCluster({ ...plan, nodes, settings }, releases, place);
-  site.stallRate = world.dice.pick([0, 0.1]);
+  site.stallRate = world.random.pick([0, 0.1]);
   sendLateCopies(site, ["restore-write"], 0.2);
   site.found();
   return site;
@@ -54,9 +54,9 @@ export async function runCommand(
       await main(operator, attempt > 1);
       isDone = true;
     };
-    operator.run(() => run().catch((error: unknown) => judgeError(operator, error)));
+    operator.run(() => run().catch((error: unknown) => checkError(operator, error)));
     if (attempt === 1 && killWithinMs > 0) {
-      world.after(world.dice.between(0, killWithinMs), () => {
+      world.after(world.random.between(0, killWithinMs), () => {
         if (operator.isBusy) cluster.count(`recovery: ${name} killed`);
         operator.process.kill();
       });

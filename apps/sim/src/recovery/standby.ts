@@ -68,7 +68,7 @@ export class Standby {
   async takeOver(): Promise<void> {
     const { site, restorer } = this;
     const { cluster, follower } = this.#backup;
-    const { dice } = cluster.world;
+    const { random } = cluster.world;
     await awaitSite(site);
     await runCommand(site, "reader", (reader) => this.#checkReadOnly(reader));
     await runCommand(site, "comparison", (reader) => checkSideKeys(cluster, reader, QUORUM_LAG_MS));
@@ -78,7 +78,7 @@ export class Standby {
     await this.nextDelta();
     site.stallRate = 0;
     const { process } = restorer.client;
-    const fate = dice.pick(["dies", "dies", "pauses", "goes on"]);
+    const fate = random.pick(["dies", "dies", "pauses", "goes on"]);
     cluster.world.note("world", `the primary is lost, and the restorer ${fate}`);
     if (fate === "dies") restorer.kill();
     if (fate === "pauses") process.freeze();
@@ -86,14 +86,15 @@ export class Standby {
     follower.kill();
     destroy(cluster.nodes);
     this.#aimedSnapshots = MAX_AIMED_SNAPSHOTS;
-    if (dice.chance(0.5)) await dice.pick(site.nodes).restart("kill", () => site.world.sleep(100));
+    if (random.chance(0.5))
+      await random.pick(site.nodes).restart("kill", () => site.world.sleep(100));
     await awaitSite(site);
-    const mayLoseBackup = dice.chance(0.5);
+    const mayLoseBackup = random.chance(0.5);
     let promoted: Contents = new Map();
     const main = async (operator: SimClient): Promise<void> => {
       promoted = await this.#promote(operator, mayLoseBackup);
     };
-    await runCommand(site, "promotion", main, dice.pick([0, 50 + 20 * site.scenario.latencyMs]));
+    await runCommand(site, "promotion", main, random.pick([0, 50 + 20 * site.scenario.latencyMs]));
     process.thaw();
     await site.world.sleep(QUIET_MS);
     await runCommand(site, "writer", (writer) => this.#checkFenced(writer, promoted));
@@ -105,7 +106,7 @@ export class Standby {
     this.#deltaListeners.clear();
     const reader = this.#reader;
     if (reader.isBusy || this.#aimedSnapshots >= MAX_AIMED_SNAPSHOTS) return;
-    if (!reader.dice.chance(0.4)) return;
+    if (!reader.random.chance(0.4)) return;
     this.#aimedSnapshots += 1;
     reader.run(async () => void (await this.#checkSnapshot(reader)));
   }
@@ -145,7 +146,7 @@ export class Standby {
     const { cluster, store, writes } = this.#backup;
     const { promote, isBackupError } = cluster.releases.checkout.backups;
     const { sdk } = operator;
-    const options = { force: operator.dice.chance(0.8) };
+    const options = { force: operator.random.chance(0.8) };
     const withoutBackup = (): Promise<unknown> =>
       promote(sdk, undefined, options).catch((error: unknown) => {
         if (!isBackupError(error) || !error.message.includes("--accept-partial")) throw error;
@@ -153,7 +154,7 @@ export class Standby {
       });
     const isWithoutBackup = mayLoseBackup && (await withoutBackup()) !== undefined;
     if (!isWithoutBackup) await promote(sdk, store.storage, options);
-    const contents = await operator.insist("read all", () => collect(sdk.entries()));
+    const contents = await operator.retryUntilOk("read all", () => collect(sdk.entries()));
     const source = "the promoted standby";
     this.#check(source, contents, [...this.#seen]);
     if (isWithoutBackup) return contents;
@@ -167,11 +168,11 @@ export class Standby {
   }
 
   async #checkFenced(writer: SimClient, promoted: Contents): Promise<void> {
-    const contents = await writer.insist("read all", (sdk) => collect(sdk.entries()));
+    const contents = await writer.retryUntilOk("read all", (sdk) => collect(sdk.entries()));
     if (!isDeepStrictEqual(contents, promoted)) {
       writer.fail("standby", "a restorer has changed keys after the promotion");
     }
     await checkSideKeys(this.#backup.cluster, writer, 0);
-    await writer.insist("put", (sdk) => sdk.put("late", ""));
+    await writer.retryUntilOk("put", (sdk) => sdk.put("late", ""));
   }
 }

@@ -7,7 +7,7 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import type { Workload } from "../workloads/workload.js";
 import { contentsOf } from "./feed-audit.js";
-import { judgeError } from "./program.js";
+import { checkError } from "./program.js";
 import { keyspaces } from "./side-keyspaces.js";
 import { type Contents, OPENING_BALANCE, writesOf } from "./write-log.js";
 
@@ -20,7 +20,7 @@ const AIMS_PER_BURST = 2;
 /** @returns whether it was acknowledged */
 async function transfer(client: SimClient): Promise<boolean> {
   const writes = writesOf(client.cluster);
-  const accounts = sample(client.dice, writes.accounts, 2);
+  const accounts = sample(client.random, writes.accounts, 2);
   const tags = accounts.map((account) => account.slice(account.indexOf("{")));
   const write = writes.begin(client.unique(), tags, accounts);
   const { outcome } = await client.call(
@@ -44,7 +44,7 @@ async function transfer(client: SimClient): Promise<boolean> {
 export function keepTransferring(cluster: SimCluster, count: number, via: readonly SimNode[] = []) {
   const clients = Array.from({ length: count }, (_, at) => new SimClient(cluster, `last${at + 1}`));
   for (const client of clients) {
-    const address = via.length > 0 ? client.dice.pick(via).address : undefined;
+    const address = via.length > 0 ? client.random.pick(via).address : undefined;
     client.chooseAddress = () => address;
     client.run(async () => {
       for (let left = MAX_LAST_TRANSFERS; left > 0; left--) await transfer(client);
@@ -72,9 +72,9 @@ async function putInOrder(client: SimClient, tags: readonly string[]): Promise<b
 
 /** Reads everything at one cut, in one of the ways that the SDK offers. */
 export async function readSnapshot(client: SimClient): Promise<Contents | undefined> {
-  const { dice } = client;
+  const { random } = client;
   // Meanwhile, writes go on, shards split and replicas lose their views.
-  const pause = () => client.sleep(dice.pick([0, 0, 0, 50, 2_000]));
+  const pause = () => client.sleep(random.pick([0, 0, 0, 50, 2_000]));
   const bySnapshot = async (sdk: TitanClient, options: CallOptions): Promise<Contents> => {
     const snapshot = await sdk.snapshot(options);
     try {
@@ -84,7 +84,7 @@ export async function readSnapshot(client: SimClient): Promise<Contents | undefi
       await snapshot.release();
     }
   };
-  if (!dice.chance(0.7)) return readInTransaction(client);
+  if (!random.chance(0.7)) return readInTransaction(client);
   const result = await client.call("snapshot", bySnapshot);
   return result.outcome === "ok" ? result.answer : undefined;
 }
@@ -112,25 +112,25 @@ function after(
   task: (client: SimClient, shard: number) => Promise<unknown>,
 ): void {
   const { world, replicas, releases, scenario, clients } = cluster;
-  const dice = world.dice.fork();
+  const random = world.random.fork();
   let left = 0;
   for (const atMs of scenario.burstsMs) world.after(atMs, () => (left = AIMS_PER_BURST));
   replicas.listeners.add((_node, group, command) => {
     if (left === 0 || releases.checkout.decodeCommand(command).body.type !== type) return;
-    if (!dice.chance(0.5)) return;
+    if (!random.chance(0.5)) return;
     left -= 1;
-    const client = dice.pick(clients);
+    const client = random.pick(clients);
     client.run(async () => void (await task(client, group - FIRST_SHARD_GROUP)));
   });
 }
 
 /** After healing, `step` must succeed. */
 function verdictOf(what: string, step: (client: SimClient) => Promise<boolean>) {
-  return async (judge: SimClient): Promise<void> => {
-    const endMs = judge.nowMs + SUCCEED_WITHIN_MS;
-    while (!(await step(judge))) {
-      if (judge.nowMs > endMs) judge.fail("serves", `${what} keeps failing after healing`);
-      await judge.sleep(500);
+  return async (checker: SimClient): Promise<void> => {
+    const endMs = checker.nowMs + SUCCEED_WITHIN_MS;
+    while (!(await step(checker))) {
+      if (checker.nowMs > endMs) checker.fail("serves", `${what} keeps failing after healing`);
+      await checker.sleep(500);
     }
   };
 }
@@ -140,10 +140,10 @@ const transfers: Workload = ({ clients, scenario, world }) => {
   const burst = (client: SimClient, atMs: number): Promise<void> =>
     client.burst(atMs, STEPS_PER_BURST, () => transfer(client));
   for (const atMs of scenario.burstsMs) {
-    for (const client of sample(world.dice, clients, 2)) client.run(() => burst(client, atMs));
+    for (const client of sample(world.random, clients, 2)) client.run(() => burst(client, atMs));
   }
-  const client = world.dice.pick(clients);
-  client.onRoused(() => burst(client, 0));
+  const client = world.random.pick(clients);
+  client.onWoken(() => burst(client, 0));
   return verdictOf("a transfer", transfer);
 };
 
@@ -152,55 +152,55 @@ const sequences: Workload = (cluster) => {
   const { shardTags, replicas, releases } = cluster;
   after(cluster, "mark", async (client, shard) => {
     const layout = replicas.map && releases.checkout.layoutOf(replicas.map);
-    const tags = sample(client.dice, shardTags, shardTags.length);
+    const tags = sample(client.random, shardTags, shardTags.length);
     const marked = tags.filter((tag) => layout?.shardOf(tag) === shard).slice(0, 1);
     const others = tags.filter((tag) => layout?.shardOf(tag) !== shard).slice(0, 1);
     await putInOrder(client, marked);
     // The cut that is under way must not serve this snapshot.
-    await (client.dice.chance(0.3) ? checkSnapshot(client) : putInOrder(client, others));
+    await (client.random.chance(0.3) ? checkSnapshot(client) : putInOrder(client, others));
   });
-  return verdictOf("a sequence of puts", (judge) => putInOrder(judge, shardTags));
+  return verdictOf("a sequence of puts", (checker) => putInOrder(checker, shardTags));
 };
 
 /** The second snapshot may reuse the cut of the first. The third follows a write, so it must not. */
 async function checkSnapshotsInARow(client: SimClient): Promise<boolean> {
-  const { cluster, dice } = client;
+  const { cluster, random } = client;
   const checkAtOnce = (): Promise<boolean> => checkSnapshot(client, readInTransaction);
   if (!(await checkAtOnce()) || !(await checkAtOnce())) return false;
-  await (dice.chance(0.5)
+  await (random.chance(0.5)
     ? transfer(client)
-    : putInOrder(client, sample(dice, cluster.shardTags, 1)));
+    : putInOrder(client, sample(random, cluster.shardTags, 1)));
   return checkAtOnce();
 }
 
 const snapshots: Workload = (cluster) => {
   after(cluster, "prepare", (client) => checkSnapshot(client));
-  const client = cluster.world.dice.pick(cluster.clients);
-  client.onRoused(async () => void (await checkSnapshot(client)));
-  const atMs = cluster.world.dice.pick(cluster.scenario.burstsMs);
+  const client = cluster.world.random.pick(cluster.clients);
+  client.onWoken(async () => void (await checkSnapshot(client)));
+  const atMs = cluster.world.random.pick(cluster.scenario.burstsMs);
   client.run(() => client.burst(atMs, 1, () => checkSnapshotsInARow(client)));
   return verdictOf("a snapshot", checkSnapshotsInARow);
 };
 
 /** After one of its pages, writes go on, nodes drop their pins, and it may be stopped and resumed. */
 async function checkBackup(client: SimClient): Promise<boolean> {
-  const { cluster, dice, nowMs: requestedMs } = client;
+  const { cluster, random, nowMs: requestedMs } = client;
   const { backups, partsOf } = cluster.releases.checkout;
   const storage = backups.memoryStorage();
   const stop = new Error("the backup is stopped");
-  let pages = dice.pick([1, 1, 2]);
+  let pages = random.pick([1, 1, 2]);
   const onProgress = async (): Promise<void> => {
     if (--pages !== 0) return;
-    await putInOrder(client, sample(dice, cluster.shardTags, 3));
-    for (const { running, machine } of cluster.nodes.filter(() => dice.chance(0.7)))
+    await putInOrder(client, sample(random, cluster.shardTags, 3));
+    for (const { running, machine } of cluster.nodes.filter(() => random.chance(0.7)))
       if (running)
         machine.process?.post(() => partsOf(running).front.recovery.localPins.freeMemory(0));
-    if (dice.chance(0.5)) throw stop;
+    if (random.chance(0.5)) throw stop;
   };
   for (const resume of [false, true]) {
     const manifest = await backups
       .backup(client.sdk, storage, { resume, onProgress, timeoutMs: 4_000 })
-      .catch((error: unknown) => void (error === stop || judgeError(client, error)));
+      .catch((error: unknown) => void (error === stop || checkError(client, error)));
     if (manifest === undefined) continue;
     const [source, contents] = [`a backup of ${client.name}`, await contentsOf(client, storage)];
     if (manifest.ordered) writesOf(cluster).checkCut(source, contents, { requestedMs });
@@ -211,9 +211,9 @@ async function checkBackup(client: SimClient): Promise<boolean> {
   return false;
 }
 
-const backups: Workload = ({ clients, scenario, world: { dice } }) => {
-  const client = dice.pick(clients);
-  client.run(() => client.burst(dice.pick(scenario.burstsMs), 1, () => checkBackup(client)));
+const backups: Workload = ({ clients, scenario, world: { random } }) => {
+  const client = random.pick(clients);
+  client.run(() => client.burst(random.pick(scenario.burstsMs), 1, () => checkBackup(client)));
   return verdictOf("an ordered backup", checkBackup);
 };
 

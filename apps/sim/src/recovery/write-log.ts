@@ -149,8 +149,8 @@ export class WriteLog {
     return held;
   }
 
-  #fail(judge: string, message: string): void {
-    this.#cluster.world.fail(judge, message);
+  #fail(checker: string, message: string): void {
+    this.#cluster.world.fail(checker, message);
   }
 }
 

@@ -19,7 +19,7 @@ import {
 
 const ROUND_TRIP_MS = 20;
 const INSTANT_MS = 0.001;
-const FOUNDING_MS = 10_000;
+const BOOTSTRAP_MS = 10_000;
 /** The median leaves out the occasional call that renews a session or a cached definition. */
 const SAMPLES = 3;
 
@@ -38,7 +38,7 @@ async function measure(checkout: Release, nodes: number, calls: Calls): Promise<
   await world.run(async () => {
     cluster.found();
     for (const { machine } of cluster.nodes) machine.disk.syncMs = INSTANT_MS;
-    await world.sleep(FOUNDING_MS);
+    await world.sleep(BOOTSTRAP_MS);
     const client = new SimClient(cluster, "client");
     client.run(async () => {
       const sites = [await prepare(client, "{library}"), await prepare(client, "")];

@@ -15,7 +15,7 @@ export async function measureSizes(args: Arguments, bundle: string): Promise<boo
     for (const line of history) console.log(line);
     columns.push(counts);
     if (violation === undefined) continue;
-    console.log(`FAILED: ${size.nodes}x${size.shards}: ${violation.judge}: ${violation.message}`);
+    console.log(`FAILED: ${size.nodes}x${size.shards}: ${violation.checker}: ${violation.message}`);
     hasPassed = false;
   }
   // The other counts of a run begin in lower case.

@@ -103,7 +103,7 @@ async function write(cluster: SimCluster, traffic: Traffic): Promise<void> {
     const client = SimClient.at(node);
     client.run(async () => {
       for (let put = 0; put < LOAD_SECONDS; put++) {
-        await client.insist("put", (sdk) => sdk.put(client.unique(), "v"));
+        await client.retryUntilOk("put", (sdk) => sdk.put(client.unique(), "v"));
         await client.sleep(1_000);
       }
       await client.close();

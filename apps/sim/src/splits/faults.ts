@@ -1,7 +1,7 @@
 /** Splits, and faults that are aimed at their steps. */
 import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "../cluster/replica-checker.js";
 import type { SimNode } from "../cluster/sim-node.js";
-import { FAULTS, type Strike } from "../faults.js";
+import { FAULTS, type InjectFault } from "../faults.js";
 import { isolate } from "../quorum/faults.js";
 import { requestShards, wantedShards } from "./phases.js";
 
@@ -25,7 +25,7 @@ const INTERRUPTIONS = [
   "failed write",
 ] as const;
 
-async function split({ cluster, tell }: Strike): Promise<void> {
+async function split({ cluster, tell }: InjectFault): Promise<void> {
   const count = wantedShards(cluster) + 1;
   if (count > (cluster.scenario.splits?.mostShards ?? 0)) return;
   tell(`to ${count} shards`);
@@ -33,11 +33,11 @@ async function split({ cluster, tell }: Strike): Promise<void> {
 }
 
 /** @returns the node that first reaches the step, if one does soon */
-function nextStep({ cluster, dice }: Strike, step: Step): Promise<SimNode | undefined> {
+function nextStep({ cluster, random }: InjectFault, step: Step): Promise<SimNode | undefined> {
   const { world, replicas, releases, scenario } = cluster;
-  const delayMs = dice.pick([0, dice.between(0, 3 * scenario.latencyMs + 6)]);
+  const delayMs = random.pick([0, random.between(0, 3 * scenario.latencyMs + 6)]);
   const count = replicas.map?.shards.length ?? 0;
-  let skipped = dice.nextInt(40);
+  let skipped = random.nextInt(40);
   return new Promise((resolve) => {
     const reach = (node: SimNode): void => world.after(delayMs, () => resolve(node));
     const onCommand = (node: SimNode, _group: number, command: Uint8Array): void => {
@@ -50,7 +50,7 @@ function nextStep({ cluster, dice }: Strike, step: Step): Promise<SimNode | unde
     if (step === "clone") {
       const holders = cluster.nodes.filter((one) => internalsOf(one, FIRST_SHARD_GROUP));
       if (holders.length === 0) return resolve(undefined);
-      const node = dice.pick(holders);
+      const node = random.pick(holders);
       node.machine.disk.onOperation = ({ path }) => {
         const isOfChild = `${path}/`.startsWith(`/data/shards/${count}/`);
         if (isOfChild && skipped-- === 0) world.after(0, () => resolve(node));
@@ -66,43 +66,43 @@ function nextStep({ cluster, dice }: Strike, step: Step): Promise<SimNode | unde
   });
 }
 
-async function interrupt(strike: Strike): Promise<void> {
-  const { cluster, dice } = strike;
-  const step = dice.pick(STEPS);
-  const first = await nextStep(strike, step);
+async function interrupt(inject: InjectFault): Promise<void> {
+  const { cluster, random } = inject;
+  const step = random.pick(STEPS);
+  const first = await nextStep(inject, step);
   if (first === undefined) return;
   cluster.count(`splits interrupted after the ${step}`);
-  const how = dice.pick(INTERRUPTIONS);
-  const tell = (what: string): void => strike.tell(`after the ${step}, ${how}: ${what}`);
-  const node = dice.chance(0.7) ? first : dice.pick(cluster.nodes);
-  await (how === "isolation" ? isolate : FAULTS[how])({ ...strike, tell, node });
+  const how = random.pick(INTERRUPTIONS);
+  const tell = (what: string): void => inject.tell(`after the ${step}, ${how}: ${what}`);
+  const node = random.chance(0.7) ? first : random.pick(cluster.nodes);
+  await (how === "isolation" ? isolate : FAULTS[how])({ ...inject, tell, node });
 }
 
 export const SPLIT_FAULTS = {
   split,
 
-  async "interrupted split"(strike: Strike) {
-    const interruptions = strike.dice.pick([1, 1, 2]);
-    const each = () => interrupt({ ...strike, dice: strike.dice.fork() });
-    await Promise.all([...Array.from({ length: interruptions }, each), split(strike)]);
+  async "interrupted split"(inject: InjectFault) {
+    const interruptions = inject.random.pick([1, 1, 2]);
+    const each = () => interrupt({ ...inject, random: inject.random.fork() });
+    await Promise.all([...Array.from({ length: interruptions }, each), split(inject)]);
   },
 
   /** Answers are held up from the intent on, so that calls are repeated after the split. */
-  async "split before a retry"(strike: Strike) {
-    const { cluster, dice } = strike;
+  async "split before a retry"(inject: InjectFault) {
+    const { cluster, random } = inject;
     const { network } = cluster.world;
     const loseAnswers = async (): Promise<void> => {
-      if ((await nextStep(strike, "intent")) === undefined) return;
+      if ((await nextStep(inject, "intent")) === undefined) return;
       const clients = cluster.clients.map(({ process }) => process);
       const links = cluster.nodes.flatMap(({ machine }) =>
         clients.map((client) => network.link(machine, client.machine)),
       );
       for (const link of links) link.cuts += 1;
-      await cluster.world.sleep(dice.between(200, 600));
+      await cluster.world.sleep(random.between(200, 600));
       for (const { endpoints } of clients) for (const endpoint of endpoints) endpoint.reset();
       for (const link of links) link.cuts -= 1;
       network.retransmit();
     };
-    await Promise.all([loseAnswers(), split(strike)]);
+    await Promise.all([loseAnswers(), split(inject)]);
   },
 };

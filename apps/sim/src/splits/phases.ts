@@ -32,7 +32,7 @@ export function requestShards(cluster: SimCluster, count: number, withinMs = REQ
 export function turnOnAutoSplit(cluster: SimCluster): Promise<void> {
   const operator = new SimClient(cluster, "operator");
   return runClient(operator, () =>
-    operator.insist("shards auto", (sdk) => sdk.alter.autoSplit(true)),
+    operator.retryUntilOk("shards auto", (sdk) => sdk.alter.autoSplit(true)),
   );
 }
 

@@ -16,7 +16,7 @@ import { gatedBackup } from "../transactions/workloads.js";
 import { requestShards, tagsOfRanges } from "./phases.js";
 
 /** The calls have to outlast a split. */
-const PATIENT = { timeoutMs: 30_000 };
+const LONG_TIMEOUT = { timeoutMs: 30_000 };
 
 const hasShards = ({ replicas }: SimCluster, count: number): boolean =>
   replicas.map?.shards.length === count;
@@ -31,7 +31,7 @@ async function grow(stage: Stage, count: number): Promise<void> {
 function createAll(sdk: TitanClient, keys: readonly string[]) {
   const conditions = keys.map((key) => ({ key, exists: false }));
   const puts = keys.map((key) => ({ type: "put", key, value: "v" }) as const);
-  return sdk.txn({ if: conditions, then: puts }, PATIENT);
+  return sdk.txn({ if: conditions, then: puts }, LONG_TIMEOUT);
 }
 
 /**
@@ -51,7 +51,10 @@ async function retryAfterSplit(stage: Stage): Promise<void> {
         client.fail("exactly once", `${what} did not get the answer of its first attempt`);
       });
     for (const key of tags.map((tag) => `counter ${round}${tag}`)) {
-      expect(`increment ${key}`, async (sdk) => (await sdk.increment(key, 1, PATIENT)).value === 1);
+      expect(
+        `increment ${key}`,
+        async (sdk) => (await sdk.increment(key, 1, LONG_TIMEOUT)).value === 1,
+      );
     }
     const keys = tags.slice(1, 3).map((tag) => `pair ${round}${tag}`);
     expect(`create ${keys.join()}`, async (sdk) => (await createAll(sdk, keys)).succeeded);
@@ -110,7 +113,7 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
       result.outcome === "ok" ? !result.answer.succeeded : result.outcome !== "unknown";
     if (isDenied) client.fail("true outcomes", "a committed transaction was reported as failed");
     for (const key of [first, last]) {
-      const isFound = await client.insist(`has ${key}`, (sdk) => sdk.has(key));
+      const isFound = await client.retryUntilOk(`has ${key}`, (sdk) => sdk.has(key));
       if (!isFound) client.fail("true outcomes", `a committed transaction did not write ${key}`);
     }
   });
@@ -121,7 +124,7 @@ async function putKeys(stage: Stage, keyspace: string): Promise<string[]> {
   const keys = tagsOfRanges(stage.cluster, 8);
   await stage.at(stage.holder(0), async (client) => {
     for (const key of keys)
-      await client.insist(`put ${key}`, (sdk) => sdk.keyspace(keyspace).put(key, "v"));
+      await client.retryUntilOk(`put ${key}`, (sdk) => sdk.keyspace(keyspace).put(key, "v"));
   });
   return keys;
 }
@@ -167,7 +170,7 @@ async function listAcrossSplit(stage: Stage): Promise<void> {
   };
   const listed = stage.at(stage.holder(0), async (client) => {
     const found: string[] = [];
-    for await (const key of client.sdk.keyspace(KEYSPACE).keys(PATIENT)) found.push(key);
+    for await (const key of client.sdk.keyspace(KEYSPACE).keys(LONG_TIMEOUT)) found.push(key);
     const missing = keys.find((key) => !found.includes(key));
     if (missing !== undefined) client.fail("nothing lost", `the listing lacks ${missing}`);
   });
@@ -192,9 +195,9 @@ async function failOneClone(stage: Stage): Promise<void> {
   await stage.until("a snapshot was sent", () => "snapshots installed" in cluster.counts);
   cluster.transfers.add(`2 ${node.id}`);
   await stage.at(node, async (client) => {
-    await client.insist("transfer", (sdk) => sdk.admin.transferLeader(2, node.id));
+    await client.retryUntilOk("transfer", (sdk) => sdk.admin.transferLeader(2, node.id));
     for (const key of keys) {
-      const isFound = await client.insist(`has ${key}`, (sdk) => sdk.has(key));
+      const isFound = await client.retryUntilOk(`has ${key}`, (sdk) => sdk.has(key));
       if (!isFound) client.fail("nothing lost", `${key} is missing`);
     }
   });

@@ -1,16 +1,16 @@
 /** Faults that are aimed between the steps of a commit. */
 import type { SimNode } from "../cluster/sim-node.js";
-import { FAULTS, type Strike } from "../faults.js";
+import { FAULTS, type InjectFault } from "../faults.js";
 import { isolate } from "../quorum/faults.js";
 
 const WAIT_MS = 4_000;
 
 /** @returns the node that first applies such a command, if one does soon */
-function nextStep({ cluster, dice }: Strike, step: string): Promise<SimNode | undefined> {
+function nextStep({ cluster, random }: InjectFault, step: string): Promise<SimNode | undefined> {
   const { world, replicas, releases, scenario } = cluster;
-  let skipped = dice.pick([0, 0, 0, 1, 2]);
+  let skipped = random.pick([0, 0, 0, 1, 2]);
   // Without a delay the answer is lost; with one, the next step is in flight.
-  const delayMs = dice.pick([0, dice.between(0, 3 * scenario.latencyMs + 2)]);
+  const delayMs = random.pick([0, random.between(0, 3 * scenario.latencyMs + 2)]);
   return new Promise((resolve) => {
     const listener = (node: SimNode, _group: number, command: Uint8Array): void => {
       if (releases.checkout.decodeCommand(command).body.type !== step || skipped-- !== 0) return;
@@ -25,12 +25,12 @@ function nextStep({ cluster, dice }: Strike, step: string): Promise<SimNode | un
 }
 
 /** Strikes the shard's leader, or the fault's own node, which coordinates most calls meanwhile. */
-export async function interrupt(strike: Strike, step: string): Promise<void> {
-  const { dice } = strike;
-  const leader = await nextStep(strike, step);
+export async function interrupt(inject: InjectFault, step: string): Promise<void> {
+  const { random } = inject;
+  const leader = await nextStep(inject, step);
   if (leader === undefined) return;
-  strike.cluster.count(`interruptions after ${step}`);
-  const how = dice.pick([
+  inject.cluster.count(`interruptions after ${step}`);
+  const how = random.pick([
     "kill",
     "power cut",
     "all stop",
@@ -39,15 +39,15 @@ export async function interrupt(strike: Strike, step: string): Promise<void> {
     "isolation",
     "isolation",
   ]);
-  const tell = (what: string): void => strike.tell(`after ${step}, ${how}: ${what}`);
+  const tell = (what: string): void => inject.tell(`after ${step}, ${how}: ${what}`);
   const fault = how === "isolation" ? isolate : FAULTS[how];
-  await fault({ ...strike, tell, node: dice.pick([leader, strike.node]) });
+  await fault({ ...inject, tell, node: random.pick([leader, inject.node]) });
 }
 
 const after =
   (...steps: string[]) =>
-  async (strike: Strike): Promise<void> => {
-    await Promise.all(steps.map((step) => interrupt(strike, step)));
+  async (inject: InjectFault): Promise<void> => {
+    await Promise.all(steps.map((step) => interrupt(inject, step)));
   };
 
 export const TRANSACTION_FAULTS = {
@@ -55,6 +55,6 @@ export const TRANSACTION_FAULTS = {
   "interrupted decision": after("decide"),
   "interrupted finish": after("finish"),
   "interrupted recovery": after("prepare", "resolve"),
-  "interrupted backup": (strike: Strike) =>
-    interrupt(strike, strike.dice.pick(["gate", "backup-cut"])),
+  "interrupted backup": (inject: InjectFault) =>
+    interrupt(inject, inject.random.pick(["gate", "backup-cut"])),
 };

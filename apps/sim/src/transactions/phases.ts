@@ -25,7 +25,7 @@ export async function prepareTransactions(cluster: SimCluster): Promise<void> {
   await runClient(operator, async () => {
     cluster.shardTags = splits
       ? tagsOfRanges(cluster, SPLIT_TAGS)
-      : await operator.insist("locate", (sdk) => findShardTags(sdk, settings.shards));
+      : await operator.retryUntilOk("locate", (sdk) => findShardTags(sdk, settings.shards));
   });
   cluster.stallRate = transactions?.stallRate ?? 0;
   if (transactions?.hasLateCopies) sendLateCopies(cluster, REPEATED, 0.1);
@@ -34,10 +34,10 @@ export async function prepareTransactions(cluster: SimCluster): Promise<void> {
 /** Stands for a first request that is delayed until after its retry. */
 export function sendLateCopies(cluster: SimCluster, types: readonly string[], share: number): void {
   const { world, replicas, releases } = cluster;
-  const dice = world.dice.fork();
+  const random = world.random.fork();
   replicas.listeners.add((node, group, command) => {
     const { type } = releases.checkout.decodeCommand(command).body;
-    if (!types.includes(type) || !dice.chance(share)) return;
+    if (!types.includes(type) || !random.chance(share)) return;
     const copy = Uint8Array.from(command);
     const propose = async (): Promise<void> => {
       // `awaitUnlocked` has ended the faults.
@@ -46,7 +46,7 @@ export function sendLateCopies(cluster: SimCluster, types: readonly string[], sh
       cluster.count("late copies");
       await Promise.allSettled([node.raft?.group(group)?.propose(copy)]);
     };
-    node.machine.process?.post(propose, dice.between(0, dice.pick([50, MAX_COPY_DELAY_MS])));
+    node.machine.process?.post(propose, random.between(0, random.pick([50, MAX_COPY_DELAY_MS])));
   });
 }
 
@@ -90,11 +90,11 @@ export async function checkRecords(cluster: SimCluster): Promise<void> {
     const shards = cluster.replicas.map?.shards.length ?? 0;
     const shardTags =
       shards > cluster.shardTags.length
-        ? await client.insist("locate", (sdk) => findShardTags(sdk, shards))
+        ? await client.retryUntilOk("locate", (sdk) => findShardTags(sdk, shards))
         : cluster.shardTags;
     for (let home = 1; home < shardTags.length; home++) {
       const writes = shardTags.slice(0, home + 1).map((key) => ({ type: "delete", key }) as const);
-      await client.insist(`commit at shard ${home}`, (sdk) => sdk.batch(writes));
+      await client.retryUntilOk(`commit at shard ${home}`, (sdk) => sdk.batch(writes));
     }
   });
   await awaitUnlocked(cluster);

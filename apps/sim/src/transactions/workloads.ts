@@ -52,7 +52,7 @@ function environmentOf(cluster: SimCluster, name: string): Environment {
   const { readBackup } = cluster.releases.checkout.backups;
   const prefix = `${name}/`;
   // A slow copy lets faults destroy the snapshots that it has yet to read.
-  const onProgress = () => currentProcess().sleep(cluster.world.dice.pick([0, 0, 1_500]));
+  const onProgress = () => currentProcess().sleep(cluster.world.random.pick([0, 0, 1_500]));
   return {
     prefix,
     tags: cluster.shardTags,
@@ -79,18 +79,18 @@ const simulated =
       for (const client of cluster.clients) client.run(() => burst(client, atMs));
     }
     // Two workloads at a time keep a run short.
-    const isRoused = turns.slice(0, 4).some((turn) => turn.workload === name);
-    for (const client of isRoused ? cluster.clients : []) client.onRoused(() => burst(client, 0));
-    return async (judge) => {
+    const isWoken = turns.slice(0, 4).some((turn) => turn.workload === name);
+    for (const client of isWoken ? cluster.clients : []) client.onWoken(() => burst(client, 0));
+    return async (checker) => {
       const commits = (): number => cluster.counts[`${name}: ${CROSS_SHARD_COMMITS}`] ?? 0;
       const before = commits();
-      const endMs = judge.nowMs + COMMIT_WITHIN_MS;
+      const endMs = checker.nowMs + COMMIT_WITHIN_MS;
       while (commits() === before) {
-        if (judge.nowMs > endMs) judge.fail("commits", `${name} commits nothing after healing`);
-        await workload.step(judge);
-        await judge.sleep(20);
+        if (checker.nowMs > endMs) checker.fail("commits", `${name} commits nothing after healing`);
+        await workload.step(checker);
+        await checker.sleep(20);
       }
-      await workload.verify(judge);
+      await workload.verify(checker);
     };
   };
 

@@ -5,12 +5,12 @@ import { scanAll, type Workload } from "./workload.js";
 
 /** @param applied the name of each write, as often as it has taken effect */
 export function checkOutcomes(
-  judge: SimClient,
+  checker: SimClient,
   outcomes: Ledger,
   applied: readonly string[],
   required: readonly string[] = outcomes.acknowledged(),
 ): void {
-  for (const violation of outcomes.violations(applied, required)) judge.fail(...violation);
+  for (const violation of outcomes.violations(applied, required)) checker.fail(...violation);
 }
 
 /** The key of each counter, once for each increment. */
@@ -35,16 +35,16 @@ export const ledger: Workload = ({ clients }) => {
   for (const client of clients) {
     client.repeat(async () => {
       const key = `ledger/${client.unique()}`;
-      if (client.dice.chance(0.1)) {
-        const judgeScan = expectScan(client);
+      if (client.random.chance(0.1)) {
+        const checkScan = expectScan(client);
         const scan = await client.call("scan", (sdk) => scanAll(sdk, "ledger/"));
-        if (scan.outcome === "ok") judgeScan(scan.answer);
-      } else if (client.dice.chance(0.2)) {
+        if (scan.outcome === "ok") checkScan(scan.answer);
+      } else if (client.random.chance(0.2)) {
         const { outcome } = await client.call(`update adds ${key}`, (sdk, options) =>
           sdk.update("list", (list = "") => `${list} ${key}`, options),
         );
         updates.add(key, outcome);
-      } else if (client.dice.chance(0.25)) {
+      } else if (client.random.chance(0.25)) {
         const keys = Array.from({ length: 6 }, (_, at) => `${key}/${at}`);
         const { outcome } = await client.call(`putMany ${key}`, (sdk, options) =>
           sdk.putMany(
@@ -61,11 +61,12 @@ export const ledger: Workload = ({ clients }) => {
       }
     });
   }
-  return async (judge) => {
-    const entries = await judge.insist("scan", (sdk) => scanAll(sdk, "ledger/"));
-    expectScan(judge)(entries);
-    const list = (await judge.insist("get list", (sdk) => sdk.get("list")))?.split(" ") ?? [];
-    checkOutcomes(judge, updates, list);
+  return async (checker) => {
+    const entries = await checker.retryUntilOk("scan", (sdk) => scanAll(sdk, "ledger/"));
+    expectScan(checker)(entries);
+    const list =
+      (await checker.retryUntilOk("get list", (sdk) => sdk.get("list")))?.split(" ") ?? [];
+    checkOutcomes(checker, updates, list);
   };
 };
 
@@ -76,7 +77,7 @@ export const queue: Workload = ({ clients }) => {
   let unanswered = 0;
   for (const client of clients) {
     client.repeat(async () => {
-      if (client.dice.chance(0.6)) {
+      if (client.random.chance(0.6)) {
         const key = `jobs/${client.unique()}`;
         const put = await client.call(`put ${key}`, (sdk, options) => sdk.put(key, "", options));
         jobs.add(key, put.outcome);
@@ -90,10 +91,10 @@ export const queue: Workload = ({ clients }) => {
       if (take.outcome === "ok") taken.push(...take.answer.map(({ key }) => key));
     });
   }
-  return async (judge) => {
-    const left = await judge.insist("scan", (sdk) => scanAll(sdk, "jobs/"));
+  return async (checker) => {
+    const left = await checker.retryUntilOk("scan", (sdk) => scanAll(sdk, "jobs/"));
     const all = [...taken, ...left.map(([key]) => key)];
     const gone = jobs.acknowledged().filter((key) => !all.includes(key));
-    checkOutcomes(judge, jobs, [...all, ...gone.slice(0, unanswered)]);
+    checkOutcomes(checker, jobs, [...all, ...gone.slice(0, unanswered)]);
   };
 };

@@ -11,24 +11,24 @@ const WAKING_MS = 2_100;
 /** From healing on: the longest time to live, and time for a leader to see that it is over. */
 const GONE_WITHIN_MS = 20_000;
 
-async function judgeGone(judge: SimClient, prefix: string): Promise<void> {
-  const endMs = judge.nowMs + GONE_WITHIN_MS;
+async function checkGone(checker: SimClient, prefix: string): Promise<void> {
+  const endMs = checker.nowMs + GONE_WITHIN_MS;
   for (;;) {
-    const isLate = judge.nowMs > endMs;
-    const [left] = await judge.insist(`scan ${prefix}`, (sdk) => scanAll(sdk, prefix));
+    const isLate = checker.nowMs > endMs;
+    const [left] = await checker.retryUntilOk(`scan ${prefix}`, (sdk) => scanAll(sdk, prefix));
     if (left === undefined) return;
-    if (isLate) judge.fail("eventual expiry", `${left[0]} did not expire`);
-    await judge.process.sleep(3_000);
+    if (isLate) checker.fail("eventual expiry", `${left[0]} did not expire`);
+    await checker.process.sleep(3_000);
   }
 }
 
 /** Reads a key that was just acknowledged a few times after its end, also from single replicas. */
-async function judgeExpired(client: SimClient, key: string, ttlMs: number): Promise<void> {
-  const { cluster, dice, process } = client;
+async function checkExpired(client: SimClient, key: string, ttlMs: number): Promise<void> {
+  const { cluster, random, process } = client;
   const endMs = client.nowMs + ttlMs * (1 + MAX_DRIFT);
   await process.sleep(ttlMs);
-  for (const consistency of ["stale", dice.pick(["stale", "linearizable"])] as const) {
-    await process.sleep(dice.between(2_100, 4_000));
+  for (const consistency of ["stale", random.pick(["stale", "linearizable"])] as const) {
+    await process.sleep(random.between(2_100, 4_000));
     const lateMs = client.nowMs - endMs;
     const read = await client.call(`has ${key}, ${consistency}`, (sdk) =>
       sdk.has(key, { consistency }),
@@ -51,8 +51,8 @@ function isAlert({ process, nowMs, cluster }: SimClient): boolean {
  * ever does. Resolves when the holder has had time to notice.
  */
 async function oversleep(client: SimClient, ttlMs: number): Promise<void> {
-  const { cluster, dice, name, process } = client;
-  const forMs = ttlMs + dice.between(0, 4_000);
+  const { cluster, random, name, process } = client;
+  const forMs = ttlMs + random.between(0, 4_000);
   cluster.world.note(name, `its machine sleeps for ${Math.round(forMs)} ms`);
   cluster.world.after(0, () => process.machine.suspend());
   cluster.world.after(forMs, () => process.machine.wake());
@@ -62,7 +62,7 @@ async function oversleep(client: SimClient, ttlMs: number): Promise<void> {
 export const timesToLive: Workload = ({ clients, time }) => {
   /** The true time until which each key has to be there. */
   const promised = new Map<string, number>();
-  const judgeAbsent = (client: SimClient, key: string): void => {
+  const checkAbsent = (client: SimClient, key: string): void => {
     const earlyMs = (promised.get(key) ?? 0) - client.nowMs;
     if (earlyMs > time.toleranceMs) client.fail("not early", `${key} expired ${earlyMs} ms early`);
   };
@@ -76,25 +76,25 @@ export const timesToLive: Workload = ({ clients, time }) => {
   };
   for (const client of clients) {
     client.repeat(async () => {
-      const { dice } = client;
-      if (dice.chance(0.6)) return;
-      const ttlMs = dice.pick(TTLS_MS);
-      const isExtended = dice.chance(0.3);
+      const { random } = client;
+      if (random.chance(0.6)) return;
+      const ttlMs = random.pick(TTLS_MS);
+      const isExtended = random.chance(0.3);
       const key = `${isExtended ? "extended" : "brief"}/${client.unique()}`;
       if (!(await put(client, key, ttlMs))) return;
-      if (!isExtended) client.run(() => judgeExpired(client, key, ttlMs));
-      if (isExtended) await put(client, key, dice.pick([HOUR_MS, undefined]));
+      if (!isExtended) client.run(() => checkExpired(client, key, ttlMs));
+      if (isExtended) await put(client, key, random.pick([HOUR_MS, undefined]));
       client.run(async () => {
         await client.process.sleep(ttlMs - 1_500);
         const read = await client.call(`has ${key}`, (sdk) => sdk.has(key));
-        if (read.outcome === "ok" && !read.answer) judgeAbsent(client, key);
+        if (read.outcome === "ok" && !read.answer) checkAbsent(client, key);
       });
     });
   }
-  return async (judge) => {
-    await judgeGone(judge, "brief/");
-    const found = new Map(await judge.insist("scan", (sdk) => scanAll(sdk, "extended/")));
-    for (const key of promised.keys()) if (!found.has(key)) judgeAbsent(judge, key);
+  return async (checker) => {
+    await checkGone(checker, "brief/");
+    const found = new Map(await checker.retryUntilOk("scan", (sdk) => scanAll(sdk, "extended/")));
+    for (const key of promised.keys()) if (!found.has(key)) checkAbsent(checker, key);
   };
 };
 
@@ -104,7 +104,7 @@ export const locks: Workload = (cluster) => {
   const grants: { readonly client: SimClient; readonly lock: Lock }[] = [];
   /** The highest token that was granted so long ago that all earlier holders must have given up. */
   let settledToken = 0;
-  const judgeHolders = (token = 0): void => {
+  const checkHolders = (token = 0): void => {
     settledToken = Math.max(settledToken, token);
     for (const { client, lock } of grants) {
       if (lock.token >= settledToken || lock.signal.aborted || !isAlert(client)) continue;
@@ -126,16 +126,16 @@ export const locks: Workload = (cluster) => {
       client.fail("tokens grow", `got token ${token} after ${highest}`);
     }
     grants.push({ client, lock });
-    world.after(time.toleranceMs, () => judgeHolders(token));
+    world.after(time.toleranceMs, () => checkHolders(token));
     await work();
-    judgeHolders();
+    checkHolders();
     await client.call(`release ${token}`, () => lock.release());
   };
   const hold = (client: SimClient, ttlMs: number): Promise<void> => {
-    const { dice, process } = client;
+    const { random, process } = client;
     // A shorter lock is renewed so soon after waking that this alone would tell its holder.
-    const sleeps = ttlMs > 3 * WAKING_MS && dice.chance(0.2);
-    if (!sleeps) return process.sleep(dice.pick([10, 10, 1_500, 6_000]));
+    const sleeps = ttlMs > 3 * WAKING_MS && random.chance(0.2);
+    if (!sleeps) return process.sleep(random.pick([10, 10, 1_500, 6_000]));
     rival.run(async () => {
       await rival.process.sleep(ttlMs);
       await withLock(rival, ttlMs, () => rival.process.sleep(10));
@@ -144,22 +144,22 @@ export const locks: Workload = (cluster) => {
   };
   for (const client of clients) {
     client.repeat(() => {
-      const ttlMs = client.dice.pick(TTLS_MS);
+      const ttlMs = client.random.pick(TTLS_MS);
       return withLock(client, ttlMs, () => hold(client, ttlMs));
     });
   }
-  return (judge) => judgeGone(judge, "locks/");
+  return (checker) => checkGone(checker, "locks/");
 };
 
 export const leases: Workload = ({ clients, time }) => {
   const hold = async (client: SimClient): Promise<void> => {
-    const lease = client.sdk.lease({ ttlMs: client.dice.pick(TTLS_MS) });
+    const lease = client.sdk.lease({ ttlMs: client.random.pick(TTLS_MS) });
     const key = `leased/${client.unique()}`;
     const put = await client.call(`lease ${key} for ${lease.ttlMs}`, (_sdk, options) =>
       lease.put(key, "here", options),
     );
-    if (client.dice.chance(0.08)) await oversleep(client, lease.ttlMs);
-    await client.process.sleep(client.dice.between(0, 8_000));
+    if (client.random.chance(0.08)) await oversleep(client, lease.ttlMs);
+    await client.process.sleep(client.random.between(0, 8_000));
     const read = await client.call(`has ${key}`, (sdk) => sdk.has(key));
     if (put.outcome === "ok" && read.outcome === "ok" && !read.answer) {
       await client.process.sleep(Math.min(time.toleranceMs, lease.ttlMs));
@@ -172,12 +172,14 @@ export const leases: Workload = ({ clients, time }) => {
   };
   for (const client of clients) {
     client.repeat(async () => {
-      if (client.dice.chance(0.15)) client.run(() => hold(client));
+      if (client.random.chance(0.15)) client.run(() => hold(client));
     });
   }
-  return async (judge) => {
-    await judgeGone(judge, "leased/");
+  return async (checker) => {
+    await checkGone(checker, "leased/");
     // This lease is left for `close()` to end.
-    await judge.insist("lease kept", (sdk) => sdk.lease({ ttlMs: HOUR_MS }).put("kept", ""));
+    await checker.retryUntilOk("lease kept", (sdk) =>
+      sdk.lease({ ttlMs: HOUR_MS }).put("kept", ""),
+    );
   };
 };

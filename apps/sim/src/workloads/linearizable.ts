@@ -35,8 +35,8 @@ function readersOf(cluster: SimCluster): () => SimClient[] {
  * Records calls on `keys`, reads them all in the end, and checks the history.
  * @param readBackShare the share of answered writes whose key is then read at every node
  */
-function judged(
-  judgeName: string,
+function checkedWorkload(
+  checkerName: string,
   keys: readonly string[],
   readBackShare: number,
   choose: (client: SimClient, key: string, likely: string | undefined) => Action,
@@ -53,42 +53,45 @@ function judged(
       if (result.outcome === "ok") {
         call.answered(result.answer);
         likely.set(key, (result.answer.current ?? { ...action, ...result.answer }).value);
-        if (action === GET || !client.dice.chance(readBackShare)) return;
+        if (action === GET || !client.random.chance(readBackShare)) return;
         for (const reader of readers()) reader.run(() => record(reader, key, GET));
       } else if (result.outcome === "unknown") call.unknown();
       else call.notApplied();
     };
     for (const client of cluster.clients) {
       client.repeat(() => {
-        const key = client.dice.pick(keys);
+        const key = client.random.pick(keys);
         return record(client, key, choose(client, key, likely.get(key)));
       });
     }
-    return async (judge) => {
+    return async (checker) => {
       for (const key of keys) {
-        const call = history.invoke(judge.name, key, GET);
-        call.answered(await judge.insist(`${key}: get`, (sdk) => perform(sdk, key, GET, {})));
+        const call = history.invoke(checker.name, key, GET);
+        call.answered(
+          await checker.retryUntilOk(`${key}: get`, (sdk) => perform(sdk, key, GET, {})),
+        );
       }
       const { violations, undecided } = checkHistory(history.operations());
-      for (const violation of violations) judge.fail(judgeName, renderCounterexample(violation));
+      for (const violation of violations)
+        checker.fail(checkerName, renderCounterexample(violation));
       for (const key of undecided)
-        judge.fail(judgeName, `the history of ${key} is too hard to check`);
+        checker.fail(checkerName, `the history of ${key} is too hard to check`);
     };
   };
 }
 
 const GET = { kind: "get" } as const;
 
-export const registers: Workload = judged(
+export const registers: Workload = checkedWorkload(
   "linearizable",
   ["x", "y", "counter"],
   0.5,
   (client, key, expected) => {
-    if (client.dice.chance(0.45)) return GET;
-    if (key === "counter") return { kind: "increment", delta: 1 + client.dice.nextInt(1_000) };
+    if (client.random.chance(0.45)) return GET;
+    if (key === "counter") return { kind: "increment", delta: 1 + client.random.nextInt(1_000) };
     const put = { kind: "put", value: client.unique() } as const;
     const cas = { kind: "cas", expected, value: put.value } as const;
-    return client.dice.pick([put, put, cas, cas, { kind: "delete" }]);
+    return client.random.pick([put, put, cas, cas, { kind: "delete" }]);
   },
   performAction,
 );
@@ -99,15 +102,15 @@ const COLUMNS = ["a", "b", "c"];
  * Three keys of one shard are judged as one register, whose value is theirs joined by "|".
  * Transactions on them are strictly serializable exactly if that register is linearizable.
  */
-export const transactions: Workload = judged(
+export const transactions: Workload = checkedWorkload(
   "strictly serializable",
   ["{row}"],
   0.1,
   (client, _key, expected) => {
-    if (client.dice.chance(0.3)) return GET;
+    if (client.random.chance(0.3)) return GET;
     const fresh = COLUMNS.map(() => client.unique());
-    if (client.dice.chance(0.3)) return { kind: "put", value: fresh.join("|") };
-    const kept = client.dice.nextInt(COLUMNS.length);
+    if (client.random.chance(0.3)) return { kind: "put", value: fresh.join("|") };
+    const kept = client.random.nextInt(COLUMNS.length);
     const value = fresh.with(kept, expected?.split("|")[kept] ?? "").join("|");
     return { kind: "cas", expected, value };
   },

@@ -32,21 +32,21 @@ export const overload: Workload = (cluster) => {
   };
   for (const client of cluster.clients) {
     client.repeat(async () => {
-      if (!client.dice.chance(0.08)) return;
+      if (!client.random.chance(0.08)) return;
       cluster.world.after(cluster.scenario.latencyMs, askNodes);
       await Promise.all(Array.from({ length: CALLS_AT_ONCE }, () => increment(client)));
     });
   }
-  return async (judge) => {
-    const found = await judge.insist("scan", (sdk) => scanAll(sdk, "flood/"));
-    checkOutcomes(judge, outcomes, incrementsOf(found));
-    const endMs = judge.nowMs + DRAIN_WITHIN_MS;
+  return async (checker) => {
+    const found = await checker.retryUntilOk("scan", (sdk) => scanAll(sdk, "flood/"));
+    checkOutcomes(checker, outcomes, incrementsOf(found));
+    const endMs = checker.nowMs + DRAIN_WITHIN_MS;
     do {
-      if (judge.nowMs > endMs)
-        judge.fail("bounded", `calls did not finish: ${[...inFlight].join(" ")}`);
+      if (checker.nowMs > endMs)
+        checker.fail("bounded", `calls did not finish: ${[...inFlight].join(" ")}`);
       inFlight.clear();
       askNodes();
-      await judge.process.sleep(500);
+      await checker.process.sleep(500);
     } while (cluster.nodes.some(({ id }) => inFlight.get(id) !== 0));
   };
 };

@@ -18,14 +18,14 @@ interface Change {
 }
 
 async function eventually(
-  judge: SimClient,
+  checker: SimClient,
   name: string,
   problem: () => Promise<string | undefined>,
 ) {
-  const endMs = judge.nowMs + CATCH_UP_WITHIN_MS;
+  const endMs = checker.nowMs + CATCH_UP_WITHIN_MS;
   for (let found = await problem(); found !== undefined; found = await problem()) {
-    if (judge.nowMs > endMs) judge.fail(name, found);
-    await judge.process.sleep(1_000);
+    if (checker.nowMs > endMs) checker.fail(name, found);
+    await checker.process.sleep(1_000);
   }
 }
 
@@ -66,7 +66,7 @@ class WatchReader {
     return this.#begunMs < Infinity;
   }
 
-  wasTold(value: string): boolean {
+  wasReported(value: string): boolean {
     return [...this.#values.values()].includes(value);
   }
 
@@ -81,13 +81,13 @@ class WatchReader {
   }
 
   async #watchForAWhile(): Promise<void> {
-    const { sdk, dice } = this.#client;
+    const { sdk, random } = this.#client;
     const watch = sdk.watch({ prefix: "watched/", from: this.#position, giveUpAfterMs: 15_000 });
     try {
       for await (const event of watch) {
         this.#take(event);
-        if (event.type !== "progress" && dice.chance(0.05)) return;
-        if (dice.chance(this.#pauseChance)) await this.#client.sleep(dice.between(0, 300));
+        if (event.type !== "progress" && random.chance(0.05)) return;
+        if (random.chance(this.#pauseChance)) await this.#client.sleep(random.between(0, 300));
       }
     } finally {
       this.#position = watch.position;
@@ -123,7 +123,7 @@ export const watches: Workload = (cluster) => {
   const changes: Change[] = [];
   const refused: string[] = [];
   const readers: WatchReader[] = [];
-  const watcher = cluster.world.dice.pick(cluster.clients);
+  const watcher = cluster.world.random.pick(cluster.clients);
   const latest = new Map<number, WatchReader>();
   const keepFollowing = async (lane: number, pauseChance: number): Promise<void> => {
     for (;;) {
@@ -144,10 +144,10 @@ export const watches: Workload = (cluster) => {
   }
   for (const client of cluster.clients) {
     client.repeat(async () => {
-      const { dice, nowMs: beganMs } = client;
-      const row = `watched/{${dice.nextInt(4)}}`;
+      const { random, nowMs: beganMs } = client;
+      const row = `watched/{${random.nextInt(4)}}`;
       const value = client.unique();
-      const keys = dice.pick([["a"], ["b"], ["a", "b", "c"]]).map((column) => row + column);
+      const keys = random.pick([["a"], ["b"], ["a", "b", "c"]]).map((column) => row + column);
       const puts = keys.map((key) => ({ type: "put", key, value }) as const);
       const result = await client.call(`put ${keys.join(" ")} = ${value}`, (sdk, options) =>
         sdk.batch(puts, options),
@@ -158,11 +158,11 @@ export const watches: Workload = (cluster) => {
       }
     });
   }
-  return (judge) =>
-    eventually(judge, "watches complete", async () => {
+  return (checker) =>
+    eventually(checker, "watches complete", async () => {
       const haveBegun = PAUSE_CHANCES.every((_, lane) => latest.get(lane)?.hasBegun);
       if (watcher.process.isAlive && !haveBegun) return "a watch did not start";
-      const phantom = refused.find((value) => readers.some((one) => one.wasTold(value)));
+      const phantom = refused.find((value) => readers.some((one) => one.wasReported(value)));
       if (phantom !== undefined)
         return `${watcher.name} received ${phantom}, which was not applied`;
       const [change] = readers.flatMap((reader) => reader.missing(changes) ?? []);
@@ -171,32 +171,32 @@ export const watches: Workload = (cluster) => {
 };
 
 export const mirrors: Workload = (cluster) => {
-  const owner = cluster.world.dice.pick(cluster.clients);
+  const owner = cluster.world.random.pick(cluster.clients);
   let opened: { readonly mirror: Mirror<string>; readonly sdk: TitanClient } | undefined;
   owner.run(async () => {
-    await owner.process.sleep(owner.dice.pick(cluster.scenario.burstsMs.slice(0, 4)));
+    await owner.process.sleep(owner.random.pick(cluster.scenario.burstsMs.slice(0, 4)));
     await owner.call("mirror", async (sdk) => {
       opened = { sdk, mirror: await sdk.mirror({ prefix: "mirrored/" }) };
     });
   });
   for (const client of cluster.clients) {
     client.repeat(async () => {
-      const key = `mirrored/${client.dice.nextInt(16)}`;
+      const key = `mirrored/${client.random.nextInt(16)}`;
       const value = client.unique();
-      const ttlMs = client.dice.chance(0.2) ? 1_000 : undefined;
-      await (client.dice.chance(0.3)
+      const ttlMs = client.random.chance(0.2) ? 1_000 : undefined;
+      await (client.random.chance(0.3)
         ? client.call(`delete ${key}`, (sdk, options) => sdk.delete(key, options))
         : client.call(`put ${key} = ${value}`, (sdk, options) =>
             sdk.put(key, value, { ...options, ttlMs }),
           ));
     });
   }
-  return (judge) =>
-    eventually(judge, "mirrors equal", async () => {
+  return (checker) =>
+    eventually(checker, "mirrors equal", async () => {
       // A mirror whose nodes have all moved away cannot follow.
       if (opened === undefined || !owner.process.isAlive || opened.sdk !== owner.sdk)
         return undefined;
-      const stored = await judge.insist("scan", (sdk) => scanAll(sdk, "mirrored/"));
+      const stored = await checker.retryUntilOk("scan", (sdk) => scanAll(sdk, "mirrored/"));
       if (isDeepStrictEqual(new Map(opened.mirror), new Map(stored))) return undefined;
       return `the mirror holds ${[...opened.mirror].join(" ")}, the cluster ${stored.join(" ")}`;
     });

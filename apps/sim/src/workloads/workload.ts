@@ -3,7 +3,7 @@ import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 
 /** Sets the cluster's clients to work. @returns the verdict, for when the cluster has healed */
-export type Workload = (cluster: SimCluster) => (judge: SimClient) => Promise<void>;
+export type Workload = (cluster: SimCluster) => (checker: SimClient) => Promise<void>;
 
 /** Keys and values in the order in which a scan gives them. */
 export async function scanAll(sdk: TitanClient, prefix: string): Promise<[string, string][]> {

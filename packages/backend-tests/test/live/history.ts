@@ -22,7 +22,7 @@ const RECORDS = 8;
 const ROUNDS = 12;
 const LIMIT = 3;
 /** A planted bug leaves a page outdated for ever. */
-const PATIENCE_MS = process.env["TITAN_PLANT"] ? 3000 : 120_000;
+const LONG_TIMEOUT_MS = process.env["TITAN_PLANT"] ? 3000 : 120_000;
 
 interface ModelQuery {
   readonly open: (orders: Orders) => LiveView<Order>;
@@ -167,7 +167,7 @@ export async function playHistory({ db, kill }: FailingBackend, seed: number): P
       await turns(random(4));
     }
     await killed;
-    const endMs = performance.now() + PATIENCE_MS;
+    const endMs = performance.now() + LONG_TIMEOUT_MS;
     while ([...readers, visitor].map((reader) => reader.isCurrent()).includes(false)) {
       assert.ok(performance.now() < endMs, "the last page is current");
       await setTimeout(5);

@@ -174,7 +174,7 @@ export class BackupFollower {
       }));
       failures = failure === undefined ? 0 : failures + 1;
       if (this.#bases.fatal !== undefined) throw this.#bases.fatal;
-      await this.#judge(failure ?? this.#spool.failure, startedMs);
+      await this.#assess(failure ?? this.#spool.failure, startedMs);
       // Only retention can make room in a full target.
       if (failure === undefined || isFull(failure.error)) this.#rounds += 1;
       if (!isStopping() && !isWaiting(failure?.error)) this.#startTasks();
@@ -198,7 +198,10 @@ export class BackupFollower {
   }
 
   /** Reports the start and the end of an outage. @throws a failure that is not retried */
-  async #judge(failure: { readonly error: unknown } | undefined, startedMs: number): Promise<void> {
+  async #assess(
+    failure: { readonly error: unknown } | undefined,
+    startedMs: number,
+  ): Promise<void> {
     if (failure === undefined && !this.#spool.isBehind) {
       if (this.#outage?.reason !== undefined) await this.#warn("cuts are being saved again");
       this.#outage = undefined;
@@ -276,7 +279,7 @@ export class BackupFollower {
       void (isBusy ? this.#bases.checking : this.#tasks.get("base"))?.then(wake, wake);
     });
     // That check may be old, unfinished or failed, so it does not show that all files are there.
-    const { plan } = await unlessAborted(checker.judge(), signal);
+    const { plan } = await unlessAborted(checker.assess(), signal);
     if (plan?.base.run !== last.cut.run || !this.#bases.leadsTo(last.cut)) return true;
     const { keyspaces } = await this.#store.catalogOf(last);
     return (

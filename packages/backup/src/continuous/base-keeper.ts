@@ -84,7 +84,7 @@ export class BaseKeeper {
 
   async load(): Promise<void> {
     const { store } = this.#deps;
-    const verdict = await this.checker.judge();
+    const verdict = await this.checker.assess();
     await this.#accept(verdict);
     const { entries } = verdict.planner;
     this.newest = entries.findLast(({ run }) => run !== 0);

@@ -46,7 +46,7 @@ export class FeedChecker {
     const shouldRead = (isBeforeBase || !this.hasRead) && nowMs >= this.#readAtMs;
     this.#checkAtMs = nowMs + CHECK_MS;
     const planner = await this.#feed.planner();
-    if (!shouldRead) return this.judge(planner);
+    if (!shouldRead) return this.assess(planner);
     // The next base builds on this one, even if it leads to no cut.
     const entry = planner.entries.findLast(({ isFull }) => isFull);
     const full = entry && (await unlessDamaged(planner.base(entry)));
@@ -60,11 +60,11 @@ export class FeedChecker {
     }
     await saveFindings(this.#store, planner.findings);
     this.hasRead = true;
-    return this.judge(planner);
+    return this.assess(planner);
   }
 
   /** It reads only listings and a few records. */
-  async judge(given?: Planner): Promise<Verdict> {
+  async assess(given?: Planner): Promise<Verdict> {
     const planner = given ?? (await this.#feed.planner());
     try {
       const plan = await planner.plan("latest");

@@ -9,8 +9,8 @@ import {
   onAbort,
   type Random,
   throwIfAborted,
-  turnOfEventLoop,
   waitFor,
+  yieldToEventLoop,
 } from "@titan/platform";
 import { AwsV4Signer } from "aws4fetch";
 import { BackupError, denial, io, permanent } from "../model/errors.js";
@@ -29,7 +29,7 @@ const MAX_SKEW_MS = 240_000;
 const CREDENTIALS_TIMEOUT_MS = 60_000;
 const REFUSED_CREDENTIALS = /^(ExpiredToken|InvalidToken|InvalidAccessKeyId|TokenRefreshRequired)$/;
 const DENYING_STATUSES = new Set([401, 403]);
-const HASHED_BYTES_PER_TURN = 4 * 1024 * 1024;
+const HASHED_BYTES_PER_YIELD = 4 * 1024 * 1024;
 const FULL = /Quota|StorageFull|InsufficientStorage/;
 const CHECK_ENDPOINT = "check AWS_ENDPOINT_URL";
 const ADVICE: Readonly<Record<string, string>> = {
@@ -286,9 +286,9 @@ async function digestsOf(body: readonly Uint8Array[]): Promise<Record<string, st
     sha256.update(chunk);
     md5?.update(chunk);
     hashed += chunk.length;
-    if (hashed < HASHED_BYTES_PER_TURN) continue;
+    if (hashed < HASHED_BYTES_PER_YIELD) continue;
     hashed = 0;
-    await turnOfEventLoop();
+    await yieldToEventLoop();
   }
   return {
     "x-amz-content-sha256": sha256.digest("hex"),

@@ -3,8 +3,8 @@ import { crc32 } from "node:zlib";
 import {
   type FileHandle,
   type FileSystem,
-  turnOfEventLoop,
   unlinkIfPresent,
+  yieldToEventLoop,
 } from "@titan/platform";
 import { type DataFile, hintFileName } from "./data-file.js";
 import { writeSealed } from "./encryption/sealed-file.js";
@@ -78,7 +78,7 @@ export class HintBuilder {
       if (cipher === undefined) await handle.write(block, HINT_HEADER_BYTES + packed);
       else {
         blocks.push(block);
-        await turnOfEventLoop();
+        await yieldToEventLoop();
       }
       packed += block.length;
     }

@@ -6,7 +6,7 @@ import {
   posixCode,
   readSmallFile,
   syncNames,
-  turnOfEventLoop,
+  yieldToEventLoop,
 } from "@titan/platform";
 import type { Health } from "../model/health.js";
 import { isOutOfSpace, isShortage, writeFailure } from "../model/system/io-errors.js";
@@ -151,7 +151,7 @@ export class ManifestStore {
       } catch (error) {
         if (!isOutOfDescriptors(error) || attempt === MAX_SYNC_ATTEMPTS) throw error;
       }
-      await turnOfEventLoop();
+      await yieldToEventLoop();
     }
   }
 

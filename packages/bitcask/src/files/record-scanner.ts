@@ -1,6 +1,6 @@
 /** Walks the records of a data file in order, in bounded memory, and finds where they stop. */
 
-import { type FileHandle, turnOfEventLoop } from "@titan/platform";
+import { type FileHandle, yieldToEventLoop } from "@titan/platform";
 import { readFailure } from "../model/system/io-errors.js";
 import type { FileCipher } from "./encryption/file-cipher.js";
 import { ByteView } from "./format/byte-view.js";
@@ -168,7 +168,7 @@ async function searchRecords(
   const window = new FileWindow(source, to);
   const header = createRecordHeader();
   for (let position = from, step = 1; to - position >= RECORD_HEADER_BYTES; step++) {
-    if (step % SEARCH_BYTES === 0) await turnOfEventLoop();
+    if (step % SEARCH_BYTES === 0) await yieldToEventLoop();
     const shown = window.show(position, Math.min(LONGEST_HEADER_BYTES, to - position));
     let at = typeof shown === "number" ? shown : await shown;
     decodeRecordHeader(window.source, at, header);
@@ -279,7 +279,7 @@ export class FileWindow {
     let crc = salt;
     for (let from = at + 4; from < end; from += WINDOW_BYTES) {
       crc = crc32Of(this.source, from, Math.min(end, from + WINDOW_BYTES), crc);
-      await turnOfEventLoop();
+      await yieldToEventLoop();
     }
     return crc === header.crc ? at : "checksum does not match";
   }

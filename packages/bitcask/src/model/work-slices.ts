@@ -1,4 +1,4 @@
-import { type Clock, turnOfEventLoop } from "@titan/platform";
+import { type Clock, yieldToEventLoop } from "@titan/platform";
 
 /** Two slices and a garbage collection can fall into one turn, which should stay below 20 ms. */
 const SLICE_MS = 3;
@@ -18,7 +18,7 @@ export class WorkSlices {
   }
 
   /** Call it after each step. @returns a promise when the event loop is due for a turn */
-  pause(turn: () => Promise<void> = turnOfEventLoop): Promise<void> | undefined {
+  pause(turn: () => Promise<void> = yieldToEventLoop): Promise<void> | undefined {
     return this.#clock.monotonicMs() - this.#turnedAtMs < this.#sliceMs
       ? undefined
       : this.#turn(turn);

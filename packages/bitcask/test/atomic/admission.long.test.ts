@@ -4,7 +4,7 @@ import { setImmediate as tick } from "node:timers/promises";
 import { RECORD_WRITE, type RecordWrite } from "@titan/kv-common";
 import { expect, test } from "vitest";
 import type { BitcaskOptions } from "../../src/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, index) => run(index)));
@@ -12,9 +12,9 @@ const never = () => new Promise<never>(() => {});
 const NEVER_RAN = { outcome: "not-applied", message: expect.stringContaining("too many calls") };
 
 async function open(options?: BitcaskOptions) {
-  const bench = new Bench();
-  const raw = await bench.open(options);
-  const { clock } = bench;
+  const fixture = new StoreFixture();
+  const raw = await fixture.open(options);
+  const { clock } = fixture;
   const sleep = (ms: number) => new Promise<void>((resolve) => clock.schedule(ms, resolve));
   /** Moves the clock until `work` has settled. */
   async function finish<T>(work: Promise<T>, stepMs = 10): Promise<T> {

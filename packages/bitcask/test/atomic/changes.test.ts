@@ -1,7 +1,7 @@
 /** Costs, bounds and refusals of atomic changes. The model test checks their answers. */
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 
 const jobs = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ key: `job:${index}`, value: "" }));
@@ -16,7 +16,7 @@ const CALLS = Object.entries<(db: Bitcask) => Promise<unknown>>({
 });
 
 test.each(CALLS)("1,000 concurrent calls of %s share one fsync", async (_, call) => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   await db.putMany(jobs(1000));
   const before = db.stats().writes.syncs;
   await Promise.all(Array.from({ length: 1000 }, () => call(db)));
@@ -24,38 +24,38 @@ test.each(CALLS)("1,000 concurrent calls of %s share one fsync", async (_, call)
 });
 
 test.each(CALLS)("%s is refused by a store that cannot take it", async (_, call) => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const refusal = (code: string) => ({ code, outcome: "not-applied" });
-  const db = await bench.open({ maxQueuedWrites: 1 });
+  const db = await fixture.open({ maxQueuedWrites: 1 });
   const put = db.put("k", "v");
   await expect(call(db)).rejects.toMatchObject(refusal("BITCASK_OVERLOADED"));
   await put;
   await db.close();
   await expect(call(db)).rejects.toMatchObject(refusal("BITCASK_CLOSED"));
-  await using reader = await bench.open({ readOnly: true });
+  await using reader = await fixture.open({ readOnly: true });
   await expect(call(reader)).rejects.toMatchObject(refusal("BITCASK_READ_ONLY"));
 });
 
 test.each(CALLS)("%s has an unknown outcome when its fsync fails", async (_, call) => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.putMany(jobs(100));
-  bench.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
+  fixture.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
   await expect(call(db)).rejects.toMatchObject({ code: "BITCASK_SYNC_FAILED", outcome: "unknown" });
 });
 
 test("deleteRange goes on over many batches, and close waits for it", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   const puts = db.putMany([...jobs(3000), { key: "other", value: "" }]);
   const [deleted] = await Promise.all([db.deleteRange({ prefix: "job:" }), puts, db.close()]);
   expect(deleted).toBe(3000);
-  expect([...(await bench.open()).view().keysSync()]).toEqual(["other"]);
+  expect([...(await fixture.open()).view().keysSync()]).toEqual(["other"]);
 });
 
 test("a hold outlasts a merge and a sweep of the holds, but not the process", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   const hold = { prefix: "job:", limit: 1000, holdMs: 10 };
   await Promise.all([db.putMany(jobs(1500)), db.take(hold)]);
   await db.put("job:0", "again");
@@ -63,12 +63,12 @@ test("a hold outlasts a merge and a sweep of the holds, but not the process", as
   expect(await db.take(hold)).toHaveLength(501);
   await db.put("other", "");
   expect(await db.take(hold)).toEqual([]);
-  bench.kill();
-  expect(await (await bench.open()).take(hold)).toHaveLength(1000);
+  fixture.kill();
+  expect(await (await fixture.open()).take(hold)).toHaveLength(1000);
 });
 
 test("holds beyond the limit are refused until others have ended", async () => {
-  await using db = await new Bench().open({ maxHolds: 10 });
+  await using db = await new StoreFixture().open({ maxHolds: 10 });
   await db.putMany(jobs(11));
   const hold = { prefix: "job:", limit: 1000, holdMs: 10 };
   await db.take({ ...hold, limit: 10 });
@@ -78,14 +78,14 @@ test("holds beyond the limit are refused until others have ended", async () => {
 });
 
 test("a take stays within maxBatchBytes, and leaves the rest to the next", async () => {
-  await using db = await new Bench().open({ maxBatchBytes: 300 });
+  await using db = await new StoreFixture().open({ maxBatchBytes: 300 });
   for (const key of "abc") await db.put(key, "x".repeat(100));
   const takes = await Promise.all([1, 2].map(() => db.take({ prefix: "", limit: 3 })));
   expect(takes.map(({ length }) => length)).toEqual([2, 1]);
 });
 
 test("ttlMs renews a counter, and a counter never leaves the safe integers", async () => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   await db.increment("n", Number.MAX_SAFE_INTEGER, { ttlMs: 5 });
   await db.increment("n", 0, { ttlMs: 9 });
   expect(db.view().getEntrySync("n")?.ttlMs).toBe(9);
@@ -93,7 +93,7 @@ test("ttlMs renews a counter, and a counter never leaves the safe integers", asy
 });
 
 test("ranges need an ordered store", async () => {
-  await using db = await new Bench().open({ ordered: false });
+  await using db = await new StoreFixture().open({ ordered: false });
   const refusal = { code: "BITCASK_UNORDERED", outcome: "not-applied" };
   await expect(db.take({ prefix: "" })).rejects.toMatchObject(refusal);
   await expect(db.deleteRange({ prefix: "" })).rejects.toMatchObject(refusal);
@@ -115,7 +115,7 @@ test.each<[string, (db: Bitcask) => Promise<unknown>]>([
   ['no option "else"', (db) => db.txn({ else: [] } as never)],
   ["use ttlMs", (db) => db.update("k", () => "", { ttl: 1 } as never)],
 ])("a wrong argument is refused with nothing written: %s", async (message, call) => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   await db.put("k", "1");
   await expect(call(db)).rejects.toThrow(message);
   expect(db.stats().writes.records).toBe(1);

@@ -3,7 +3,7 @@ import { setImmediate as idle } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LatestState } from "../../src/api/atomic/latest-state.js";
 import type { Bitcask } from "../../src/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const POLLS = Object.entries<(db: Bitcask) => Promise<unknown>>({
   cas: (db) => db.cas("k", { expected: "present", value: "" }),
@@ -12,7 +12,7 @@ const POLLS = Object.entries<(db: Bitcask) => Promise<unknown>>({
 });
 
 test.each(POLLS)("a loop of %s that writes nothing lets the event loop turn", async (_, poll) => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   let hasTurned = false;
   setImmediate(() => {
     hasTurned = true;
@@ -22,8 +22,8 @@ test.each(POLLS)("a loop of %s that writes nothing lets the event loop turn", as
 });
 
 test("calls that share a signal share one listener, which goes with the last of them", async () => {
-  const bench = new Bench();
-  await using db = await bench.open();
+  const fixture = new StoreFixture();
+  await using db = await fixture.open();
   const { signal } = new AbortController();
   const calls = ["a", "b"].flatMap((key) => [
     db.take({ prefix: key, waitMs: 10, signal }),
@@ -31,14 +31,14 @@ test("calls that share a signal share one listener, which goes with the last of 
   ]);
   await idle();
   const listeners = getEventListeners(signal, "abort");
-  bench.clock.advance(10);
+  fixture.clock.advance(10);
   await Promise.allSettled(calls);
   expect(listeners).toHaveLength(1);
   expect(getEventListeners(signal, "abort")).toEqual([]);
 });
 
 test("a burst of takes from several ranges does not pass the taken keys again", async () => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   const prefixes = Array.from({ length: 90 }, (_, index) => `${index % 3}:`);
   await db.putMany(prefixes.map((prefix, index) => ({ key: prefix + index, value: "" })));
   const find = vi.spyOn(LatestState.prototype, "find");

@@ -4,16 +4,16 @@ import { EventEmitter, once } from "node:events";
 import { setImmediate as tick } from "node:timers/promises";
 import { guardListener } from "@titan/platform";
 import { expect, test } from "vitest";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const MISUSED = { code: "BITCASK_TRANSACTION_MISUSED", outcome: "not-applied" };
 
 async function open() {
-  const bench = new Bench();
-  const db = (await bench.open()).view<number>({ values: "json" });
+  const fixture = new StoreFixture();
+  const db = (await fixture.open()).view<number>({ values: "json" });
   const count = (): Promise<void> =>
     db.transaction(async (tx) => tx.put("n", ((await tx.get("n")) ?? 0) + 1));
-  return { bench, db, count };
+  return { fixture, db, count };
 }
 
 type Start = (inner: () => Promise<void>) => PromiseLike<unknown>;
@@ -41,10 +41,10 @@ test("a callback of another store or of an update does not hide the outer transa
 });
 
 test("a callback that has timed out still cannot start a transaction", async () => {
-  const { bench, db, count } = await open();
+  const { fixture, db, count } = await open();
   let late: Promise<void> | undefined;
   const outer = db.transaction(() => (late = tick().then(count)));
-  bench.clock.advance(5000);
+  fixture.clock.advance(5000);
   await expect(outer).rejects.toMatchObject({ code: "BITCASK_TIMEOUT" });
   await expect(late).rejects.toMatchObject(MISUSED);
 });

@@ -3,7 +3,7 @@ import { COLLECTION } from "@titan/kv-common";
 import { expect, test, vi } from "vitest";
 import type { TypedBitcask } from "../../src/index.js";
 import { WorkSlices } from "../../src/model/work-slices.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 import { newDirectory, open, openPair, range } from "../shared/rig.js";
 
 /** Two of these fill a batch, and "k9" comes after all of them. */
@@ -13,8 +13,8 @@ const KEYS = [...longKeys("k", 119), "k9"];
 const DELETION = { prefix: "k", allowOvertaking: true };
 const QUERY = { readOnly: true, [COLLECTION]: "users" };
 
-async function filled(bench = new Bench()): Promise<TypedBitcask> {
-  const db = (await bench.open({ maxBatchBytes: 1024 })).view();
+async function filled(fixture = new StoreFixture()): Promise<TypedBitcask> {
+  const db = (await fixture.open({ maxBatchBytes: 1024 })).view();
   await Promise.all([...KEYS, ...longKeys("m", 6)].map((key) => db.put(key, "5")));
   return db;
 }
@@ -69,10 +69,10 @@ test("a transaction's scan sees an earlier write that waits for a deletion", asy
 });
 
 test("a full disk refuses the waiting writes, and frees their keys", async () => {
-  const bench = new Bench();
-  await using db = await filled(bench);
+  const fixture = new StoreFixture();
+  await using db = await filled(fixture);
   const fault = { type: "error", code: "ENOSPC" } as const;
-  bench.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/ });
+  fixture.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/ });
   const first = db.put("a", "1");
   const deletion = db.deleteRange(DELETION);
   const waiting = db.batch(["k9", "x"].map((key) => ({ type: "put", key, value: "1" })));
@@ -120,15 +120,15 @@ test("sync() and a read-only transaction follow a waiting write, and hold back n
 });
 
 test("transactions that wait for a deletion give up their slots", async () => {
-  const bench = new Bench();
-  await using db = await filled(bench);
+  const fixture = new StoreFixture();
+  await using db = await filled(fixture);
   const deleted = db.deleteRange(DELETION);
   const waiting = range(64).map((at) => db.transaction((tx) => tx.put(`k9${at}`, "1")));
   const other = db.transaction((tx) => tx.put("a", "1"));
 
   // Once the commits wait in the store, the line finds them at its next inspection.
   while (db.stats().writes.queuedWrites < 64) await Promise.resolve();
-  bench.clock.advance(10);
+  fixture.clock.advance(10);
   await other;
 
   expect(db.getSync("k9")).toBe("5");
@@ -136,7 +136,7 @@ test("transactions that wait for a deletion give up their slots", async () => {
 });
 
 test("a member's commits that wait for another's deletion give up their slots after 100 ms", async () => {
-  const [directory, { clock }] = [newDirectory(), new Bench()];
+  const [directory, { clock }] = [newDirectory(), new StoreFixture()];
   const owner = await open(directory, { maxBatchBytes: 1024 });
   const member = await open(directory, { maxBatchBytes: 1024, ports: { clock } });
   await Promise.all(KEYS.map((key) => owner.put(key, "5")));

@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 import { newDirectory, range } from "../shared/rig.js";
 
 async function filled(): Promise<Bitcask> {
-  const db = await new Bench().open({ maxBatchBytes: 1024 });
+  const db = await new StoreFixture().open({ maxBatchBytes: 1024 });
   await Promise.all(range(500).map((at) => db.put(`k${at}`, "5")));
   return db;
 }

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { TypedBitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
 import { bitcaskDriver } from "../../src/unstorage/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 import { newDirectory, openPair, range } from "../shared/rig.js";
 
 const OPTIONS = { maxBatchBytes: 1024 };
@@ -18,7 +18,8 @@ async function filled<Store extends { put(key: string, value: string): Promise<v
   return db;
 }
 
-const embedded = async (bench = new Bench()) => filled((await bench.open(OPTIONS)).view());
+const embedded = async (fixture = new StoreFixture()) =>
+  filled((await fixture.open(OPTIONS)).view());
 const shared = async () => filled((await openPair(OPTIONS)).follower.view({ values: "string" }));
 
 describe.each(Object.entries({ embedded, shared }))("in a view of the %s store", (_, open) => {
@@ -72,8 +73,8 @@ test.each(
 });
 
 test("the wait counts toward a caller's own deadline, but not toward a default one", async () => {
-  const bench = new Bench();
-  const db = await embedded(bench);
+  const fixture = new StoreFixture();
+  const db = await embedded(fixture);
   const earlier = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "new")]);
   const withDefault = Promise.allSettled([
     db.update("a", () => "1"),
@@ -86,8 +87,8 @@ test("the wait counts toward a caller's own deadline, but not toward a default o
     db.transaction((tx) => tx.put("d", "1"), { timeoutMs: 5000 }),
   ]);
   let slowSyncs = 25;
-  bench.fileSystem.onOperation = ({ kind }) => {
-    if (kind === "sync" && slowSyncs-- > 0) bench.clock.advance(500);
+  fixture.fileSystem.onOperation = ({ kind }) => {
+    if (kind === "sync" && slowSyncs-- > 0) fixture.clock.advance(500);
   };
 
   await earlier;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Transaction } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench, collect } from "../behaviour/bench-store.js";
+import { collect, StoreFixture } from "../behaviour/store-fixture.js";
 import { openPair, range } from "../shared/rig.js";
 
 const READ_ONLY = { readOnly: true, timeoutMs: 120_000 };
@@ -10,9 +10,9 @@ const valuesOf = async (tx: Transaction, reverse = false): Promise<string[]> =>
   (await collect(tx.entries({ reverse }))).map(({ value }) => value);
 
 async function open(options: InternalOptions = {}) {
-  const bench = new Bench();
-  const raw = await bench.open(options);
-  return { bench, raw, db: raw.view({ values: "string" }) };
+  const fixture = new StoreFixture();
+  const raw = await fixture.open(options);
+  return { fixture, raw, db: raw.view({ values: "string" }) };
 }
 
 describe.each([
@@ -57,10 +57,10 @@ describe.each([
 });
 
 test("keys do not expire while it runs", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   await db.put("k", "v", { ttlMs: 100 });
   const seen = await db.transaction(async (tx) => {
-    bench.clock.advance(200);
+    fixture.clock.advance(200);
     return [await db.get("k"), await tx.get("k"), await valuesOf(tx)];
   }, READ_ONLY);
   expect(seen).toEqual([undefined, "v", ["v"]]);
@@ -78,12 +78,12 @@ test("it may read more than a transaction's limit, and gives the event loop turn
 });
 
 test("its deadline and signal end it, and tx with it", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   let kept: Transaction | undefined;
   const stuck = db.transaction(
     (tx) => {
       kept = tx;
-      bench.clock.advance(50);
+      fixture.clock.advance(50);
       return new Promise(() => {});
     },
     { readOnly: true, timeoutMs: 50 },
@@ -109,10 +109,10 @@ test("it releases its snapshot, of which a store has at most 4,096", async () =>
 });
 
 test("it works in a store that was opened read-only", async () => {
-  const { bench, db, raw } = await open();
+  const { fixture, db, raw } = await open();
   await db.put("k", "v");
   await raw.close();
-  const reader = (await bench.open({ readOnly: true })).view({ values: "string" });
+  const reader = (await fixture.open({ readOnly: true })).view({ values: "string" });
   expect(await reader.transaction(valuesOf, READ_ONLY)).toEqual(["v"]);
 });
 

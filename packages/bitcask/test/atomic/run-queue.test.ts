@@ -1,7 +1,7 @@
 import { setImmediate as tick } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Transaction } from "../../src/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, index) => run(index)));
@@ -14,7 +14,7 @@ async function add(tx: Transaction<number>, key: string, delta = 1): Promise<num
 
 /** A store that has seen a conflict. Its clock stands still, so no timer can end a wait. */
 async function contended() {
-  const db = (await new Bench().open()).view<number>({ values: "json" });
+  const db = (await new StoreFixture().open()).view<number>({ values: "json" });
   await times(2, () => db.transaction((tx) => add(tx, "first")));
   return db;
 }

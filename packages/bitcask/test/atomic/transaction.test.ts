@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { deflateCodec, type Transaction, type TransactionRange } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { SeededRandom } from "../../src/testing/index.js";
-import { Bench, collect, text } from "../behaviour/bench-store.js";
+import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 
 type Tx = Transaction<number>;
 const never = (): Promise<never> => new Promise(() => {});
@@ -14,9 +14,9 @@ const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T
   Promise.all(Array.from({ length }, (_, index) => run(index)));
 
 async function open(options: InternalOptions = {}) {
-  const bench = new Bench();
-  const raw = await bench.open(options);
-  return { bench, raw, db: raw.view<number>({ values: "json" }) };
+  const fixture = new StoreFixture();
+  const raw = await fixture.open(options);
+  return { fixture, raw, db: raw.view<number>({ values: "json" }) };
 }
 
 async function add(tx: Tx, key = "n", delta = 1): Promise<number> {
@@ -26,9 +26,9 @@ async function add(tx: Tx, key = "n", delta = 1): Promise<number> {
 }
 
 /** Runs the clock until `work` has settled. */
-async function withTime<T>(bench: Bench, work: Promise<T>): Promise<T> {
+async function withTime<T>(fixture: StoreFixture, work: Promise<T>): Promise<T> {
   const done = Promise.allSettled([work]);
-  while ((await Promise.race([done, tick()])) === undefined) bench.clock.advance(1);
+  while ((await Promise.race([done, tick()])) === undefined) fixture.clock.advance(1);
   return work;
 }
 
@@ -42,7 +42,7 @@ describe.each<[string, InternalOptions]>([
   ],
 ])("with %s", (_, options) => {
   test("transfers keep the total in every read, and after a power cut", async () => {
-    const { bench, db } = await open(options);
+    const { fixture, db } = await open(options);
     const random = new SeededRandom(1);
     const total = async (tx: Tx): Promise<void> =>
       assert.equal(
@@ -61,21 +61,21 @@ describe.each<[string, InternalOptions]>([
         await db.transaction(total);
       }
     };
-    await withTime(bench, times(16, caller));
+    await withTime(fixture, times(16, caller));
     const before = await collect(db.entries());
-    bench.cutPower();
-    expect(await collect((await bench.open(options)).view({ values: "json" }).entries())).toEqual(
+    fixture.cutPower();
+    expect(await collect((await fixture.open(options)).view({ values: "json" }).entries())).toEqual(
       before,
     );
   });
 
   test("concurrent inserts cannot exceed a limit on a range", async () => {
-    const { bench, db } = await open(options);
+    const { fixture, db } = await open(options);
     const book = (index: number): Promise<void> =>
       db.transaction(async (tx) => {
         if ((await collect(tx.entries({ prefix: "seat/" }))).length < 3) tx.put(`seat/${index}`, 1);
       });
-    await withTime(bench, times(30, book));
+    await withTime(fixture, times(30, book));
     expect([...db.keysSync()]).toHaveLength(3);
   });
 
@@ -162,11 +162,11 @@ test("an exception discards the writes, and counts only if its reads are current
 });
 
 test("expiry is a conflict, and a TTL starts at the commit", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   await db.put("n", 1, { ttlMs: 10 });
   await db.transaction(async (tx) => {
     tx.put("count", (await collect(tx.entries())).length, { ttlMs: 30 });
-    bench.clock.advance(20);
+    fixture.clock.advance(20);
   });
   expect(db.getEntrySync("count")).toEqual({ key: "count", value: 0, ttlMs: 30 });
 });
@@ -232,20 +232,20 @@ test("readers of a key that was contended run concurrently again", async () => {
 });
 
 test("a short deadline is not spent waiting for another's turn", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const first = db.transaction(add);
   const hung = db.transaction(async (tx) => (tx.attempt === 1 ? add(tx) : never()), {
     timeoutMs: 60,
   });
   await first;
-  expect(await withTime(bench, db.transaction(add, { timeoutMs: 30 }))).toBe(2);
-  await expect(withTime(bench, hung)).rejects.toMatchObject(refusal("TIMEOUT"));
+  expect(await withTime(fixture, db.transaction(add, { timeoutMs: 30 }))).toBe(2);
+  await expect(withTime(fixture, hung)).rejects.toMatchObject(refusal("TIMEOUT"));
 });
 
 test("reads that begin after the deadline cause no unhandled rejection", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const late = db.transaction(async (tx) => {
-    bench.clock.advance(5000);
+    fixture.clock.advance(5000);
     const [a, b] = [tx.get("a"), tx.get("b")];
     return [await a, await b];
   });
@@ -304,23 +304,23 @@ test("tx cannot be used afterwards, and an unawaited read commits nothing", asyn
 });
 
 test("a callback that hangs in its turn delays others briefly, and times out", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const first = db.transaction(add);
   const hung = db.transaction(async (tx) => (tx.attempt === 1 ? add(tx) : never()), {
     timeoutMs: 200,
   });
-  expect(await withTime(bench, Promise.all([first, db.transaction(add)]))).toEqual([1, 2]);
-  await expect(withTime(bench, hung)).rejects.toMatchObject(refusal("TIMEOUT"));
+  expect(await withTime(fixture, Promise.all([first, db.transaction(add)]))).toEqual([1, 2]);
+  await expect(withTime(fixture, hung)).rejects.toMatchObject(refusal("TIMEOUT"));
 });
 
 test("writing through db instead of tx ends with an error that names the key", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const wrong = async (tx: Tx): Promise<void> => db.put("n", await add(tx));
   await expect(db.transaction(wrong, { maxAttempts: 2 })).rejects.toMatchObject({
     ...refusal("CONFLICT"),
     reason: "CONFLICT",
   });
-  await expect(withTime(bench, db.transaction(wrong, { timeoutMs: 100 }))).rejects.toThrow(
+  await expect(withTime(fixture, db.transaction(wrong, { timeoutMs: 100 }))).rejects.toThrow(
     /"n".*only through tx/,
   );
 });
@@ -355,8 +355,8 @@ test("an exceeded limit fails the transaction even if it is caught", async () =>
 });
 
 test("after a failed sync nothing is rerun, and no result rests on the lost write", async () => {
-  const { bench, db } = await open({ blockingSyncs: false });
-  bench.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
+  const { fixture, db } = await open({ blockingSyncs: false });
+  fixture.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
   let runs = 0;
   const writer = db.transaction((tx) => tx.put("n", ++runs));
   const reader = db.transaction((tx) => tx.get("n"));
@@ -368,8 +368,8 @@ test("after a failed sync nothing is rerun, and no result rests on the lost writ
 });
 
 test("a value that the full disk refuses is not returned", async () => {
-  const { bench, db } = await open();
-  bench.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
+  const { fixture, db } = await open();
+  fixture.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
   const put = expect(db.put("n", 1)).rejects.toMatchObject(refusal("DISK_FULL"));
   const seen: unknown[] = [];
   await db.transaction(async (tx) => {
@@ -380,13 +380,13 @@ test("a value that the full disk refuses is not returned", async () => {
 });
 
 test("close waits for transactions, and a read-only store allows those that read", async () => {
-  const { bench, raw, db } = await open();
+  const { fixture, raw, db } = await open();
   await Promise.all([
     times(5, () => db.transaction((tx) => tick().then(() => add(tx)))),
     raw.close(),
   ]);
   await expect(db.transaction(add)).rejects.toMatchObject(refusal("CLOSED"));
-  const reader = (await bench.open({ readOnly: true })).view<number>({ values: "json" });
+  const reader = (await fixture.open({ readOnly: true })).view<number>({ values: "json" });
   expect(await reader.transaction((tx) => collect(tx.entries()))).toEqual([{ key: "n", value: 5 }]);
   await expect(reader.transaction(add)).rejects.toMatchObject(refusal("READ_ONLY"));
 });
@@ -394,43 +394,43 @@ test("close waits for transactions, and a read-only store allows those that read
 test.each(["memory", "disk"] as const)(
   "a consistent getMany judges expiry once (%s)",
   async (index) => {
-    const { bench, raw } = await open({ index });
+    const { fixture, raw } = await open({ index });
     const keys = Array.from({ length: 30 }, (_, at) => `k${at}`);
     await raw.putMany(
       keys.map((key) => ({ key, value: key === "k0" ? "x".repeat(70_000) : "" })),
       { ttlMs: 10 },
     );
-    let nowMs = bench.clock.monotonicMs();
-    bench.clock.monotonicMs = () => nowMs++;
+    let nowMs = fixture.clock.monotonicMs();
+    fixture.clock.monotonicMs = () => nowMs++;
     expect(await raw.view().getMany(keys, { consistent: true })).not.toContain(undefined);
   },
 );
 
 test("a kept expiry does not move, also for a queued value and after a power cut", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   void db.put("n", 0, { ttlMs: 100 });
   for (let round = 1; round <= 3; round++) {
     await db.transaction(async (tx) => {
       const entry = await tx.getEntry("n");
       expect(entry).toEqual({ key: "n", value: round - 1, ttlMs: 120 - 20 * round });
-      bench.clock.advance(20);
+      fixture.clock.advance(20);
       tx.put("n", round, { keepTtl: true });
     });
   }
-  bench.cutPower();
-  const reopened = (await bench.open()).view({ values: "json" });
+  fixture.cutPower();
+  const reopened = (await fixture.open()).view({ values: "json" });
   expect(reopened.getEntrySync("n")).toEqual({ key: "n", value: 3, ttlMs: 40 });
 });
 
 test("a value that expires at any step of the commit is never kept without its expiry", async () => {
   for (let ttlMs = 1; ttlMs < 16; ttlMs++) {
-    const { bench, db } = await open();
+    const { fixture, db } = await open();
     await db.put("n", 1, { ttlMs });
     await db.transaction(async (tx) => {
       const value = await tx.get("n");
       if (tx.attempt === 1) {
-        let nowMs = bench.clock.monotonicMs();
-        bench.clock.monotonicMs = () => nowMs++;
+        let nowMs = fixture.clock.monotonicMs();
+        fixture.clock.monotonicMs = () => nowMs++;
       }
       if (value !== undefined) tx.put("n", value + 1, { keepTtl: true });
     });
@@ -440,12 +440,12 @@ test("a value that expires at any step of the commit is never kept without its e
 });
 
 test("a key that expires is a conflict for a range, although nothing was written", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   await db.put("a", 1, { ttlMs: 100 });
   const counts: number[] = [];
   await db.transaction(async (tx) => {
     counts.push((await collect(tx.entries())).length);
-    bench.clock.advance(100);
+    fixture.clock.advance(100);
     tx.put("count", counts.at(-1) as number);
   });
   expect(counts).toEqual([1, 0]);

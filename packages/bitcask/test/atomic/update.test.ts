@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { REMOVE } from "../../src/index.js";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 
 const never = () => new Promise<never>(() => {});
 
 async function open(options = {}) {
-  const bench = new Bench();
-  const raw = await bench.open(options);
-  return { bench, raw, db: raw.view<number>({ values: "json" }) };
+  const fixture = new StoreFixture();
+  const raw = await fixture.open(options);
+  return { fixture, raw, db: raw.view<number>({ values: "json" }) };
 }
 
 describe.each([undefined, 100])("with maxQueuedBytes %s", (maxQueuedBytes) => {
@@ -25,7 +25,7 @@ describe.each([undefined, 100])("with maxQueuedBytes %s", (maxQueuedBytes) => {
   });
 
   test("an update sees puts that are still queued, and close waits for it", async () => {
-    const { bench, raw, db } = await open({ maxQueuedBytes });
+    const { fixture, raw, db } = await open({ maxQueuedBytes });
     const puts = Array.from({ length: 20 }, (_, index) => db.put("n", index));
     const update = db.update("n", async (old = 0) => {
       await Promise.all(puts);
@@ -34,7 +34,7 @@ describe.each([undefined, 100])("with maxQueuedBytes %s", (maxQueuedBytes) => {
     });
     await raw.close();
     expect(await update).toBe(20);
-    expect(text((await bench.open()).getSync("n"))).toBe("20");
+    expect(text((await fixture.open()).getSync("n"))).toBe("20");
   });
 });
 
@@ -64,9 +64,9 @@ test("what the function throws is rethrown, with nothing written", async () => {
 });
 
 test("no answer rests on a queued value that the disk refuses", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   await db.put("n", 1);
-  bench.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
+  fixture.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
   const put = db.put("n", 100);
   const answers = await Promise.allSettled([
     db.update("n", () => undefined),
@@ -78,15 +78,15 @@ test("no answer rests on a queued value that the disk refuses", async () => {
 });
 
 test("a function that never returns times out, and holds nobody up", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const stuck = db.update("n", never);
   expect(await db.update("n", async () => 1)).toBe(1);
-  bench.clock.advance(5000);
+  fixture.clock.advance(5000);
   await expect(stuck).rejects.toMatchObject({ code: "BITCASK_TIMEOUT", outcome: "not-applied" });
 });
 
 test("a function that hangs on a retry loses its turn, and a signal ends it", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const controller = new AbortController();
   const { signal } = controller;
   let calls = 0;
@@ -94,7 +94,7 @@ test("a function that hangs on a retry loses its turn, and a signal ends it", as
   await db.put("n", 1);
   await expect.poll(() => calls).toBe(2);
   const next = db.update("n", (old = 0) => old + 1);
-  bench.clock.advance(50);
+  fixture.clock.advance(50);
   expect(await next).toBe(2);
   controller.abort();
   await expect(stuck).rejects.toMatchObject({ code: "BITCASK_ABORTED", outcome: "not-applied" });

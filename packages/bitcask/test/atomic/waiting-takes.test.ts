@@ -1,30 +1,30 @@
 import { setImmediate as idle } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const WAIT = { prefix: "q", waitMs: 1000 };
 
 test("waiting takes are served in order, and the rest get nothing when time is up", async () => {
-  const bench = new Bench();
-  await using raw = await bench.open();
+  const fixture = new StoreFixture();
+  await using raw = await fixture.open();
   const db = raw.view();
   const [first, second, third] = [1, 2, 3].map(() => db.take(WAIT));
   await idle();
   await db.putMany(["other", "q1", "q2"].map((key) => ({ key, value: "" })));
   expect([await first, await second]).toMatchObject([[{ key: "q1" }], [{ key: "q2" }]]);
-  bench.clock.advance(1000);
+  fixture.clock.advance(1000);
   expect(await third).toEqual([]);
 });
 
 test("a put that is committed together with an empty attempt is not missed", async () => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   const [, taken] = await Promise.all([db.put("other", ""), db.take(WAIT), db.put("q", "")]);
   expect(taken).toHaveLength(1);
 });
 
 test("the end of a hold wakes a take, also when the one before it was aborted", async () => {
-  const bench = new Bench();
-  await using db = await bench.open();
+  const fixture = new StoreFixture();
+  await using db = await fixture.open();
   await db.put("q", "");
   await db.take({ prefix: "q", holdMs: 10 });
   const controller = new AbortController();
@@ -34,17 +34,17 @@ test("the end of a hold wakes a take, also when the one before it was aborted", 
   controller.abort();
   await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED", outcome: "not-applied" });
   await idle();
-  bench.clock.advance(10);
+  fixture.clock.advance(10);
   expect(await next).toHaveLength(1);
 });
 
 test("closing ends the wait and leaves no timer", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   const asleep = db.take(WAIT);
   await idle();
   const results = await Promise.allSettled([asleep, db.take(WAIT), db.close()]);
   const closed = { reason: { code: "BITCASK_CLOSED", outcome: "not-applied" } };
   expect(results).toMatchObject([closed, closed, { status: "fulfilled" }]);
-  expect(bench.clock.timerCount).toBe(0);
+  expect(fixture.clock.timerCount).toBe(0);
 });

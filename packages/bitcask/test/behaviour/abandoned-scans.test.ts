@@ -4,14 +4,14 @@ import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
-import { Bench, collect, DIRECTORY, text } from "./bench-store.js";
+import { collect, DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 /** More than may be open at once. */
 const MANY = 4200;
 
 test("the newest key by one step of a scan with a limit, again and again, leaves nothing open", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   await db.put("a", "1");
   await db.put("b", "2");
   const range = { reverse: true, limit: 1 };
@@ -27,14 +27,14 @@ test("the newest key by one step of a scan with a limit, again and again, leaves
   // Nobody sees the old versions any more: the files that they lay in go with the merge.
   await db.put("a", "3");
   await db.merge();
-  const files = bench.names().filter((name) => name.endsWith(".data"));
+  const files = fixture.names().filter((name) => name.endsWith(".data"));
   expect(files).toHaveLength(db.stats().files.length);
   await db.close();
 });
 
 test("scans that were forgotten half-way never keep others from starting", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   await db.batch(["a", "b", "c"].map((key) => ({ type: "put", key, value: key })));
   const kept = db.snapshot();
   const forgotten: unknown[] = [];
@@ -53,8 +53,8 @@ test("scans that were forgotten half-way never keep others from starting", async
 });
 
 test("a burst of more scans than may be open finishes, and leaves nothing open", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   await db.batch(["a", "b", "c"].map((key) => ({ type: "put", key, value: key })));
   const scan = async (at: number) =>
     (await collect(at % 2 ? db.keys() : db.values())).map(text).join();
@@ -63,7 +63,7 @@ test("a burst of more scans than may be open finishes, and leaves nothing open",
   expect(new Set(await burst)).toEqual(new Set(["a,b,c"]));
   expect(await scan(0)).toBe("new,b,c");
   await db.merge();
-  expect(bench.names().filter((name) => name.endsWith(".data"))).toHaveLength(
+  expect(fixture.names().filter((name) => name.endsWith(".data"))).toHaveLength(
     db.stats().files.length,
   );
   await db.close();
@@ -73,14 +73,14 @@ test.each([
   ["scan", (db: Bitcask) => db.entries()],
   ["backup", (db: Bitcask) => db.backup()],
 ])("a forgotten %s gives its files back once the collector has found it", async (_, begin) => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never", autoMerge: false });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never", autoMerge: false });
   await db.put("a", "1");
   await db.put("b", "1");
   await (async () => void (await begin(db).next()))();
   await db.put("a", "2");
   await db.merge();
-  const dataFiles = () => bench.names().filter((name) => name.endsWith(".data")).length;
+  const dataFiles = () => fixture.names().filter((name) => name.endsWith(".data")).length;
   expect(dataFiles()).toBeGreaterThan(db.stats().files.length);
   setFlagsFromString("--expose-gc");
   const collectGarbage = runInNewContext("gc") as () => void;
@@ -93,8 +93,8 @@ test.each([
 });
 
 test("iterators of Level that are never closed do not keep others from starting", async () => {
-  const bench = new Bench();
-  const { fileSystem, clock } = bench;
+  const fixture = new StoreFixture();
+  const { fileSystem, clock } = fixture;
   const db = new BitcaskLevel(DIRECTORY, { sync: "never", ports: { fileSystem, clock } });
   await db.batch(["a", "b"].map((key) => ({ type: "put", key, value: key })));
   for (let count = 0; count < MANY; count++) await db.iterator().next();

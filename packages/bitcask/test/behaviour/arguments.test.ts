@@ -1,10 +1,10 @@
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { Bitcask, isBitcaskError } from "../../src/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 async function withStore(work: (db: Bitcask) => Promise<void>, options = {}): Promise<void> {
-  const db = await new Bench().open(options);
+  const db = await new StoreFixture().open(options);
   try {
     await work(db);
   } finally {
@@ -53,11 +53,11 @@ test("keys of 65,535 bytes and empty values are fine", async () => {
 });
 
 test("options that make no sense are refused by name", async () => {
-  const bench = new Bench();
-  await expect(bench.open({ colour: 1 } as never)).rejects.toThrow(/has no option "colour"/);
-  await expect(bench.open({ dataFileMaxBytes: 1.5 })).rejects.toThrow(/dataFileMaxBytes/);
-  await expect(bench.open({ sync: 1 as never })).rejects.toThrow(/sync/);
-  await expect(bench.open({ mergeDeadFraction: 0 })).rejects.toThrow(/mergeDeadFraction/);
+  const fixture = new StoreFixture();
+  await expect(fixture.open({ colour: 1 } as never)).rejects.toThrow(/has no option "colour"/);
+  await expect(fixture.open({ dataFileMaxBytes: 1.5 })).rejects.toThrow(/dataFileMaxBytes/);
+  await expect(fixture.open({ sync: 1 as never })).rejects.toThrow(/sync/);
+  await expect(fixture.open({ mergeDeadFraction: 0 })).rejects.toThrow(/mergeDeadFraction/);
   await expect(Bitcask.open("")).rejects.toThrow(TypeError);
 });
 
@@ -90,7 +90,7 @@ test("bytes are bytes, whatever realm made them", async () => {
 });
 
 test("every call on a closed store says that it is closed", async () => {
-  const db = await new Bench().open();
+  const db = await new StoreFixture().open();
   const scan = db.entries();
   await db.put("a", "1");
   await db.put("b", "2");
@@ -122,11 +122,11 @@ test("every call on a closed store says that it is closed", async () => {
 });
 
 test("without createIfMissing a missing store is not made", async () => {
-  const bench = new Bench();
-  const refused = bench.open({ createIfMissing: false });
+  const fixture = new StoreFixture();
+  const refused = fixture.open({ createIfMissing: false });
   await expect(refused).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });
   expect(isBitcaskError(await refused.catch((error: unknown) => error))).toBe(true);
-  expect(bench.fileSystem.paths()).toEqual([]);
+  expect(fixture.fileSystem.paths()).toEqual([]);
 });
 
 test("more writes than may wait are refused; those admitted are kept, in order", async () => {

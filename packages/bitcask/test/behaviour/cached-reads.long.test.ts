@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import type { BatchOperation, Bitcask, Snapshot } from "../../src/index.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { FORM_NAMES, FORMS, type FormName } from "../crash/forms.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 const KEYS = 400;
 const STEPS = 3000;
@@ -25,7 +25,7 @@ type Contents = Map<string, Version>;
 type Reader = Pick<Bitcask | Snapshot, "get" | "getSync" | "getMany" | "entriesSync">;
 
 class Twins {
-  readonly #bench = new Bench();
+  readonly #fixture = new StoreFixture();
   readonly #random: SeededRandom;
   readonly #form: FormName;
   #contents: Contents = new Map();
@@ -47,10 +47,10 @@ class Twins {
         db = await this.#open();
       }
       if (this.#isOneIn(100)) await db.merge();
-      if (this.#isOneIn(20)) this.#bench.clock.advance(this.#random.nextInt(500));
+      if (this.#isOneIn(20)) this.#fixture.clock.advance(this.#random.nextInt(500));
       if (this.#isOneIn(50)) this.#changeViews(db);
       if (this.#isOneIn(3)) await this.#write(db);
-      await this.#compare(db, this.#contents, this.#bench.clock.wallMs());
+      await this.#compare(db, this.#contents, this.#fixture.clock.wallMs());
       // What had not expired when the view was taken stays in it.
       for (const { snapshot, contents } of this.#views) await this.#compare(snapshot, contents, 0);
     }
@@ -72,12 +72,12 @@ class Twins {
       dataFileMaxBytes: 16_384,
       sync: "never",
     } as const;
-    return this.#bench.open({ ...options, ...FORMS[this.#form] });
+    return this.#fixture.open({ ...options, ...FORMS[this.#form] });
   }
 
   #changeViews(db: Bitcask): void {
     if (this.#views.length === MAX_VIEWS) this.#views.shift()?.snapshot.release();
-    const now = this.#bench.clock.wallMs();
+    const now = this.#fixture.clock.wallMs();
     const rows = [...this.#contents].filter(([, { expiresAtMs }]) => expiresAtMs > now);
     this.#views.push({ snapshot: db.snapshot(), contents: new Map(rows) });
   }
@@ -103,7 +103,7 @@ class Twins {
       "-",
     );
     const ttlMs = this.#isOneIn(4) ? 1 + this.#random.nextInt(2000) : undefined;
-    const expiresAtMs = this.#bench.clock.wallMs() + (ttlMs ?? Number.POSITIVE_INFINITY);
+    const expiresAtMs = this.#fixture.clock.wallMs() + (ttlMs ?? Number.POSITIVE_INFINITY);
     this.#contents.set(key, { value, expiresAtMs });
     return { type: "put", key, value, ttlMs };
   }

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { queueOf } from "../../src/api/bitcask.js";
 import type { TypedBitcask } from "../../src/index.js";
 import type { CallOptions } from "../../src/shared/index.js";
-import { Bench, collect } from "./bench-store.js";
+import { collect, StoreFixture } from "./store-fixture.js";
 
 type Calls = Record<string, (db: TypedBitcask, limits: CallOptions) => Promise<unknown>>;
 
@@ -36,8 +36,8 @@ const LENIENT = ["get", "getEntry", "has", "snapshot", "sync", "backup"];
 const UNCHANGED = { key: "k", value: "1" };
 
 async function open() {
-  const bench = new Bench();
-  const raw = await bench.open({ maxQueuedBytes: 500 });
+  const fixture = new StoreFixture();
+  const raw = await fixture.open({ maxQueuedBytes: 500 });
   onTestFinished(() => raw.close());
   await raw.put("k", "1");
   /** Keeps the log busy. @returns what ends that */
@@ -45,7 +45,7 @@ async function open() {
     new Promise<() => void>((stalled) => {
       void queueOf(raw)?.exclusively(() => new Promise<void>((resume) => stalled(resume)));
     });
-  return { db: raw.view(), clock: bench.clock, stall };
+  return { db: raw.view(), clock: fixture.clock, stall };
 }
 
 test.each(Object.entries({ ...WRITES, ...OTHERS }))("%s checks its limits", async (name, call) => {

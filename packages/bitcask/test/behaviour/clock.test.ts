@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { decodeManifest, encodeManifest, salvageTime } from "../../src/files/format/manifest.js";
 import { Bitcask, repair, restore } from "../../src/index.js";
 import { ManualClock } from "../../src/testing/index.js";
-import { Bench, collect, DIRECTORY, text } from "./bench-store.js";
+import { collect, DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 const HOUR = 3_600_000;
 const YEARS = 10 * 365 * 24 * HOUR;
@@ -14,108 +14,108 @@ const YEARS = 10 * 365 * 24 * HOUR;
 const keysOf = (db: Bitcask) => [...db.keysSync()].map(text);
 
 test("a clock that was years ahead for a moment leaves no trace", async () => {
-  const bench = new Bench();
-  bench.clock.jumpWall(YEARS);
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  fixture.clock.jumpWall(YEARS);
+  const db = await fixture.open();
   await db.put("old", "1", { ttlMs: 1 });
-  bench.clock.advance(20);
+  fixture.clock.advance(20);
   expect(db.has("old")).toBe(false);
-  bench.clock.jumpWall(-YEARS);
-  const expiresAtMs = bench.clock.wallMs() + HOUR;
+  fixture.clock.jumpWall(-YEARS);
+  const expiresAtMs = fixture.clock.wallMs() + HOUR;
   await db.put("login", "1", { expiresAtMs });
   await db.put("code", "1", { ttlMs: 50 });
   expect(db.getEntrySync("login")?.expiresAtMs).toBe(expiresAtMs);
   expect((await collect(db.entries())).map((entry) => entry.expiresAtMs)).toEqual([
-    bench.clock.wallMs() + 50,
+    fixture.clock.wallMs() + 50,
     expiresAtMs,
   ]);
-  bench.clock.advance(50);
+  fixture.clock.advance(50);
   expect(keysOf(db)).toEqual(["login"]);
   await db.close();
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.getEntrySync("login")?.expiresAtMs).toBe(expiresAtMs);
-  bench.clock.advance(HOUR);
+  fixture.clock.advance(HOUR);
   expect(keysOf(again)).toEqual([]);
   await again.close();
 });
 
 test("merges under a clock that is ahead remove nothing that comes back when it is right", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   // Nobody knows for how long this machine has run: between two openings its clock is all there is.
-  bench.clock.uptime = () => undefined;
-  const db = await bench.open({ autoMerge: false });
+  fixture.clock.uptime = () => undefined;
+  const db = await fixture.open({ autoMerge: false });
   await db.put("login", "1", { ttlMs: HOUR });
   await db.put("kept", "1");
   await db.close();
-  bench.clock.jumpWall(YEARS);
-  const ahead = await bench.open({ autoMerge: false });
+  fixture.clock.jumpWall(YEARS);
+  const ahead = await fixture.open({ autoMerge: false });
   expect(keysOf(ahead)).toEqual(["kept"]);
   await ahead.put("code", "1", { ttlMs: HOUR });
   await ahead.merge({ all: true });
-  bench.clock.jumpWall(-YEARS);
+  fixture.clock.jumpWall(-YEARS);
   expect(keysOf(ahead)).toEqual(["code", "kept", "login"]);
   // What was written meanwhile lives as long as it was told to, here and after a crash.
   await ahead.put("late", "1");
   await turns();
-  bench.kill();
-  const right = await bench.open();
+  fixture.kill();
+  const right = await fixture.open();
   expect(keysOf(right)).toEqual(["code", "kept", "late", "login"]);
-  expect(right.getEntrySync("code")?.expiresAtMs).toBe(bench.clock.wallMs() + HOUR);
-  bench.clock.advance(HOUR);
+  expect(right.getEntrySync("code")?.expiresAtMs).toBe(fixture.clock.wallMs() + HOUR);
+  fixture.clock.advance(HOUR);
   expect(keysOf(right)).toEqual(["kept", "late"]);
   await right.close();
 });
 
 test("a write that is being synced while the clock is put right lives as long as it was told to", async () => {
-  const bench = new Bench();
-  const before = await bench.open();
+  const fixture = new StoreFixture();
+  const before = await fixture.open();
   await before.put("kept", "1");
   await before.close();
-  bench.clock.restart(YEARS);
-  const db = await bench.open();
-  bench.fileSystem.faults.add({ kind: "sync", fault: { type: "delay", milliseconds: 10 } });
+  fixture.clock.restart(YEARS);
+  const db = await fixture.open();
+  fixture.fileSystem.faults.add({ kind: "sync", fault: { type: "delay", milliseconds: 10 } });
   // So large a write does not block while it is synced.
   const put = db.put("code", Buffer.alloc(200_000), { ttlMs: HOUR });
-  const expiresAtMs = bench.clock.wallMs() - YEARS + HOUR;
+  const expiresAtMs = fixture.clock.wallMs() - YEARS + HOUR;
   await turns();
   expect(keysOf(db)).toEqual(["kept"]);
-  bench.clock.jumpWall(-YEARS);
+  fixture.clock.jumpWall(-YEARS);
   expect(db.has("kept")).toBe(true);
-  bench.clock.advance(10);
+  fixture.clock.advance(10);
   await put;
   expect(db.getEntrySync("code")?.expiresAtMs).toBe(expiresAtMs);
   await db.close();
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.getEntrySync("code")?.expiresAtMs).toBe(expiresAtMs);
   await again.close();
 });
 
 test("copies of a store whose time differs from the clock's keep their expiries", async () => {
-  const bench = new Bench();
-  bench.clock.jumpWall(YEARS);
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  fixture.clock.jumpWall(YEARS);
+  const db = await fixture.open();
   await db.put("login", "1", { ttlMs: HOUR });
-  bench.clock.jumpWall(-YEARS);
+  fixture.clock.jumpWall(-YEARS);
   await db.checkpoint("/data/copy");
   const stream = await collect(db.backup());
   await db.close();
-  const ports = { fileSystem: bench.fileSystem, clock: bench.clock };
+  const ports = { fileSystem: fixture.fileSystem, clock: fixture.clock };
   await restore(stream, "/data/restored", { ports });
-  bench.clock.advance(HOUR - 1000);
+  fixture.clock.advance(HOUR - 1000);
   for (const directory of [DIRECTORY, "/data/copy"]) {
     const copy = await Bitcask.openReadOnly(directory, { ports });
-    expect(copy.getEntrySync("login")?.expiresAtMs).toBe(bench.clock.wallMs() + 1000);
+    expect(copy.getEntrySync("login")?.expiresAtMs).toBe(fixture.clock.wallMs() + 1000);
     await copy.close();
   }
   const restored = await Bitcask.open("/data/restored", { ports });
   expect(keysOf(restored)).toEqual(["login"]);
-  bench.clock.advance(HOUR);
+  fixture.clock.advance(HOUR);
   expect(keysOf(restored)).toEqual([]);
   await restored.close();
 });
 
 test("copies of a healed store, or of one that is still to heal, have all its keys", async () => {
-  const { fileSystem, clock } = new Bench();
+  const { fileSystem, clock } = new StoreFixture();
   const ports = { fileSystem, clock };
   const frozen = join(import.meta.dirname, "../golden/v1-frozen");
   const fresh = await Bitcask.openReadOnly(frozen, { ports: { clock } });
@@ -150,13 +150,13 @@ test("copies of a healed store, or of one that is still to heal, have all its ke
 });
 
 test("copies made under a clock that is ahead have all keys once it is right", async () => {
-  const bench = new Bench();
-  const { fileSystem, clock } = bench;
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const { fileSystem, clock } = fixture;
+  const db = await fixture.open();
   await db.put("login", "1", { ttlMs: HOUR });
   await db.close();
   clock.restart(YEARS);
-  const ahead = await bench.open();
+  const ahead = await fixture.open();
   expect(keysOf(ahead)).toEqual([]);
   await ahead.checkpoint("/data/copy");
   const early = await collect(ahead.backup());
@@ -205,111 +205,111 @@ test("a store whose time stood still in an earlier release heals when it is open
 });
 
 test("a clock that is set while the store is open is no time that passed, after a power cut either", async () => {
-  const bench = new Bench();
-  bench.clock.jumpWall(-YEARS);
-  const db = await bench.open();
-  bench.clock.jumpWall(YEARS);
-  bench.clock.advance(1000);
+  const fixture = new StoreFixture();
+  fixture.clock.jumpWall(-YEARS);
+  const db = await fixture.open();
+  fixture.clock.jumpWall(YEARS);
+  fixture.clock.advance(1000);
   await db.put("login", "1", { ttlMs: 24 * HOUR });
   await turns();
-  bench.cutPower();
-  bench.clock.restart(HOUR);
-  const again = await bench.open();
+  fixture.cutPower();
+  fixture.clock.restart(HOUR);
+  const again = await fixture.open();
   expect(keysOf(again)).toEqual(["login"]);
-  bench.clock.advance(23 * HOUR);
+  fixture.clock.advance(23 * HOUR);
   expect(keysOf(again)).toEqual([]);
   await again.close();
 });
 
 test("a clock that is put right shortly after the start costs no key, whether the store is used then or not", async () => {
-  const bench = new Bench();
-  bench.clock.jumpWall(-YEARS);
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  fixture.clock.jumpWall(-YEARS);
+  const db = await fixture.open();
   await db.put("login", "1", { ttlMs: 24 * HOUR });
   for (let second = 0; second < 5; second += 1) {
-    bench.clock.advance(1000);
+    fixture.clock.advance(1000);
     await turns();
   }
-  bench.clock.jumpWall(YEARS);
-  bench.clock.advance(10_000);
+  fixture.clock.jumpWall(YEARS);
+  fixture.clock.advance(10_000);
   await turns();
-  bench.cutPower();
-  bench.clock.restart(HOUR);
-  const again = await bench.open();
+  fixture.cutPower();
+  fixture.clock.restart(HOUR);
+  const again = await fixture.open();
   expect(keysOf(again)).toEqual(["login"]);
   await again.close();
 });
 
 test("a value that was overwritten stays so when the one after it has expired and is merged", async () => {
-  const bench = new Bench();
-  bench.clock.uptime = () => undefined;
+  const fixture = new StoreFixture();
+  fixture.clock.uptime = () => undefined;
   const options = { dataFileMaxBytes: 64 * 1024 };
   // A file takes one of these, and what is small.
   const large = Buffer.alloc(40 * 1024);
-  const before = await bench.open(options);
+  const before = await fixture.open(options);
   await before.put("login", "old");
   await before.put("kept", large);
   await before.close();
-  bench.clock.jumpWall(YEARS);
-  const db = await bench.open(options);
+  fixture.clock.jumpWall(YEARS);
+  const db = await fixture.open(options);
   await db.put("dead", large);
   await db.put("login", "new", { ttlMs: HOUR });
   await db.put("last", large);
-  bench.clock.jumpWall(-YEARS);
+  fixture.clock.jumpWall(-YEARS);
   expect(keysOf(db)).toEqual(["dead", "kept", "last", "login"]);
   // Makes the second file worth merging; the first is not.
   await db.delete("dead");
-  bench.clock.advance(2 * HOUR);
+  fixture.clock.advance(2 * HOUR);
   await turns();
   expect(keysOf(db)).toEqual(["kept", "last"]);
   for (let second = 0; db.stats().merge.completedSteps === 0 && second < 100; second++) {
-    bench.clock.advance(1000);
+    fixture.clock.advance(1000);
     await turns();
   }
   expect(db.stats().merge.completedSteps).toBe(1);
-  expect(bench.names()).toContain("0000000001.data");
+  expect(fixture.names()).toContain("0000000001.data");
   await db.close();
-  const again = await bench.open(options);
+  const again = await fixture.open(options);
   expect(keysOf(again)).toEqual(["kept", "last"]);
   await again.close();
 });
 
 test("a repaired store keeps its time", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
-  bench.clock.jumpWall(YEARS);
-  bench.clock.advance(1000);
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
+  fixture.clock.jumpWall(YEARS);
+  fixture.clock.advance(1000);
   await db.put("login", "1", { ttlMs: HOUR });
   await db.put("lost", "damaged");
   await db.close();
-  const path = bench.path("0000000001.data");
-  const bytes = Buffer.from(bench.fileSystem.contents(path));
-  bench.fileSystem.flipBit(path, bytes.indexOf("damaged"), 0);
-  const { fileSystem, clock } = bench;
+  const path = fixture.path("0000000001.data");
+  const bytes = Buffer.from(fixture.fileSystem.contents(path));
+  fixture.fileSystem.flipBit(path, bytes.indexOf("damaged"), 0);
+  const { fileSystem, clock } = fixture;
   expect((await repair(DIRECTORY, { ports: { fileSystem, clock } })).isChanged).toBe(true);
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.getEntrySync("login")?.expiresAtMs).toBe(clock.wallMs() + HOUR);
   await again.close();
 });
 
 test("a store keeps its time whichever byte of its manifest was bad", async () => {
-  const bench = new Bench();
-  const { fileSystem, clock } = bench;
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const { fileSystem, clock } = fixture;
+  const db = await fixture.open();
   clock.jumpWall(YEARS);
   clock.advance(1000);
   await db.put("login", "1", { ttlMs: HOUR });
   await db.close();
-  const sound = await bench.read("manifest");
+  const sound = await fixture.read("manifest");
   const { time } = decodeManifest(sound, "manifest");
   for (let at = 0; at < sound.length; at++) {
     const damaged = Buffer.from(sound);
     damaged[at] = sound.readUInt8(at) ^ (1 + (at % 255));
     expect(salvageTime(damaged)?.time, `byte ${at}`).toEqual(time);
   }
-  fileSystem.flipBit(bench.path("manifest"), sound.indexOf("storeMs") + 12, 0);
+  fileSystem.flipBit(fixture.path("manifest"), sound.indexOf("storeMs") + 12, 0);
   await repair(DIRECTORY, { ports: { fileSystem, clock } });
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.getEntrySync("login")?.expiresAtMs).toBe(clock.wallMs() + HOUR);
   await again.close();
 });
@@ -320,16 +320,16 @@ test.each([
 ])(
   "a store of an earlier release that saw a clock hours ahead keeps its expiries%s",
   async (_, options) => {
-    const bench = new Bench();
-    const db = await bench.open(options);
-    const expiresAtMs = bench.clock.wallMs() + 4 * HOUR;
+    const fixture = new StoreFixture();
+    const db = await fixture.open(options);
+    const expiresAtMs = fixture.clock.wallMs() + 4 * HOUR;
     await db.put("login", "1", { expiresAtMs });
     await db.close();
-    const { time: __, ...manifest } = decodeManifest(await bench.read("manifest"), "manifest");
-    const timeFloorMs = bench.clock.wallMs() + 3 * HOUR;
-    await bench.write("manifest", encodeManifest({ ...manifest, timeFloorMs }));
+    const { time: __, ...manifest } = decodeManifest(await fixture.read("manifest"), "manifest");
+    const timeFloorMs = fixture.clock.wallMs() + 3 * HOUR;
+    await fixture.write("manifest", encodeManifest({ ...manifest, timeFloorMs }));
     for (let opening = 1; opening <= 3; opening++) {
-      const again = await bench.open(options);
+      const again = await fixture.open(options);
       expect(again.getEntrySync("login")?.expiresAtMs).toBe(expiresAtMs);
       await again.close();
     }
@@ -343,56 +343,56 @@ async function turns(): Promise<void> {
 test.each(["memory", "disk"] as const)(
   "an expired key stays away after 100 more corrections of the clock (%s index)",
   async (index) => {
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const writeWhileAhead = async (key: string): Promise<void> => {
-      bench.clock.restart(YEARS);
-      await using db = await bench.open({ index, indexImage: false, autoMerge: false });
+      fixture.clock.restart(YEARS);
+      await using db = await fixture.open({ index, indexImage: false, autoMerge: false });
       await db.put(key, "1", { ttlMs: HOUR });
-      bench.clock.jumpWall(-YEARS);
+      fixture.clock.jumpWall(-YEARS);
       expect(db.has(key)).toBe(true);
     };
-    await using first = await bench.open({ index });
+    await using first = await fixture.open({ index });
     await first.put("kept", "1");
     await first.close();
     for (const key of ["first", "second"]) await writeWhileAhead(key);
     // The other 99 corrections concern no record.
-    const manifest = decodeManifest(await bench.read("manifest"), "manifest");
+    const manifest = decodeManifest(await fixture.read("manifest"), "manifest");
     const unrelated = { fromSequence: 0, beforeSequence: 0, afterMs: 0, upToMs: 1, byMs: 1 };
     const expiryCorrections = [...(manifest.expiryCorrections ?? []), ...Array(99).fill(unrelated)];
-    await bench.write("manifest", encodeManifest({ ...manifest, expiryCorrections }));
+    await fixture.write("manifest", encodeManifest({ ...manifest, expiryCorrections }));
     await writeWhileAhead("last");
-    bench.clock.advance(HOUR);
-    await using db = await bench.open({ indexImage: false });
+    fixture.clock.advance(HOUR);
+    await using db = await fixture.open({ indexImage: false });
     expect(keysOf(db)).toEqual(["kept"]);
   },
 );
 
 test("a correction does not shift the expiries of writes after a power cut", async () => {
-  const bench = new Bench();
-  await using first = await bench.open();
+  const fixture = new StoreFixture();
+  await using first = await fixture.open();
   await first.put("kept", "1");
   await first.close();
-  bench.clock.restart(YEARS);
-  const ahead = await bench.open({ sync: "never" });
+  fixture.clock.restart(YEARS);
+  const ahead = await fixture.open({ sync: "never" });
   await ahead.put("lost", "1", { ttlMs: HOUR });
-  bench.clock.jumpWall(-YEARS);
+  fixture.clock.jumpWall(-YEARS);
   expect(ahead.has("lost")).toBe(true);
   await turns();
-  bench.cutPower();
-  await using after = await bench.open({ indexImage: false });
+  fixture.cutPower();
+  await using after = await fixture.open({ indexImage: false });
   await after.put("login", "1", { ttlMs: HOUR });
   await after.close();
-  await using db = await bench.open({ indexImage: false });
+  await using db = await fixture.open({ indexImage: false });
   expect(keysOf(db)).toEqual(["kept", "login"]);
 });
 
 test("a backup that could not be restored for its many corrections is refused", async () => {
-  const bench = new Bench();
-  await (await bench.open()).close();
-  const manifest = decodeManifest(await bench.read("manifest"), "manifest");
+  const fixture = new StoreFixture();
+  await (await fixture.open()).close();
+  const manifest = decodeManifest(await fixture.read("manifest"), "manifest");
   const unrelated = { fromSequence: 0, beforeSequence: 0, afterMs: 0, upToMs: 1, byMs: 1 };
   const expiryCorrections = Array(16_000).fill(unrelated);
-  await bench.write("manifest", encodeManifest({ ...manifest, expiryCorrections }));
-  await using db = await bench.open();
+  await fixture.write("manifest", encodeManifest({ ...manifest, expiryCorrections }));
+  await using db = await fixture.open();
   await expect(collect(db.backup())).rejects.toThrow("use checkpoint()");
 });

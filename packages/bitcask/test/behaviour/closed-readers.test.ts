@@ -1,8 +1,8 @@
 /** What readers of a closed store may still do: let go, and nothing to its directory. */
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import { Bench, text } from "./bench-store.js";
 import { IMAGE, keyOf, onOwnDisk, options, shown } from "./imaged-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 /** Some sealed files of garbage, and one that takes writes. */
 async function fill(db: Bitcask): Promise<void> {
@@ -29,26 +29,26 @@ const READERS = [
 
 for (const [name, begin] of READERS) {
   test(`a ${name} that ends after its store was closed removes no file of a restored one`, async () => {
-    const bench = new Bench();
-    const db = await bench.open({ dataFileMaxBytes: 600, autoMerge: false });
+    const fixture = new StoreFixture();
+    const db = await fixture.open({ dataFileMaxBytes: 600, autoMerge: false });
     await fill(db);
     const copy = new Map<string, Uint8Array>();
-    for (const file of bench.names()) {
-      if (file.endsWith(".data")) copy.set(file, await bench.read(file));
+    for (const file of fixture.names()) {
+      if (file.endsWith(".data")) copy.set(file, await fixture.read(file));
     }
     const end = await begin(db);
     await db.merge();
     await db.close();
-    for (const [file, bytes] of copy) await bench.write(file, bytes);
+    for (const [file, bytes] of copy) await fixture.write(file, bytes);
     await end();
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
-    expect(bench.names()).toEqual(expect.arrayContaining([...copy.keys()]));
+    expect(fixture.names()).toEqual(expect.arrayContaining([...copy.keys()]));
   });
 }
 
 test("nobody reads the index of keys while it is put into order for its image", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const db = await bench.open(options);
+  const { fixture, seen } = await onOwnDisk();
+  const db = await fixture.open(options);
   await db.put(keyOf(1), "later 1");
   const snapshot = db.snapshot();
   const begun = db.keysSync();
@@ -74,8 +74,8 @@ test("nobody reads the index of keys while it is put into order for its image", 
   }
   await closing;
   expect(turns).toBeGreaterThan(20);
-  expect(bench.names()).toContain(IMAGE);
-  const again = await bench.open(options);
+  expect(fixture.names()).toContain(IMAGE);
+  const again = await fixture.open(options);
   expect(again.stats().open).toMatchObject({ recordsScanned: 0, ignoredHints: [] });
   const { entries } = shown(again) as { entries: unknown };
   expect(entries).toEqual((seen as { entries: unknown }).entries);
@@ -83,19 +83,19 @@ test("nobody reads the index of keys while it is put into order for its image", 
 });
 
 test("files that a reader held beyond the close go at the next opening", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 600, autoMerge: false });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ dataFileMaxBytes: 600, autoMerge: false });
   await fill(db);
   const merged = db.stats().files.filter(({ isActive }) => !isActive);
   const snapshot = db.snapshot();
   await db.merge();
   await db.close();
   const names = merged.map(({ id }) => `${String(id).padStart(10, "0")}.data`);
-  expect(bench.names()).toEqual(expect.arrayContaining(names));
-  const again = await bench.open();
+  expect(fixture.names()).toEqual(expect.arrayContaining(names));
+  const again = await fixture.open();
   snapshot.release();
   expect(again.stats().open.removedFiles).toEqual(expect.arrayContaining(names));
-  expect(bench.names().filter((name) => names.includes(name))).toEqual([]);
+  expect(fixture.names().filter((name) => names.includes(name))).toEqual([]);
   expect(text(again.getSync("key-9"))).toBe("value 59");
   await again.close();
 });

@@ -6,7 +6,7 @@ import {
   deflateCodec,
   verify,
 } from "../../src/index.js";
-import { Bench, DIRECTORY, text } from "./bench-store.js";
+import { DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 const TEXT = "all work and no play makes jack a dull boy. ".repeat(50);
 const DEFLATE: BitcaskOptions = { compression: { codec: deflateCodec() } };
@@ -35,8 +35,8 @@ describe("a store that compresses", () => {
     ["deflate", deflateCodec()],
     ["brotli", brotliCodec()],
   ])("%s: stores less and gives back the same", async (_, codec) => {
-    const bench = new Bench();
-    const db = await bench.open({ compression: { codec }, valueCacheBytes: 1_000_000 });
+    const fixture = new StoreFixture();
+    const db = await fixture.open({ compression: { codec }, valueCacheBytes: 1_000_000 });
     await db.put("text", TEXT);
     expect(db.stats().liveBytes).toBeLessThan(TEXT.length / 4);
     expect(text(db.getSync("text"))).toBe(TEXT);
@@ -44,7 +44,7 @@ describe("a store that compresses", () => {
     expect(db.stats().cache.hits).toBe(1);
     await db.close();
     // Whoever reads need not know what was compressed with.
-    const again = await bench.open();
+    const again = await fixture.open();
     expect(text(await again.get("text"))).toBe(TEXT);
     for await (const { value } of again.entries()) expect(text(value)).toBe(TEXT);
     await again.merge();
@@ -53,8 +53,8 @@ describe("a store that compresses", () => {
   });
 
   test("leaves alone what is small and what does not get small enough", async () => {
-    const bench = new Bench();
-    const db = await bench.open(DEFLATE);
+    const fixture = new StoreFixture();
+    const db = await fixture.open(DEFLATE);
     const small = "a".repeat(255);
     await db.put("k", small);
     expect(db.stats().liveBytes).toBe(24 + 1 + 255);
@@ -64,7 +64,7 @@ describe("a store that compresses", () => {
     await db.put("k", "");
     expect(text(db.getSync("k"))).toBe("");
     await db.close();
-    const eager = await bench.open({
+    const eager = await fixture.open({
       compression: { codec: deflateCodec(), minBytes: 20, minGain: 0.5 },
     });
     await eager.put("k", small);
@@ -74,15 +74,15 @@ describe("a store that compresses", () => {
   });
 
   test("compresses before it encrypts, and merges without the codec", async () => {
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const encryption = { keyId: 9, key: Buffer.alloc(32, 9) };
-    const db = await bench.open({ compression: { codec: runs }, encryption });
+    const db = await fixture.open({ compression: { codec: runs }, encryption });
     await db.put("a", "a".repeat(5000));
     await db.put("b", "b");
     expect(db.stats().liveBytes).toBe(2 * (24 + 28 + 1) + 6 + 1);
     await db.put("b", "c");
     await db.close();
-    const stranger = await bench.open({ encryption });
+    const stranger = await fixture.open({ encryption });
     await stranger.merge();
     expect(text(stranger.getSync("b"))).toBe("c");
     expect(() => stranger.getSync("a")).toThrow(
@@ -90,20 +90,20 @@ describe("a store that compresses", () => {
     );
     await expect(stranger.get("a")).rejects.toMatchObject({ code: "BITCASK_UNKNOWN_CODEC" });
     await stranger.close();
-    const again = await bench.open({ encryption, codecs: [runs] });
+    const again = await fixture.open({ encryption, codecs: [runs] });
     expect(text(again.getSync("a"))).toBe("a".repeat(5000));
     await again.close();
-    const ports = { fileSystem: bench.fileSystem };
+    const ports = { fileSystem: fixture.fileSystem };
     expect(await verify(DIRECTORY, { encryption, ports })).toMatchObject({ ok: true });
   });
 
   test("gives no bomb more room than the value that was stored", async () => {
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const bomb: Codec = {
       ...deflateCodec(9),
       compress: () => deflateCodec(9).compress(Buffer.alloc(50_000_000)),
     };
-    const db = await bench.open({ compression: { codec: bomb, minGain: 0.01 } });
+    const db = await fixture.open({ compression: { codec: bomb, minGain: 0.01 } });
     await db.put("bomb", Buffer.alloc(100_000));
     const before = process.memoryUsage().arrayBuffers;
     expect(() => db.getSync("bomb")).toThrow(
@@ -114,8 +114,8 @@ describe("a store that compresses", () => {
   });
 
   test("refuses options that make no sense", async () => {
-    const bench = new Bench();
-    const open = (options: unknown) => bench.open(options as BitcaskOptions);
+    const fixture = new StoreFixture();
+    const open = (options: unknown) => fixture.open(options as BitcaskOptions);
     const codec = deflateCodec();
     await expect(open({ compression: { codec: "deflate" } })).rejects.toThrow(TypeError);
     await expect(open({ compression: { codec: { ...codec, id: 0 } } })).rejects.toThrow(RangeError);

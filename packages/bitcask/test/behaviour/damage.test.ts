@@ -1,25 +1,25 @@
 /** One bad byte, or one bad sector, costs one value: it is named, and everything else goes on. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Bitcask, type BitcaskError, repair } from "../../src/index.js";
-import { Bench, DIRECTORY, text } from "./bench-store.js";
+import { DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 const FILE = `${DIRECTORY}/0000000001.data`;
 const KEYS = Array.from({ length: 100 }, (_, n) => `key-${String(n).padStart(2, "0")}`);
 const LARGE = 100_000;
 
-let bench: Bench;
+let fixture: StoreFixture;
 let db: Bitcask;
 /** Damages both values, or heals them again. */
 let flipBits: () => void;
 beforeEach(async () => {
-  bench = new Bench();
-  db = await bench.open();
+  fixture = new StoreFixture();
+  db = await fixture.open();
   for (const key of KEYS)
     await db.put(key, key === "key-70" ? "l".repeat(LARGE) : `value of ${key}`);
-  const bytes = Buffer.from(bench.fileSystem.contents(FILE));
+  const bytes = Buffer.from(fixture.fileSystem.contents(FILE));
   flipBits = () => {
-    bench.fileSystem.flipBit(FILE, bytes.indexOf("value of key-42"), 0);
-    bench.fileSystem.flipBit(FILE, bytes.indexOf("llll"), 0);
+    fixture.fileSystem.flipBit(FILE, bytes.indexOf("value of key-42"), 0);
+    fixture.fileSystem.flipBit(FILE, bytes.indexOf("llll"), 0);
   };
   flipBits();
 });
@@ -87,7 +87,7 @@ describe("a damaged value", () => {
     // Merges take no file with damage, and remove none that a scan still needs.
     flipBits();
     await db.merge({ all: true });
-    expect(bench.names()).not.toContain("0000000001.data");
+    expect(fixture.names()).not.toContain("0000000001.data");
   });
 
   test("ends other scans with an error that says where to go on", async () => {
@@ -116,8 +116,8 @@ describe("a damaged value", () => {
 });
 
 test("a bad sector costs what lies in it: merges go on without the file, and repair saves the rest", async () => {
-  const at = Buffer.from(bench.fileSystem.contents(FILE)).indexOf("key-80");
-  const { fileSystem } = bench;
+  const at = Buffer.from(fixture.fileSystem.contents(FILE)).indexOf("key-80");
+  const { fileSystem } = fixture;
   const sector = Math.floor(at / 4096) * 4096;
   // Reads that touch the sector fail, and no others.
   fileSystem.onOperation = ({ kind, path, position = 0, length = 0, number }) => {
@@ -136,7 +136,7 @@ test("a bad sector costs what lies in it: merges go on without the file, and rep
   const report = await repair(DIRECTORY, { ports: { fileSystem } });
   expect(report.isChanged).toBe(true);
   fileSystem.onOperation = undefined;
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(text(again.getSync("later"))).toBe("1");
   expect(again.stats().keys).toBeGreaterThan(60);
   await again.close();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Bitcask, BitcaskOptions, SyncMode } from "../../src/index.js";
 import { MemoryFileSystem } from "../../src/testing/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 /** What `docs/internals/store.md#writes` grants to the disk between two turns. */
 const MAX_BLOCKED_MS = 5;
@@ -11,7 +11,7 @@ const MODES = ["always", "interval", "never"] as const;
 
 /** A disk whose every write takes 1 ms, and an event loop that counts what it waits for. */
 class BusyLoop {
-  readonly bench = new Bench();
+  readonly fixture = new StoreFixture();
   nowMs = 0;
   turns = 0;
   mostBlockedMs = 0;
@@ -19,11 +19,11 @@ class BusyLoop {
   #isOver = false;
 
   constructor(writeMs: number) {
-    const { clock } = this.bench;
+    const { clock } = this.fixture;
     // The timers of this clock never fire: time passes without the event loop getting a turn.
     clock.monotonicMs = () => this.nowMs;
-    this.bench.fileSystem = new MemoryFileSystem({ clock, defer: turnOfEventLoop });
-    this.bench.fileSystem.onOperation = ({ kind }) => {
+    this.fixture.fileSystem = new MemoryFileSystem({ clock, defer: yieldToEventLoop });
+    this.fixture.fileSystem.onOperation = ({ kind }) => {
       if (kind !== "write") return;
       this.nowMs += writeMs;
       this.#blockedMs += writeMs;
@@ -37,7 +37,7 @@ class BusyLoop {
     work: (db: Bitcask) => Promise<void>,
     options: BitcaskOptions = {},
   ): Promise<void> {
-    const db = await this.bench.open({ ...options, sync });
+    const db = await this.fixture.open({ ...options, sync });
     this.#turn();
     this.mostBlockedMs = 0;
     await work(db);
@@ -81,7 +81,7 @@ describe.each(MODES)("while writes never pause, with sync: %s,", (sync) => {
 
 test("a timed sync that is due goes with the next write, though its timer has had no turn", async () => {
   const loop = new BusyLoop(0);
-  const db = await loop.bench.open({ sync: "interval", syncIntervalMs: 100 });
+  const db = await loop.fixture.open({ sync: "interval", syncIntervalMs: 100 });
   for (let round = 0; round < 35; round++) {
     await db.put("key", `value ${round}`);
     loop.nowMs += 10;
@@ -96,7 +96,7 @@ test.each([
 ])("the event loop turns between the blocks of a hint: %s", async (_, options) => {
   const loop = new BusyLoop(0);
   const turnsAt: number[] = [];
-  loop.bench.fileSystem.onOperation = ({ path }) => {
+  loop.fixture.fileSystem.onOperation = ({ path }) => {
     if (path.endsWith(".hint.tmp")) turnsAt.push(loop.turns);
   };
   const work = async (db: Bitcask) => {
@@ -108,6 +108,6 @@ test.each([
   expect(Math.max(...turnsAt) - Math.min(...turnsAt)).toBeGreaterThan(25);
 });
 
-function turnOfEventLoop(): Promise<void> {
+function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

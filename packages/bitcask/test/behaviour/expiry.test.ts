@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
 import { Bitcask, restore } from "../../src/index.js";
-import { Bench, collect, DIRECTORY, text } from "./bench-store.js";
+import { collect, DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 test("a key is there until its time, then absent for every kind of read", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 100 });
-  await db.batch([{ type: "put", key: "b", value: "2", expiresAtMs: bench.clock.wallMs() + 50 }]);
-  expect(db.getEntrySync("a")?.expiresAtMs).toBe(bench.clock.wallMs() + 100);
-  bench.clock.advance(50);
+  await db.batch([{ type: "put", key: "b", value: "2", expiresAtMs: fixture.clock.wallMs() + 50 }]);
+  expect(db.getEntrySync("a")?.expiresAtMs).toBe(fixture.clock.wallMs() + 100);
+  fixture.clock.advance(50);
   expect(db.has("b")).toBe(false);
   expect(text(db.getSync("a"))).toBe("1");
-  bench.clock.advance(50);
+  fixture.clock.advance(50);
   expect(db.getSync("a")).toBeUndefined();
   expect(await collect(db.entries())).toEqual([]);
   expect(await db.delete("a")).toBe(false);
@@ -19,76 +19,76 @@ test("a key is there until its time, then absent for every kind of read", async 
 });
 
 test("a put without expiry makes the key stay", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 10 });
   await db.put("a", "2");
-  bench.clock.advance(1000);
+  fixture.clock.advance(1000);
   expect(text(db.getSync("a"))).toBe("2");
   await db.close();
 });
 
 test("what was seen as expired stays so when the clock jumps back, also after a crash", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 100 });
-  bench.clock.advance(150);
+  fixture.clock.advance(150);
   expect(db.has("a")).toBe(false);
-  bench.clock.jumpWall(-100_000);
+  fixture.clock.jumpWall(-100_000);
   expect(db.has("a")).toBe(false);
   // Whatever is durable after the crash, the expiry seen before it is too.
   await db.put("b", "2");
-  bench.cutPower();
-  const again = await bench.open();
+  fixture.cutPower();
+  const again = await fixture.open();
   expect(again.has("b")).toBe(true);
   expect(again.has("a")).toBe(false);
   await again.close();
 });
 
 test("an expiry that was seen is recorded on its own when no write follows", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 100 });
-  bench.clock.advance(150);
+  fixture.clock.advance(150);
   expect(db.has("a")).toBe(false);
-  bench.clock.advance(1000);
+  fixture.clock.advance(1000);
   await db.sync();
-  bench.clock.jumpWall(-100_000);
-  bench.cutPower();
-  const again = await bench.open();
+  fixture.clock.jumpWall(-100_000);
+  fixture.cutPower();
+  const again = await fixture.open();
   expect(again.has("a")).toBe(false);
   await again.close();
 });
 
 test("a merge drops expired keys, and an older value beneath does not come back", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { dataFileMaxBytes: 512, autoMerge: false };
-  const db = await bench.open(options);
+  const db = await fixture.open(options);
   await db.put("a", "old and for ever");
   for (let index = 0; index < 20; index++) await db.put(`fill-${index}`, "x".repeat(40));
   await db.put("a", "short-lived", { ttlMs: 100 });
   for (let index = 0; index < 20; index++) await db.put(`fill-${index}`, "y".repeat(40));
-  bench.clock.advance(200);
+  fixture.clock.advance(200);
   await db.merge();
   expect(db.stats().keys).toBe(20);
   expect(db.has("a")).toBe(false);
   await db.close();
-  bench.clock.jumpWall(-100_000);
-  const again = await bench.open(options);
+  fixture.clock.jumpWall(-100_000);
+  const again = await fixture.open(options);
   expect(again.has("a")).toBe(false);
   await again.close();
 });
 
 test("expiry holds for many keys at once, scans of every kind, and copies of the store, whatever their clock", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ valueCacheBytes: 100_000 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ valueCacheBytes: 100_000 });
   await db.batch([
     { type: "put", key: "a", value: "1", ttlMs: 100 },
     { type: "put", key: "b", value: "2" },
     { type: "put", key: "c", value: "3", ttlMs: 100 },
   ]);
   expect((await db.getMany(["a", "b", "c"])).map(text)).toEqual(["1", "2", "3"]);
-  bench.clock.advance(100);
+  fixture.clock.advance(100);
   expect((await db.getMany(["a", "b", "c"])).map(text)).toEqual([undefined, "2", undefined]);
   expect(await db.get("a")).toBeUndefined();
   expect(await db.getEntry("c")).toBeUndefined();
@@ -98,8 +98,8 @@ test("expiry holds for many keys at once, scans of every kind, and copies of the
   await db.checkpoint("/data/copy");
   const stream = await collect(db.backup());
   await db.close();
-  bench.clock.jumpWall(-100_000);
-  const ports = { fileSystem: bench.fileSystem, clock: bench.clock };
+  fixture.clock.jumpWall(-100_000);
+  const ports = { fileSystem: fixture.fileSystem, clock: fixture.clock };
   await restore(stream, "/data/restored", { ports });
   for (const directory of [DIRECTORY, "/data/copy", "/data/restored"]) {
     const copy = await Bitcask.open(directory, { ports });

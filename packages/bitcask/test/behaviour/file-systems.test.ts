@@ -6,25 +6,25 @@ import { describe, expect, test } from "vitest";
 import { writeNewFile } from "../../src/cli/new-file.js";
 import { Bitcask, type BitcaskEvent, repair, restore, verify } from "../../src/index.js";
 import { type MemoryFileSystemOptions } from "../../src/testing/index.js";
-import { Bench, DIRECTORY, text } from "./bench-store.js";
+import { DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 const SMALL_FILES = { dataFileMaxBytes: 1000, autoMerge: false };
 
 /** Everything that names, moves, copies or removes files. */
-async function useAll(bench: Bench): Promise<BitcaskEvent[]> {
+async function useAll(fixture: StoreFixture): Promise<BitcaskEvent[]> {
   const events: BitcaskEvent[] = [];
   const onEvent = (event: BitcaskEvent) => void events.push(event);
   const options = { ...SMALL_FILES, minImagedKeys: 0, onEvent };
-  const db = await bench.open(options);
+  const db = await fixture.open(options);
   for (let n = 0; n < 30; n += 1) await db.put(`key-${n % 10}`, `${n}`.repeat(50));
   await db.merge();
   await db.checkpoint("/data/copy");
   await db.close();
-  const again = await bench.open(options);
+  const again = await fixture.open(options);
   await again.merge({ all: true });
   await again.close();
-  const ports = { fileSystem: bench.fileSystem };
-  const copy = await bench.open({ readOnly: true });
+  const ports = { fileSystem: fixture.fileSystem };
+  const copy = await fixture.open({ readOnly: true });
   await restore(copy.backup(), "/data/restored", { ports });
   for (const directory of [DIRECTORY, "/data/copy", "/data/restored"]) {
     expect(await verify(directory, { ports })).toMatchObject({ ok: true });
@@ -40,7 +40,7 @@ const DISKS: Record<string, MemoryFileSystemOptions> = {
 
 describe("a store and its copies work", () => {
   test.each(Object.entries(DISKS))("on %s", async (_, disk) => {
-    expect(await useAll(new Bench(undefined, disk))).not.toContainEqual(
+    expect(await useAll(new StoreFixture(undefined, disk))).not.toContainEqual(
       expect.objectContaining({ type: "names-not-durable" }),
     );
   });
@@ -48,20 +48,22 @@ describe("a store and its copies work", () => {
   test.each(["EPERM", "ENOSYS", "ENOTSUP", "EMLINK", "EXDEV"])(
     "where hard links of data end with %s: they are copied",
     async (code) => {
-      const bench = new Bench();
+      const fixture = new StoreFixture();
       const fault = { type: "error", code } as const;
       const times = Number.POSITIVE_INFINITY;
-      bench.fileSystem.faults.add({ kind: "link", path: /\.(data|hint)$/, fault, times });
-      await useAll(bench);
+      fixture.fileSystem.faults.add({ kind: "link", path: /\.(data|hint)$/, fault, times });
+      await useAll(fixture);
     },
   );
 
   test.each(["EINVAL", "EPERM", "ENOTSUP", "EISDIR", "EACCES"])(
     "where syncing a directory answers %s, which is told once per opening",
     async (code) => {
-      const events = await useAll(new Bench(undefined, { refuses: { "sync-directory": code } }));
-      const told = events.filter(({ type }) => type === "names-not-durable");
-      expect(told).toEqual([
+      const events = await useAll(
+        new StoreFixture(undefined, { refuses: { "sync-directory": code } }),
+      );
+      const reported = events.filter(({ type }) => type === "names-not-durable");
+      expect(reported).toEqual([
         { type: "names-not-durable", directory: DIRECTORY },
         { type: "names-not-durable", directory: DIRECTORY },
       ]);
@@ -70,11 +72,11 @@ describe("a store and its copies work", () => {
 });
 
 test("a directory whose sync fails stops the store: that is no lack, but a failure", async () => {
-  const bench = new Bench();
-  const db = await bench.open(SMALL_FILES);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(SMALL_FILES);
   await db.put("a", "1");
   const fault = { type: "error", code: "EIO" } as const;
-  bench.fileSystem.faults.add({ kind: "sync-directory", fault });
+  fixture.fileSystem.faults.add({ kind: "sync-directory", fault });
   await expect(db.merge({ all: true })).rejects.toMatchObject({
     code: "BITCASK_SYNC_FAILED",
   });
@@ -82,36 +84,36 @@ test("a directory whose sync fails stops the store: that is no lack, but a failu
 });
 
 test("a removed file that an NFS client keeps under a name of its own does not come back by repair", async () => {
-  const bench = new Bench();
-  const db = await bench.open(SMALL_FILES);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(SMALL_FILES);
   await db.put("deleted", "1");
   await db.put("kept", "1");
-  const removed = await bench.read("0000000001.data");
+  const removed = await fixture.read("0000000001.data");
   await db.delete("deleted");
   await db.merge();
   await db.close();
-  await bench.write(".nfs00000000018b4b9f00000001", removed);
-  await bench.fileSystem.unlink(bench.path("manifest"));
-  const { fileSystem } = bench;
+  await fixture.write(".nfs00000000018b4b9f00000001", removed);
+  await fixture.fileSystem.unlink(fixture.path("manifest"));
+  const { fileSystem } = fixture;
   await repair(DIRECTORY, { ports: { fileSystem } });
-  const again = await bench.open(SMALL_FILES);
+  const again = await fixture.open(SMALL_FILES);
   expect([again.has("deleted"), again.has("kept")]).toEqual([false, true]);
   await again.close();
 });
 
 test("a reader that keeps a merged file open does not keep the store from being opened", async () => {
-  const bench = new Bench(undefined, { keepsOpenFiles: true });
-  const db = await bench.open(SMALL_FILES);
+  const fixture = new StoreFixture(undefined, { keepsOpenFiles: true });
+  const db = await fixture.open(SMALL_FILES);
   for (let n = 0; n < 30; n += 1) await db.put("key", "x".repeat(100));
-  const reader = await bench.open({ readOnly: true });
+  const reader = await fixture.open({ readOnly: true });
   await db.merge();
   await db.close();
-  const again = await bench.open(SMALL_FILES);
+  const again = await fixture.open(SMALL_FILES);
   expect(text(again.getSync("key"))).toBe("x".repeat(100));
   await again.close();
   await reader.close();
-  await (await bench.open(SMALL_FILES)).close();
-  expect(bench.names().filter((name) => name.endsWith(".data")).length).toBeLessThan(3);
+  await (await fixture.open(SMALL_FILES)).close();
+  expect(fixture.names().filter((name) => name.endsWith(".data")).length).toBeLessThan(3);
 });
 
 const LEFT_BY_SYSTEMS = [

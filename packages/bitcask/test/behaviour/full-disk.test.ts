@@ -1,10 +1,10 @@
 /** A disk that is full, by the store itself or by others, and what its owner can still do there. */
 
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { describe, expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import type { MemoryFileSystemOptions } from "../../src/testing/index.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 const FULL = { code: "BITCASK_DISK_FULL", outcome: "not-applied" };
 
@@ -14,8 +14,8 @@ const KINDS: Record<string, MemoryFileSystemOptions> = {
 };
 
 /** Leaves no byte. */
-function fill(bench: Bench): void {
-  bench.fileSystem.capacityBytes = bench.fileSystem.snapshot().usedBytes();
+function fill(fixture: StoreFixture): void {
+  fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes();
 }
 
 async function canPut(db: Bitcask, key: string): Promise<boolean> {
@@ -30,26 +30,26 @@ async function canPut(db: Bitcask, key: string): Promise<boolean> {
 
 describe.each(Object.entries(KINDS))("with a %s", (_, kind) => {
   test("a small store is opened, read, deleted from, merged and closed", async () => {
-    const bench = new Bench(undefined, kind);
-    const db = await bench.open();
+    const fixture = new StoreFixture(undefined, kind);
+    const db = await fixture.open();
     for (let n = 0; n < 10; n += 1) await db.put(`key-${n}`, `${n}`);
     await db.close();
-    fill(bench);
-    const full = await bench.open();
+    fill(fixture);
+    const full = await fixture.open();
     expect(text(full.getSync("key-1"))).toBe("1");
     await expect(full.put("more", new Uint8Array(100_000))).rejects.toMatchObject(FULL);
     expect(await full.delete("key-1")).toBe(true);
     await full.merge();
     await full.close();
-    const again = await bench.open();
+    const again = await fixture.open();
     expect([again.has("key-1"), text(again.getSync("key-2"))]).toEqual([false, "2"]);
     await again.close();
   });
 
   test("deleting makes room for new values, without a call to merge", async () => {
-    const bench = new Bench(undefined, kind);
-    bench.fileSystem.capacityBytes = 4 * 1024 * 1024;
-    const db = await bench.open();
+    const fixture = new StoreFixture(undefined, kind);
+    fixture.fileSystem.capacityBytes = 4 * 1024 * 1024;
+    const db = await fixture.open();
     let count = 0;
     while (await canPut(db, `key-${count}`)) count += 1;
     expect(count).toBeGreaterThan(150);
@@ -57,30 +57,30 @@ describe.each(Object.entries(KINDS))("with a %s", (_, kind) => {
     const more = Math.floor(count / 4);
     for (let n = 0; n < more; n += 1) {
       while (!(await canPut(db, `more-${n}`))) {
-        bench.clock.advance(50);
-        for (let turn = 0; turn < 20; turn += 1) await turnOfEventLoop();
+        fixture.clock.advance(50);
+        for (let turn = 0; turn < 20; turn += 1) await yieldToEventLoop();
       }
     }
     await db.close();
-    const again = await bench.open();
+    const again = await fixture.open();
     expect(again.stats().keys).toBe(Math.floor(count / 2) + more);
     await again.close();
   });
 });
 
 test("a store of an earlier release, which kept no space, needs room for its lock only, and says so", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1");
   await db.close();
-  await bench.fileSystem.unlink(bench.path("spare"));
-  fill(bench);
-  await expect(bench.open()).rejects.toMatchObject({
+  await fixture.fileSystem.unlink(fixture.path("spare"));
+  fill(fixture);
+  await expect(fixture.open()).rejects.toMatchObject({
     code: "BITCASK_DISK_FULL",
     message: expect.stringMatching(/64 KiB.*openReadOnly/),
   });
-  bench.fileSystem.capacityBytes += 250;
-  const again = await bench.open();
+  fixture.fileSystem.capacityBytes += 250;
+  const again = await fixture.open();
   expect(text(again.getSync("a"))).toBe("1");
   await again.close();
 });
@@ -89,38 +89,38 @@ test.each([
   ["write", "ENOSPC"],
   ["sync", "EDQUOT"],
 ] as const)("a lock that finds no room at its %s leaves nothing", async (kind, code) => {
-  const bench = new Bench();
-  await (await bench.open()).close();
-  const names = bench.names();
+  const fixture = new StoreFixture();
+  await (await fixture.open()).close();
+  const names = fixture.names();
   const times = Number.POSITIVE_INFINITY;
-  bench.fileSystem.faults.add({ kind, path: /lock/, fault: { type: "error", code }, times });
-  await expect(bench.open()).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
-  expect(names).toEqual(expect.arrayContaining(bench.names()));
+  fixture.fileSystem.faults.add({ kind, path: /lock/, fault: { type: "error", code }, times });
+  await expect(fixture.open()).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+  expect(names).toEqual(expect.arrayContaining(fixture.names()));
 });
 
 test("the owner is killed, and others take all space: what is deleted then makes room again", async () => {
-  const bench = new Bench();
-  const killed = await bench.open();
+  const fixture = new StoreFixture();
+  const killed = await fixture.open();
   for (let n = 0; n < 100; n += 1) await killed.put(`key-${n}`, new Uint8Array(20_000));
-  bench.kill();
-  fill(bench);
-  const db = await bench.open();
+  fixture.kill();
+  fill(fixture);
+  const db = await fixture.open();
   expect(db.stats().keys).toBe(100);
   await expect(db.put("more", new Uint8Array(4_000_000))).rejects.toMatchObject(FULL);
   for (const key of [...db.keysSync()]) expect(await db.delete(key)).toBe(true);
   await db.merge();
   for (let n = 0; n < 50; n += 1) await db.put(`new-${n}`, new Uint8Array(20_000));
   await db.close();
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.stats().keys).toBe(50);
   await again.close();
 });
 
 test("deletions ahead of a refused write are done, those behind it are not", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   for (let n = 0; n < 4; n += 1) await db.put(`key-${n}`, "x");
-  fill(bench);
+  fill(fixture);
   const calls = [
     db.delete("key-0"),
     db.delete("key-1"),
@@ -139,28 +139,28 @@ test("deletions ahead of a refused write are done, those behind it are not", asy
 });
 
 test("a share that finds no room only when it syncs refuses the write, and the store goes on", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1");
   const fault = { type: "error", code: "EDQUOT" } as const;
-  bench.fileSystem.faults.add({ kind: "sync", path: /\.data$/, fault });
+  fixture.fileSystem.faults.add({ kind: "sync", path: /\.data$/, fault });
   await expect(db.put("b", "2")).rejects.toMatchObject(FULL);
   await db.put("c", "3");
   expect([db.has("a"), db.has("b"), db.has("c")]).toEqual([true, false, true]);
-  bench.cutPower();
-  const again = await bench.open();
+  fixture.cutPower();
+  const again = await fixture.open();
   expect([again.has("a"), again.has("b"), again.has("c")]).toEqual([true, false, true]);
   await again.close();
 });
 
 test("where files may not grow further, the next one is begun", async () => {
-  const bench = new Bench(undefined, { maxFileBytes: 100_000 });
-  const db = await bench.open();
+  const fixture = new StoreFixture(undefined, { maxFileBytes: 100_000 });
+  const db = await fixture.open();
   for (let n = 0; n < 20; n += 1) await db.put(`key-${n}`, new Uint8Array(20_000));
   expect(db.stats().files.length).toBeGreaterThan(3);
   await expect(db.put("large", new Uint8Array(200_000))).rejects.toMatchObject(FULL);
   await db.close();
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.stats().keys).toBe(20);
   await again.close();
 });

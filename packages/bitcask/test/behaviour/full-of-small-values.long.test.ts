@@ -1,9 +1,9 @@
 /** A disk that the store has filled with values so small that their deletions need more than is kept. */
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const ORDERS = {
   "in the order of their writing": (n: number) => n,
@@ -21,12 +21,12 @@ async function isDone(write: Promise<unknown>): Promise<boolean> {
 }
 
 async function filled(
-  bench: Bench,
+  fixture: StoreFixture,
   place: (n: number) => number,
   index?: "memory" | "disk",
 ): Promise<Bitcask> {
-  bench.fileSystem.capacityBytes = 4 * 1024 * 1024;
-  const db = await bench.open({ sync: "never", index });
+  fixture.fileSystem.capacityBytes = 4 * 1024 * 1024;
+  const db = await fixture.open({ sync: "never", index });
   let count = 0;
   const put = () => {
     const key = `${place(count++)}`.padStart(1000, "0");
@@ -37,12 +37,12 @@ async function filled(
 }
 
 test.each(Object.entries(ORDERS))("clear() removes keys that lie %s", async (_, place) => {
-  const bench = new Bench();
-  const db = await filled(bench, place);
+  const fixture = new StoreFixture();
+  const db = await filled(fixture, place);
   await new KeyvBitcask(db).clear();
   await db.put("new", new Uint8Array(3 * 1024 * 1024));
   await db.close();
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.stats().keys).toBe(1);
   await again.close();
 });
@@ -50,7 +50,7 @@ test.each(Object.entries(ORDERS))("clear() removes keys that lie %s", async (_, 
 test.each(Object.entries(ORDERS))(
   "deletions of keys %s leave room for the merge that lets them go on",
   async (_, place) => {
-    const db = await filled(new Bench(), place);
+    const db = await filled(new StoreFixture(), place);
     for (const key of db.keysSync()) {
       if (await isDone(db.delete(key))) continue;
       await db.merge();
@@ -62,9 +62,9 @@ test.each(Object.entries(ORDERS))(
 );
 
 test("puts beside a merge do not take the space that it has borrowed", async () => {
-  const bench = new Bench();
-  const db = await filled(bench, ORDERS["all over the files"]);
-  const spareBytes = () => bench.fileSystem.contents(bench.path("spare")).length;
+  const fixture = new StoreFixture();
+  const db = await filled(fixture, ORDERS["all over the files"]);
+  const spareBytes = () => fixture.fileSystem.contents(fixture.path("spare")).length;
   const before = spareBytes();
   for (const key of db.keysSync({ limit: 3 })) await db.delete(key);
   const merge = { hasEnded: false };
@@ -73,7 +73,7 @@ test("puts beside a merge do not take the space that it has borrowed", async () 
   });
   for (let n = 0; !merge.hasEnded; n += 1) {
     await isDone(db.put(`more-${n}`, new Uint8Array(20_000)));
-    if (n % 50 === 0) await turnOfEventLoop();
+    if (n % 50 === 0) await yieldToEventLoop();
   }
   await merged;
   expect(spareBytes()).toBeGreaterThan(0.9 * before);
@@ -93,7 +93,7 @@ test.each([
 ] as const)(
   "%s empties a full disk with a %s index; puts go on: %s",
   async (how, index, hasWriter) => {
-    const db = await filled(new Bench(), ORDERS["all over the files"], index);
+    const db = await filled(new StoreFixture(), ORDERS["all over the files"], index);
     const state = { isWriting: hasWriter };
     const writer = (async () => {
       for (let count = 0, alone = 0; state.isWriting; count++) {
@@ -101,7 +101,7 @@ test.each([
         alone = db.stats().writes.queuedWrites > 1 ? 0 : alone + 1;
         await put;
         // The simulated disk refuses a write without a turn of the event loop, which merges need.
-        if (alone > 3) await turnOfEventLoop();
+        if (alone > 3) await yieldToEventLoop();
       }
     })();
     await CLEARS[how](db).finally(() => {

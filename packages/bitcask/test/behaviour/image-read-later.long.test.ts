@@ -1,14 +1,14 @@
 /** Tables that stay in the image until they are needed. */
-import { setImmediate as turnOfEventLoop } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import { type Bench, text } from "./bench-store.js";
 import { IMAGE, keyOf, onOwnDisk, options, shown } from "./imaged-store.js";
+import { type StoreFixture, text } from "./store-fixture.js";
 
 /** Counts reads of the image from now on, and their bytes. */
-function imageReads(bench: Bench): { count: number; bytes: number } {
+function imageReads(fixture: StoreFixture): { count: number; bytes: number } {
   const reads = { count: 0, bytes: 0 };
-  bench.fileSystem.onOperation = ({ kind, path, length }) => {
+  fixture.fileSystem.onOperation = ({ kind, path, length }) => {
     if (kind !== "read" || !path.endsWith(IMAGE)) return;
     reads.count += 1;
     reads.bytes += length ?? 0;
@@ -18,7 +18,7 @@ function imageReads(bench: Bench): { count: number; bytes: number } {
 
 /** Lets the background come to its end: far more turns than the image has blocks. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 200; turn += 1) await turnOfEventLoop();
+  for (let turn = 0; turn < 200; turn += 1) await yieldToEventLoop();
 }
 
 /** Reads keys until one cannot be read. @returns the error */
@@ -34,9 +34,9 @@ function firstFailure(db: Bitcask): unknown {
 }
 
 test("a lookup reads the pieces of the index that it needs, once", async () => {
-  const { bench } = await onOwnDisk();
-  const db = await bench.open(options);
-  const reads = imageReads(bench);
+  const { fixture } = await onOwnDisk();
+  const db = await fixture.open(options);
+  const reads = imageReads(fixture);
   expect(text(db.getSync(keyOf(1)))).toBe("later 1");
   expect(reads.count).toBeGreaterThan(0);
   expect(reads.count).toBeLessThanOrEqual(3);
@@ -50,9 +50,9 @@ test("a lookup reads the pieces of the index that it needs, once", async () => {
 });
 
 test("a lookup of a long key reads no more than the pieces with its record and its end", async () => {
-  const { bench } = await onOwnDisk();
-  const db = await bench.open(options);
-  const reads = imageReads(bench);
+  const { fixture } = await onOwnDisk();
+  const db = await fixture.open(options);
+  const reads = imageReads(fixture);
   expect(text(db.getSync(keyOf(5)))).toBe("later 5");
   // A segment of the hash table, 128 records, and the end of the key, which may lie across two pieces.
   expect(reads.bytes).toBeGreaterThan(65_536 + 4096);
@@ -61,18 +61,18 @@ test("a lookup of a long key reads no more than the pieces with its record and i
 });
 
 test("after the first write the rest is read and the image let go, while calls go on", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const db = await bench.open(options);
-  const before = bench.fileSystem.openHandleCount;
+  const { fixture, seen } = await onOwnDisk();
+  const db = await fixture.open(options);
+  const before = fixture.fileSystem.openHandleCount;
   await db.put(keyOf(1), "later 1");
-  const reads = imageReads(bench);
+  const reads = imageReads(fixture);
   for (let index = 1; index < 400; index += 7) {
     await db.put(`meanwhile ${index}`, "1");
     expect(await db.delete(`meanwhile ${index}`)).toBe(true);
   }
   await settle();
   expect(reads.count).toBeGreaterThan(0);
-  expect(bench.fileSystem.openHandleCount).toBe(before - 1);
+  expect(fixture.fileSystem.openHandleCount).toBe(before - 1);
   const { entries } = shown(db) as { entries: unknown };
   expect(entries).toEqual((seen as { entries: unknown }).entries);
   await db.close();
@@ -80,12 +80,12 @@ test("after the first write the rest is read and the image let go, while calls g
 
 test("a store closed at once after its first write has lost nothing", async () => {
   for (const indexImage of [true, false]) {
-    const { bench, seen } = await onOwnDisk();
-    const db = await bench.open({ ...options, indexImage });
+    const { fixture, seen } = await onOwnDisk();
+    const db = await fixture.open({ ...options, indexImage });
     await db.put("one more", "1");
     await db.close();
-    expect(bench.fileSystem.openHandleCount).toBe(0);
-    const again = await bench.open(options);
+    expect(fixture.fileSystem.openHandleCount).toBe(0);
+    const again = await fixture.open(options);
     expect(again.stats().keys).toBe((seen as { keys: number }).keys + 1);
     await again.delete("one more");
     const { entries } = shown(again) as { entries: unknown };
@@ -96,30 +96,30 @@ test("a store closed at once after its first write has lost nothing", async () =
 
 test("an image that rots while the store is open stops it; opened again, nothing is lost", async () => {
   for (const readOnly of [false, true]) {
-    const { bench, seen } = await onOwnDisk();
-    const db = await bench.open({ ...options, readOnly });
-    const { length } = await bench.read(IMAGE);
+    const { fixture, seen } = await onOwnDisk();
+    const db = await fixture.open({ ...options, readOnly });
+    const { length } = await fixture.read(IMAGE);
     for (let offset = 64; offset < length; offset += 4000) {
-      bench.fileSystem.flipBit(bench.path(IMAGE), offset, 3);
+      fixture.fileSystem.flipBit(fixture.path(IMAGE), offset, 3);
     }
-    const failure = { code: "BITCASK_CORRUPT", file: bench.path(IMAGE) };
+    const failure = { code: "BITCASK_CORRUPT", file: fixture.path(IMAGE) };
     expect(firstFailure(db)).toMatchObject(failure);
     // It stays so, also for keys whose part of the index was read before.
     expect(() => db.getSync(keyOf(1))).toThrow(expect.objectContaining(failure));
     if (!readOnly) await expect(db.put("a", "1")).rejects.toMatchObject(failure);
     await db.close().catch(() => undefined);
-    expect(bench.fileSystem.openHandleCount).toBe(0);
-    const again = await bench.open(options);
+    expect(fixture.fileSystem.openHandleCount).toBe(0);
+    const again = await fixture.open(options);
     expect(shown(again)).toEqual(seen);
     await again.close();
   }
 });
 
 test("a disk that fails in the background stops the store before anything wrong is seen", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const db = await bench.open(options);
+  const { fixture, seen } = await onOwnDisk();
+  const db = await fixture.open(options);
   await db.put(keyOf(1), "later 1");
-  bench.fileSystem.faults.add({
+  fixture.fileSystem.faults.add({
     kind: "read",
     path: /image$/,
     fault: { type: "error", code: "EIO" },
@@ -127,16 +127,16 @@ test("a disk that fails in the background stops the store before anything wrong 
   await settle();
   expect(() => db.getSync(keyOf(2))).toThrow(expect.objectContaining({ code: "BITCASK_CORRUPT" }));
   await db.close().catch(() => undefined);
-  const again = await bench.open(options);
+  const again = await fixture.open(options);
   const { entries } = shown(again) as { entries: unknown };
   expect(entries).toEqual((seen as { entries: unknown }).entries);
   await again.close();
 });
 
 test("a scan of a store that was just opened reads what it comes to, not the whole index", async () => {
-  const { bench } = await onOwnDisk();
-  const db = await bench.open(options);
-  const reads = imageReads(bench);
+  const { fixture } = await onOwnDisk();
+  const db = await fixture.open(options);
+  const reads = imageReads(fixture);
   expect([...db.keysSync({ gte: "key-1", limit: 3 })]).toHaveLength(3);
   const { count } = reads;
   expect(count).toBeGreaterThan(0);

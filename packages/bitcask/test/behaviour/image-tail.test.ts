@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 const IMAGE = "keydir.image";
 const OPTIONS: InternalOptions = { minImagedKeys: 0, autoMerge: false };
@@ -23,12 +23,12 @@ function putMany(db: Bitcask, count: number, value: string): Promise<unknown> {
 
 /** An open store with an image of 100 keys, and six records after it. */
 async function withTail(options = OPTIONS) {
-  const bench = new Bench();
-  const first = await bench.open(options);
+  const fixture = new StoreFixture();
+  const first = await fixture.open(options);
   await putMany(first, 100, "old");
   await first.close();
-  const image = await bench.read(IMAGE);
-  const db = await bench.open(options);
+  const image = await fixture.read(IMAGE);
+  const db = await fixture.open(options);
   await db.batch([
     { type: "put", key: "k1", value: "batched" },
     { type: "delete", key: "k2" },
@@ -37,7 +37,7 @@ async function withTail(options = OPTIONS) {
   await db.put("k2", "x".repeat(2000));
   await db.put("fresh", "1", { ttlMs: 60_000 });
   await db.put("k3", "new");
-  return { bench, db, image, seen: shown(db) };
+  return { fixture, db, image, seen: shown(db) };
 }
 
 test.each([
@@ -47,25 +47,25 @@ test.each([
 ])("a few writes are replayed after a close, a kill or a power cut: %s", async (_, more) => {
   for (const end of ["close", "kill", "cutPower"] as const) {
     const options = { ...OPTIONS, ...more };
-    const { bench, db, image, seen } = await withTail(options);
+    const { fixture, db, image, seen } = await withTail(options);
     if (end === "close") await db.close();
-    else bench[end]();
+    else fixture[end]();
     // An image is not synced. This is the power cut that it survives.
-    if (end === "cutPower") await bench.write(IMAGE, image);
+    if (end === "cutPower") await fixture.write(IMAGE, image);
     for (const readOnly of [true, false, false]) {
-      await using again = await bench.open({ ...options, readOnly });
+      await using again = await fixture.open({ ...options, readOnly });
       expect(again.stats().open).toMatchObject({ recordsScanned: 6, hintEntriesLoaded: 100 });
       expect(shown(again)).toEqual(seen);
     }
-    expect((await bench.read(IMAGE)).equals(image)).toBe(true);
+    expect((await fixture.read(IMAGE)).equals(image)).toBe(true);
   }
 });
 
 test("writes add up over openings until the image is written again", async () => {
-  const { bench, db } = await withTail();
+  const { fixture, db } = await withTail();
   await db.close();
   for (const replayed of [6, 36, 0, 30]) {
-    await using again = await bench.open(OPTIONS);
+    await using again = await fixture.open(OPTIONS);
     expect(again.stats().open.recordsScanned).toBe(replayed);
     await putMany(again, 30, "newer");
   }
@@ -76,23 +76,24 @@ test.each([
   ["many records", (db: Bitcask) => putMany(db, 100, "newer"), true],
   ["many bytes", (db: Bitcask) => db.put("large", "x".repeat(1024 * 1024)), true],
 ])("after %s, an image is used if one of its files is left", async (_, change, isUsed) => {
-  const { bench, db, image } = await withTail();
+  const { fixture, db, image } = await withTail();
   await change(db);
   const seen = shown(db);
-  bench.kill();
-  await bench.write(IMAGE, image);
-  await using again = await bench.open(OPTIONS);
+  fixture.kill();
+  await fixture.write(IMAGE, image);
+  await using again = await fixture.open(OPTIONS);
   expect(shown(again)).toEqual(seen);
-  expect(bench.names().includes(IMAGE)).toBe(isUsed);
+  expect(fixture.names().includes(IMAGE)).toBe(isUsed);
 });
 
 test("an image that fails while records are replayed only costs time", async () => {
-  const { bench, db, seen } = await withTail();
+  const { fixture, db, seen } = await withTail();
   await db.close();
   const fault = { type: "error", code: "EIO" } as const;
-  await using again = await bench.open({
+  await using again = await fixture.open({
     ...OPTIONS,
-    onOpenProgress: () => void bench.fileSystem.faults.add({ kind: "read", path: /image$/, fault }),
+    onOpenProgress: () =>
+      void fixture.fileSystem.faults.add({ kind: "read", path: /image$/, fault }),
   });
   expect(again.stats().open.ignoredHints[0]?.reason).toMatch(/second time/);
   expect(shown(again)).toEqual(seen);

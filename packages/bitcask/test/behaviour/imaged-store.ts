@@ -1,6 +1,6 @@
 /** A closed store with an image of its index, for tests of what becomes of it. */
 import type { BatchOperation, Bitcask, BitcaskOptions } from "../../src/index.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 export const IMAGE = "keydir.image";
 const KEYS = 18_000;
@@ -41,13 +41,13 @@ export function shown(db: Bitcask): unknown {
 }
 
 export async function closedStore(more: BitcaskOptions = {}) {
-  const bench = new Bench();
-  const db = await bench.open({ ...options, ...more });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ ...options, ...more });
   await fill(db);
   const seen = more.ordered === false ? undefined : shown(db);
   const active = db.stats().files.find(({ isActive }) => isActive)?.id;
   await db.close();
-  return { source: bench.fileSystem, seen, active };
+  return { source: fixture.fileSystem, seen, active };
 }
 
 /** The same store for all tests, on a disk for each of them. */
@@ -55,5 +55,5 @@ const shared = closedStore();
 
 export async function onOwnDisk() {
   const { source, seen, active } = await shared;
-  return { bench: new Bench(source.snapshot()), seen, active };
+  return { fixture: new StoreFixture(source.snapshot()), seen, active };
 }

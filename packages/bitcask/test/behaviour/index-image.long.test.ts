@@ -1,5 +1,5 @@
 /** The image of the index that closing leaves, so that the next open need not build it. */
-import { setImmediate as turnOfEventLoop } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { decodeManifest } from "../../src/files/format/manifest.js";
@@ -7,18 +7,18 @@ import { HashIndex } from "../../src/index/tables/hash-index.js";
 import type { BatchOperation, Bitcask } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { type OperationKind, SeededRandom } from "../../src/testing/index.js";
-import { Bench, text } from "./bench-store.js";
 import { closedStore, IMAGE, keyOf, onOwnDisk, options, shown } from "./imaged-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 test("a store that was closed shows the same again, reads no hint and no record, and goes on", async () => {
-  const { bench, seen } = await onOwnDisk();
-  expect(bench.names()).toContain(IMAGE);
+  const { fixture, seen } = await onOwnDisk();
+  expect(fixture.names()).toContain(IMAGE);
   const reads: string[] = [];
-  bench.fileSystem.onOperation = ({ kind, path }) => {
+  fixture.fileSystem.onOperation = ({ kind, path }) => {
     if (kind === "open" && path.endsWith(".hint")) reads.push(path);
   };
   const progress: number[] = [];
-  const again = await bench.open({
+  const again = await fixture.open({
     ...options,
     onOpenProgress: ({ loadedBytes, totalBytes }) => progress.push(loadedBytes / totalBytes),
   });
@@ -31,17 +31,17 @@ test("a store that was closed shows the same again, reads no hint and no record,
   expect(progress.at(-1)).toBe(1);
   expect([...progress].sort((a, b) => a - b)).toEqual(progress);
   expect(shown(again)).toEqual(seen);
-  expect(bench.names()).toContain(IMAGE);
+  expect(fixture.names()).toContain(IMAGE);
   await again.put(keyOf(7), "changed");
   // It stays for the case of a crash.
-  await turnOfEventLoop();
-  expect(bench.names()).toContain(IMAGE);
+  await yieldToEventLoop();
+  expect(fixture.names()).toContain(IMAGE);
   await again.put("a fresh key", "1");
   await again.delete(keyOf(8));
   await again.merge();
   const later = shown(again);
   await again.close();
-  const third = await bench.open(options);
+  const third = await fixture.open(options);
   expect(third.stats().open.recordsScanned).toBe(0);
   expect(shown(third)).toEqual(later);
   expect(text(third.getSync(keyOf(7)))).toBe("changed");
@@ -49,23 +49,23 @@ test("a store that was closed shows the same again, reads no hint and no record,
 });
 
 test("a reader uses the image, and leaves it", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const reader = await bench.open({ ...options, readOnly: true });
+  const { fixture, seen } = await onOwnDisk();
+  const reader = await fixture.open({ ...options, readOnly: true });
   expect(reader.stats().open).toMatchObject({ recordsScanned: 0, ignoredHints: [] });
   expect(shown(reader)).toEqual(seen);
   await reader.close();
-  expect(bench.names()).toContain(IMAGE);
+  expect(fixture.names()).toContain(IMAGE);
 });
 
 test("after a crash hints and records count, also beside an image of an earlier closing", async () => {
-  const { bench } = await onOwnDisk();
-  const image = await bench.read(IMAGE);
-  const db = await bench.open(options);
+  const { fixture } = await onOwnDisk();
+  const image = await fixture.read(IMAGE);
+  const db = await fixture.open(options);
   await db.put(keyOf(1), "after the image");
-  bench.kill();
+  fixture.kill();
   // As if its removal had been lost.
-  await bench.write(IMAGE, image);
-  const again = await bench.open(options);
+  await fixture.write(IMAGE, image);
+  const again = await fixture.open(options);
   expect(text(again.getSync(keyOf(1)))).toBe("after the image");
   // That is how a crash leaves it: no damage to be reported.
   expect(again.stats().open.ignoredHints).toEqual([]);
@@ -76,11 +76,11 @@ test("after a crash hints and records count, also beside an image of an earlier 
 });
 
 test("an image beside other files is not used, whatever its generation says", async () => {
-  const { bench, seen, active } = await onOwnDisk();
+  const { fixture, seen, active } = await onOwnDisk();
   const path = `${String(active).padStart(10, "0")}.data`;
-  const bytes = await bench.read(path);
-  await bench.write(path, Buffer.concat([bytes, Buffer.from("a torn tail")]));
-  const db = await bench.open(options);
+  const bytes = await fixture.read(path);
+  await fixture.write(path, Buffer.concat([bytes, Buffer.from("a torn tail")]));
+  const db = await fixture.open(options);
   expect(db.stats().open.ignoredHints).toMatchObject([
     { reason: "created for a different set of files" },
   ]);
@@ -90,13 +90,13 @@ test("an image beside other files is not used, whatever its generation says", as
 });
 
 test("an image that knows of bytes which the manifest does not is not used", async () => {
-  const { bench, seen, active } = await onOwnDisk();
+  const { fixture, seen, active } = await onOwnDisk();
   const path = `${String(active).padStart(10, "0")}.data`;
-  const bytes = await bench.read(path);
-  await bench.write(path, Buffer.concat([bytes, Buffer.alloc(26)]));
-  const image = await bench.read(IMAGE);
-  await bench.write(IMAGE, withFileSize(image, { from: bytes.length, to: bytes.length + 26 }));
-  const db = await bench.open(options);
+  const bytes = await fixture.read(path);
+  await fixture.write(path, Buffer.concat([bytes, Buffer.alloc(26)]));
+  const image = await fixture.read(IMAGE);
+  await fixture.write(IMAGE, withFileSize(image, { from: bytes.length, to: bytes.length + 26 }));
+  const db = await fixture.open(options);
   expect(db.stats().open.ignoredHints).toMatchObject([
     { reason: "created for a different set of files" },
   ]);
@@ -117,28 +117,28 @@ function withFileSize(image: Buffer, { from, to }: { from: number; to: number })
 }
 
 test("a store without a key can have an image, too", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const always: InternalOptions = { minImagedKeys: 0 };
-  const db = await bench.open(always);
+  const db = await fixture.open(always);
   await db.close();
-  expect(bench.names()).toContain(IMAGE);
-  const again = await bench.open(always);
+  expect(fixture.names()).toContain(IMAGE);
+  const again = await fixture.open(always);
   expect(again.stats().open).toMatchObject({ recordsScanned: 0, ignoredHints: [] });
   await again.put("first", "1");
   await again.close();
-  const later = await bench.open(always);
+  const later = await fixture.open(always);
   expect(text(later.getSync("first"))).toBe("1");
   await later.close();
 });
 
 test("nothing is written behind the clean end, however long its record takes", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const always: InternalOptions = { minImagedKeys: 0 };
-  const db = await bench.open(always);
+  const db = await fixture.open(always);
   await db.put("short-lived", "1", { ttlMs: 10 });
-  bench.clock.advance(20);
+  fixture.clock.advance(20);
   const delay = (kind: "write" | "create", path: RegExp, milliseconds: number): void => {
-    bench.fileSystem.faults.add({ kind, path, fault: { type: "delay", milliseconds } });
+    fixture.fileSystem.faults.add({ kind, path, fault: { type: "delay", milliseconds } });
   };
   delay("write", /data$/, 5);
   delay("create", /manifest/, 2000);
@@ -149,26 +149,26 @@ test("nothing is written behind the clean end, however long its record takes", a
     db.close(),
   ]);
   for (const milliseconds of [5, 0, 1500, 1000]) {
-    for (let turn = 0; turn < 20; turn += 1) await turnOfEventLoop();
-    bench.clock.advance(milliseconds);
+    for (let turn = 0; turn < 20; turn += 1) await yieldToEventLoop();
+    fixture.clock.advance(milliseconds);
   }
   await ended;
-  expect(bench.clock.timerCount).toBe(0);
-  const { files } = decodeManifest(await bench.read("manifest"), "manifest");
+  expect(fixture.clock.timerCount).toBe(0);
+  const { files } = decodeManifest(await fixture.read("manifest"), "manifest");
   for (const { id, durableBytes } of files) {
-    const data = await bench.read(`${String(id).padStart(10, "0")}.data`);
+    const data = await fixture.read(`${String(id).padStart(10, "0")}.data`);
     expect(data.length).toBe(durableBytes);
   }
-  expect(bench.names()).toContain(IMAGE);
-  const again = await bench.open(always);
+  expect(fixture.names()).toContain(IMAGE);
+  const again = await fixture.open(always);
   expect(again.stats().open).toMatchObject({ ignoredHints: [], tornTail: undefined });
   expect(again.has("short-lived")).toBe(false);
   await again.close();
 });
 
 test("damage anywhere in the image costs time and nothing else", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const image = await bench.read(IMAGE);
+  const { fixture, seen } = await onOwnDisk();
+  const image = await fixture.read(IMAGE);
   const random = new SeededRandom(3);
   const places = [0, 9, 13, 20, 33, 41, 49, 57, 61, 64, image.length - 1];
   for (let extra = 0; extra < 12; extra++) places.push(random.nextInt(image.length));
@@ -179,7 +179,7 @@ test("damage anywhere in the image costs time and nothing else", async () => {
   });
   const cut = [0, 63, 64, 5000, image.length - 1].map((size) => image.subarray(0, size));
   for (const bytes of [...damaged, ...cut]) {
-    const copy = new Bench(bench.fileSystem.snapshot());
+    const copy = new StoreFixture(fixture.fileSystem.snapshot());
     await copy.write(IMAGE, bytes);
     const db = await copy.open({ ...options, readOnly: true });
     expect(db.stats().open.ignoredHints).toHaveLength(1);
@@ -190,8 +190,13 @@ test("damage anywhere in the image costs time and nothing else", async () => {
 });
 
 test("an image or a hint that cannot be read keeps no store from opening", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const unreadable = (copy: Bench, kind: OperationKind, path: RegExp, skip: number): void => {
+  const { fixture, seen } = await onOwnDisk();
+  const unreadable = (
+    copy: StoreFixture,
+    kind: OperationKind,
+    path: RegExp,
+    skip: number,
+  ): void => {
     copy.fileSystem.faults.add({ kind, path, skip, fault: { type: "error", code: "EIO" } });
   };
   for (const name of [/image$/, /hint$/]) {
@@ -202,7 +207,7 @@ test("an image or a hint that cannot be read keeps no store from opening", async
       ["read", 0],
       ["read", name.source.startsWith("image") ? 3 : 1],
     ] as const) {
-      const copy = new Bench(bench.fileSystem.snapshot());
+      const copy = new StoreFixture(fixture.fileSystem.snapshot());
       if (name.source.startsWith("hint")) await copy.fileSystem.unlink(copy.path(IMAGE));
       unreadable(copy, kind, name, skip);
       const db = await copy.open(options);
@@ -217,12 +222,12 @@ test("an image or a hint that cannot be read keeps no store from opening", async
 });
 
 test("an image whose next piece cannot be read either is given up for its first fault", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const { faults } = bench.fileSystem;
+  const { fixture, seen } = await onOwnDisk();
+  const { faults } = fixture.fileSystem;
   const read = { kind: "read", path: /image$/ } as const;
   faults.add({ ...read, skip: 3, fault: { type: "flip-read", offset: 0, bit: 0 } });
   faults.add({ ...read, skip: 3, fault: { type: "error", code: "EIO" } });
-  const db = await bench.open(options);
+  const db = await fixture.open(options);
   expect(db.stats().open.ignoredHints).toMatchObject([{ reason: "block checksum mismatch" }]);
   expect(db.stats().keys).toBe((seen as { keys: number }).keys);
   expect(text(db.getSync(keyOf(1)))).toBe("later 1");
@@ -230,37 +235,37 @@ test("an image whose next piece cannot be read either is given up for its first 
 });
 
 test("without a descriptor for the image the store is refused, for its files need some as well", async () => {
-  const { bench } = await onOwnDisk();
-  bench.fileSystem.faults.add({
+  const { fixture } = await onOwnDisk();
+  fixture.fileSystem.faults.add({
     kind: "open",
     path: /image$/,
     fault: { type: "error", code: "EMFILE" },
   });
-  await expect(bench.open(options)).rejects.toMatchObject({ code: "BITCASK_TOO_MANY_FILES" });
+  await expect(fixture.open(options)).rejects.toMatchObject({ code: "BITCASK_TOO_MANY_FILES" });
 });
 
 test("an image that cannot be written keeps no store from closing, and leaves nothing behind", async () => {
   for (const skip of [0, 1, 3]) {
-    const { bench } = await onOwnDisk();
-    const db = await bench.open(options);
+    const { fixture } = await onOwnDisk();
+    const db = await fixture.open(options);
     await db.put(keyOf(1), "later 1");
-    bench.fileSystem.faults.add({
+    fixture.fileSystem.faults.add({
       kind: ["create", "write"],
       path: /image/,
       skip,
       fault: { type: "error", code: skip === 3 ? "EIO" : "ENOSPC" },
     });
     await db.close();
-    expect(bench.names().filter((name) => name.includes("image"))).toEqual([]);
-    const again = await bench.open(options);
+    expect(fixture.names().filter((name) => name.includes("image"))).toEqual([]);
+    const again = await fixture.open(options);
     expect(text(again.getSync(keyOf(1)))).toBe("later 1");
     await again.close();
   }
 });
 
 test("an index that cannot be put into the order of keys, half-way, costs the image and nothing else", async () => {
-  const { bench, seen } = await onOwnDisk();
-  const db = await bench.open(options);
+  const { fixture, seen } = await onOwnDisk();
+  const db = await fixture.open(options);
   await db.put(keyOf(1), "later 1");
   const renumbering = vi.spyOn(HashIndex.prototype, "renumber").mockImplementation(() => {
     throw new RangeError("Array buffer allocation failed");
@@ -268,8 +273,8 @@ test("an index that cannot be put into the order of keys, half-way, costs the im
   await db.close();
   expect(renumbering).toHaveBeenCalledOnce();
   renumbering.mockRestore();
-  expect(bench.names().filter((name) => name.includes("image"))).toEqual([]);
-  const again = await bench.open(options);
+  expect(fixture.names().filter((name) => name.includes("image"))).toEqual([]);
+  const again = await fixture.open(options);
   expect(again.stats().open.ignoredHints).toEqual([]);
   const { entries } = shown(again) as { entries: unknown };
   expect(entries).toEqual((seen as { entries: unknown }).entries);
@@ -277,17 +282,17 @@ test("an index that cannot be put into the order of keys, half-way, costs the im
 });
 
 test("none is written for a small store, without the option, or with the other kind of order used", async () => {
-  const small = new Bench();
+  const small = new StoreFixture();
   const db = await small.open(options);
   await db.put("a", "1");
   await db.close();
   expect(small.names()).not.toContain(IMAGE);
-  const { bench } = await onOwnDisk();
-  const without = await bench.open({ ...options, indexImage: false });
+  const { fixture } = await onOwnDisk();
+  const without = await fixture.open({ ...options, indexImage: false });
   await without.close();
-  expect(bench.names()).not.toContain(IMAGE);
+  expect(fixture.names()).not.toContain(IMAGE);
   const { source } = await closedStore({ ordered: false });
-  const ordered = await new Bench(source.snapshot()).open(options);
+  const ordered = await new StoreFixture(source.snapshot()).open(options);
   expect(ordered.stats().open.ignoredHints).toMatchObject([{ reason: /ordered/ }]);
   expect([...ordered.keysSync({ limit: 1 })].map(text)).toEqual([
     "a key that does not fit a record 00005",
@@ -296,7 +301,7 @@ test("none is written for a small store, without the option, or with the other k
 });
 
 test("an index that may not take so much memory is refused from its image, too", async () => {
-  const { bench: big } = await onOwnDisk();
+  const { fixture: big } = await onOwnDisk();
   const db = await big.open({ ...options, maxKeydirBytes: 64 * 1024 * 1024 });
   for (let from = 0; from < 150_000; from += 5000) {
     await db.batch(
@@ -322,15 +327,15 @@ async function putMany(db: Bitcask, count: number): Promise<void> {
 }
 
 test("an index that had many more keys leaves a small image", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const always: InternalOptions = { ...options, minImagedKeys: 0 };
-  const db = await bench.open(always);
+  const db = await fixture.open(always);
   await putMany(db, 150_000);
   const keys = [...db.keysSync()].slice(1000);
   await db.batch(keys.map((key): BatchOperation => ({ type: "delete", key })));
   await db.close();
-  expect((await bench.read(IMAGE)).length).toBeLessThan(300_000);
-  const again = await bench.open(always);
+  expect((await fixture.read(IMAGE)).length).toBeLessThan(300_000);
+  const again = await fixture.open(always);
   expect(again.stats().open.ignoredHints).toEqual([]);
   expect([...again.keysSync()]).toHaveLength(1000);
   for await (const key of again.keys()) expect(again.has(key)).toBe(true);
@@ -338,18 +343,18 @@ test("an index that had many more keys leaves a small image", async () => {
 });
 
 test("an image that takes more memory than is allowed is left for hints that take less", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const unordered = { ...options, ordered: false };
-  const db = await bench.open(unordered);
+  const db = await fixture.open(unordered);
   await putMany(db, 120_000);
   // Without an order the places of old versions stay in the table when they are gone.
   const snapshot = db.snapshot();
   await putMany(db, 120_000);
   snapshot.release();
   await db.close();
-  const again = await bench.open({ ...unordered, maxKeydirBytes: 4 * 1024 * 1024 });
+  const again = await fixture.open({ ...unordered, maxKeydirBytes: 4 * 1024 * 1024 });
   expect(again.stats()).toMatchObject({ keys: 120_000 });
-  expect(again.stats().open.ignoredHints).toMatchObject([{ file: bench.path(IMAGE) }]);
+  expect(again.stats().open.ignoredHints).toMatchObject([{ file: fixture.path(IMAGE) }]);
   await again.close();
 });
 
@@ -359,14 +364,14 @@ test("an encrypted store has an encrypted image, and takes no other", async () =
   const bytes = Buffer.from(source.contents(`/data/store/${IMAGE}`));
   expect(bytes.includes("key-")).toBe(false);
   expect(bytes.includes("TITANBKI")).toBe(false);
-  const bench = new Bench(source.snapshot());
-  const db = await bench.open({ ...options, encryption });
+  const fixture = new StoreFixture(source.snapshot());
+  const db = await fixture.open({ ...options, encryption });
   expect(db.stats().open).toMatchObject({ ignoredHints: [], recordsScanned: 0 });
   expect(shown(db)).toEqual(seen);
   await db.close();
 
   // With another key the image is of no use; the files are.
-  const other = new Bench(source.snapshot());
+  const other = new StoreFixture(source.snapshot());
   const later = await other.open({ ...options, encryption: { ...encryption, keyId: 4 } });
   expect(later.stats().open.ignoredHints).toMatchObject([{ file: `/data/store/${IMAGE}` }]);
   expect(later.stats().keys).toBe((seen as { keys: number }).keys);
@@ -374,7 +379,7 @@ test("an encrypted store has an encrypted image, and takes no other", async () =
 
   // A bit that rots anywhere in it costs time, and nothing else.
   for (let offset = 0; offset < bytes.length; offset += Math.ceil(bytes.length / 40)) {
-    const rotten = new Bench(source.snapshot());
+    const rotten = new StoreFixture(source.snapshot());
     rotten.fileSystem.flipBit(`/data/store/${IMAGE}`, offset, offset % 8);
     const mended = await rotten.open({ ...options, encryption });
     expect(mended.stats().open.ignoredHints).toHaveLength(1);

@@ -1,14 +1,14 @@
 /** What the store does when the memory of its index is bounded, or its order turned off. */
 import { describe, expect, test } from "vitest";
 import type { Bitcask, BitcaskOptions } from "../../src/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const MIB = 1024 * 1024;
 async function withStore(
   work: (db: Bitcask) => Promise<void>,
   options: BitcaskOptions,
 ): Promise<void> {
-  const db = await new Bench().open(options);
+  const db = await new StoreFixture().open(options);
   await work(db);
   await db.close();
 }
@@ -17,9 +17,9 @@ const full = { code: "BITCASK_INDEX_FULL" };
 
 describe("a store whose index may take no more memory", () => {
   test("refuses fresh keys before they are written; overwriting, deleting and batches of both go on", async () => {
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const options = { maxKeydirBytes: 4 * MIB, sync: "never" as const };
-    const db = await bench.open(options);
+    const db = await fixture.open(options);
     const put = async (from: number, to: number): Promise<number> => {
       for (let at = from; at < to; at += 1000) {
         const keys = Array.from({ length: 1000 }, (_, index) => at + index);
@@ -54,15 +54,15 @@ describe("a store whose index may take no more memory", () => {
     expect(db.has("key-3")).toBe(false);
     await db.close();
 
-    await expect(bench.open({ maxKeydirBytes: 4 * MIB - 1 })).rejects.toThrow(RangeError);
-    const again = await bench.open(options);
+    await expect(fixture.open({ maxKeydirBytes: 4 * MIB - 1 })).rejects.toThrow(RangeError);
+    const again = await fixture.open(options);
     expect(again.stats().keys).toBe(count - 1);
     await again.close();
   });
 
   test("refuses to open what would not fit, with nothing changed", async () => {
-    const bench = new Bench();
-    const db = await bench.open({ sync: "never" });
+    const fixture = new StoreFixture();
+    const db = await fixture.open({ sync: "never" });
     for (let batch = 0; batch < 20; batch++) {
       await db.batch(
         Array.from({ length: 10_000 }, (_, index) => {
@@ -71,8 +71,8 @@ describe("a store whose index may take no more memory", () => {
       );
     }
     await db.close();
-    await expect(bench.open({ maxKeydirBytes: 4 * MIB })).rejects.toMatchObject(full);
-    const again = await bench.open({ maxKeydirBytes: 40 * MIB });
+    await expect(fixture.open({ maxKeydirBytes: 4 * MIB })).rejects.toMatchObject(full);
+    const again = await fixture.open({ maxKeydirBytes: 40 * MIB });
     expect(again.stats().keys).toBe(200_000);
     await again.close();
   });
@@ -123,14 +123,14 @@ describe("a scan that is open while the store is merged", () => {
   });
 
   test("goes on seeing a key that expires, and that a merge takes out, meanwhile", async () => {
-    const bench = new Bench();
-    const db = await bench.open();
+    const fixture = new StoreFixture();
+    const db = await fixture.open();
     await db.put("a", "1");
     await db.put("a", "2");
     await db.put("b", "short-lived", { ttlMs: 1000 });
     const scan = db.keysSync();
     scan.next();
-    bench.clock.advance(2000);
+    fixture.clock.advance(2000);
     expect(db.has("b")).toBe(false);
     await db.merge();
     expect(db.stats().keys).toBe(1);

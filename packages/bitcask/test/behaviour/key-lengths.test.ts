@@ -1,7 +1,7 @@
 /** The index keeps 16 bytes of a key in its record, or else 12 and a suffix elsewhere. */
 import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
-import { Bench, collect } from "./bench-store.js";
+import { collect, StoreFixture } from "./store-fixture.js";
 
 const LENGTHS = [12, 16, 64, 1024].flatMap((edge) => [-1, 0, 1, 4].map((more) => edge + more));
 /** Keys that differ only in their last bytes, or in their number of trailing zeros. */
@@ -13,14 +13,14 @@ const KEYS = LENGTHS.flatMap((length) =>
 const SORTED = [...new Set(KEYS)].sort();
 
 async function open(isFromImage: boolean) {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { minImagedKeys: 0, maxKeyBytes: 2048 };
-  let raw = await bench.open(options);
+  let raw = await fixture.open(options);
   await raw.putMany(KEYS.map((key) => [key, key] as const));
   if (isFromImage) {
     await raw.close();
-    expect(bench.names()).toContain("keydir.image");
-    raw = await bench.open(options);
+    expect(fixture.names()).toContain("keydir.image");
+    raw = await fixture.open(options);
   }
   return raw.view({ values: "string" });
 }

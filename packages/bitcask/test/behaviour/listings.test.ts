@@ -1,17 +1,17 @@
 import { expect, test, vi } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import { Bench, collect, text } from "./bench-store.js";
+import { collect, StoreFixture, text } from "./store-fixture.js";
 
 const keyOf = (index: number): string => `k${String(index).padStart(4, "0")}`;
 const times = <T>(length: number, make: (index: number) => T): T[] =>
   Array.from({ length }, (_, index) => make(index));
 
-async function filled(count: number, options: Parameters<Bench["open"]>[0] = {}) {
-  const bench = new Bench();
-  const db = await bench.open(options);
+async function filled(count: number, options: Parameters<StoreFixture["open"]>[0] = {}) {
+  const fixture = new StoreFixture();
+  const db = await fixture.open(options);
   await db.putMany(times(count, (index) => ({ key: keyOf(index), value: `{"n":${index}}` })));
-  await bench.write("probe", Buffer.alloc(1));
-  const handle = await bench.fileSystem.open(bench.path("probe"), "read");
+  await fixture.write("probe", Buffer.alloc(1));
+  const handle = await fixture.fileSystem.open(fixture.path("probe"), "read");
   const handles = Object.getPrototypeOf(handle) as typeof handle;
   vi.restoreAllMocks();
   const readSync = Reflect.get(handles, "readSync");

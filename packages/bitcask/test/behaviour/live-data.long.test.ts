@@ -7,7 +7,7 @@ import { ExpirySweep } from "../../src/engine/merge/expiry-sweep.js";
 import { OldVersions } from "../../src/index/memory/old-versions.js";
 import type { Bitcask } from "../../src/index.js";
 import { SeededRandom } from "../../src/testing/index.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 const { TITAN_SEED = "1" } = process.env;
 const JOBS = { prefix: "job:" };
@@ -41,11 +41,11 @@ async function fill(db: Bitcask, prefix: string, ttlMs?: number): Promise<number
 
 test.each(["expired", "deleted"])("calls pass %s keys in blocks", async (kind) => {
   using _sweep = vi.spyOn(ExpirySweep.prototype, "expect").mockReturnValue();
-  const bench = new Bench();
-  await using db = await bench.open();
+  const fixture = new StoreFixture();
+  await using db = await fixture.open();
   await db.putMany(jobs(COUNT), { ttlMs: 10 });
   using view = db.snapshot();
-  if (kind === "expired") bench.clock.advance(10);
+  if (kind === "expired") fixture.clock.advance(10);
   else await db.deleteRange(JOBS);
   const calls = async (): Promise<void> => {
     expect([...db.keysSync(JOBS), ...db.entriesSync({ reverse: true })]).toEqual([]);
@@ -60,8 +60,8 @@ test.each(["expired", "deleted"])("calls pass %s keys in blocks", async (kind) =
 
 test(`scans and snapshots are right while blocks come and go (seed ${TITAN_SEED})`, async () => {
   const random = new SeededRandom(Number(TITAN_SEED));
-  const bench = new Bench();
-  await using db = await bench.open();
+  const fixture = new StoreFixture();
+  await using db = await fixture.open();
   const all = jobs(3000);
   const ends = new Map<string, number>();
   const views = [{ view: db.snapshot(), keys: [] as string[] }];
@@ -82,14 +82,14 @@ test(`scans and snapshots are right while blocks come and go (seed ${TITAN_SEED}
         reverse ? keys.toReversed() : keys,
       );
     }
-    bench.clock.advance(10);
+    fixture.clock.advance(10);
     await idle();
   }
 });
 
 test("a take does not pass held keys again after a put, a delete or the end of a hold", async () => {
-  const bench = new Bench();
-  await using raw = await bench.open();
+  const fixture = new StoreFixture();
+  await using raw = await fixture.open();
   const db = raw.view();
   await db.putMany(jobs(5000));
   for (let holdMs = 1; holdMs <= 20; holdMs++) await db.take({ ...JOBS, holdMs });
@@ -98,7 +98,7 @@ test("a take does not pass held keys again after a put, a delete or the end of a
     for (let at = 0; at < 20; at++) {
       const key = `job:${100_100 + at * 200}`;
       await Promise.all([db.put(`${key}x`, ""), db.delete(key)]);
-      bench.clock.advance(1);
+      fixture.clock.advance(1);
       const taken = await db.take({ ...JOBS, lt: `job:9${at}`, limit: 9 });
       expect(taken).toMatchObject([{ key: `job:${100_000 + at}` }, { key: `${key}x` }]);
     }
@@ -107,7 +107,7 @@ test("a take does not pass held keys again after a put, a delete or the end of a
 });
 
 test.each(["take", "deleteRange"] as const)("%s does not repeat queued work", async (call) => {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   await db.putMany(jobs(500));
   using find = vi.spyOn(LatestState.prototype, "find");
   await Promise.all(jobs(500, "job:9").flatMap(({ key }) => [db.put(key, ""), db[call](JOBS)]));
@@ -116,8 +116,8 @@ test.each(["take", "deleteRange"] as const)("%s does not repeat queued work", as
 });
 
 test("a put or the end of a hold wakes only a take of its own range", async () => {
-  const bench = new Bench();
-  await using db = await bench.open();
+  const fixture = new StoreFixture();
+  await using db = await fixture.open();
   const take = (prefix: string) => db.take({ prefix, waitMs: 100, holdMs: 10 });
   const others = jobs(200).map(({ key }) => take(key));
   const [first, second] = [take("mine"), take("mine")];
@@ -126,17 +126,17 @@ test("a put or the end of a hold wakes only a take of its own range", async () =
   await db.put("mine", "");
   expect(await first).toHaveLength(1);
   await idle();
-  bench.clock.advance(10);
+  fixture.clock.advance(10);
   expect(await second).toHaveLength(1);
   expect(attempts).toHaveBeenCalledTimes(3);
-  bench.clock.advance(90);
+  fixture.clock.advance(90);
   expect((await Promise.all(others)).flat()).toEqual([]);
 });
 
 test.each(["k", "k".repeat(90)])(
   "a full index takes a key for each deleted one (%#)",
   async (k) => {
-    await using db = await new Bench().open(BOUNDED);
+    await using db = await new StoreFixture().open(BOUNDED);
     const count = await fill(db, `${k}a`);
     const full = db.stats();
     expect(full.keydirUsedBytes).toBeGreaterThan(full.keydirBytes / 2);
@@ -153,27 +153,27 @@ test.each(["k", "k".repeat(90)])(
 );
 
 test.each(["close", "crash"])("deletions make room in a full index after a %s", async (end) => {
-  const bench = new Bench();
-  const before = await bench.open(BOUNDED);
+  const fixture = new StoreFixture();
+  const before = await fixture.open(BOUNDED);
   await fill(before, "a");
   if (end === "close") await before.close();
-  else bench.kill();
-  await using db = await bench.open(BOUNDED);
+  else fixture.kill();
+  await using db = await fixture.open(BOUNDED);
   await db.take({ prefix: "a", limit: 3 });
   expect(await fill(db, "b")).toBeGreaterThanOrEqual(3);
 });
 
 test("expired keys make room at once, and do not keep the store from reopening", async () => {
-  const bench = new Bench();
-  const db = await bench.open(BOUNDED);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(BOUNDED);
   for (const prefix of "abcd") {
     expect(await fill(db, prefix, 50)).toBeGreaterThan(30_000);
-    bench.clock.advance(50);
+    fixture.clock.advance(50);
     await expect.poll(() => db.stats().keys, { timeout: 20_000 }).toBe(0);
   }
   expect(db.stats().keydirBytes).toBeLessThan(1.5 * BOUNDED.maxKeydirBytes);
-  bench.kill();
-  await using again = await bench.open(BOUNDED);
+  fixture.kill();
+  await using again = await fixture.open(BOUNDED);
   await again.merge();
   expect(await fill(again, "e")).toBeGreaterThan(30_000);
 });

@@ -1,26 +1,26 @@
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { Bitcask } from "../../src/index.js";
-import { Bench, DIRECTORY } from "./bench-store.js";
+import { DIRECTORY, StoreFixture } from "./store-fixture.js";
 
 test("a second open is refused, names the holder, and harms nothing", async () => {
-  const bench = new Bench();
-  const first = await bench.open();
-  const second = bench.open();
+  const fixture = new StoreFixture();
+  const first = await fixture.open();
+  const second = fixture.open();
   await expect(second).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
   await expect(second).rejects.toThrow(/process 100 on test-host/);
   await first.put("a", "1");
   await first.close();
-  const third = await bench.open();
+  const third = await fixture.open();
   expect(third.has("a")).toBe(true);
   await third.close();
-  expect(bench.names().filter((name) => name.startsWith("lock"))).toEqual([]);
+  expect(fixture.names().filter((name) => name.startsWith("lock"))).toEqual([]);
 });
 
 test("a second open in the same process is refused as well", async () => {
-  const bench = new Bench();
-  const processes = bench.machine.start(7);
-  const { fileSystem, clock } = bench;
+  const fixture = new StoreFixture();
+  const processes = fixture.machine.start(7);
+  const { fileSystem, clock } = fixture;
   const ports = { fileSystem, clock, processes };
   const first = await Bitcask.open(DIRECTORY, { ports });
   await expect(Bitcask.open(DIRECTORY, { ports })).rejects.toThrow(/this process/);
@@ -28,20 +28,20 @@ test("a second open in the same process is refused as well", async () => {
 });
 
 test("the lock of a dead process is taken over, and the report says so", async () => {
-  const bench = new Bench();
-  await bench.open();
-  bench.kill();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  await fixture.open();
+  fixture.kill();
+  const db = await fixture.open();
   expect(db.stats().open.staleLockTakenOver).toBe(true);
   await db.close();
 });
 
 test("of many that take over a dead process's lock at once, exactly one gets it", async () => {
   for (let round = 0; round < 20; round++) {
-    const bench = new Bench();
-    await bench.open();
-    bench.kill();
-    const opens = await Promise.allSettled(Array.from({ length: 8 }, () => bench.open()));
+    const fixture = new StoreFixture();
+    await fixture.open();
+    fixture.kill();
+    const opens = await Promise.allSettled(Array.from({ length: 8 }, () => fixture.open()));
     const won = opens.filter(({ status }) => status === "fulfilled");
     expect(won.length).toBe(1);
     for (const open of opens) {
@@ -51,32 +51,34 @@ test("of many that take over a dead process's lock at once, exactly one gets it"
 });
 
 test("a holder on another machine is respected, with advice", async () => {
-  const bench = new Bench();
-  await bench.open();
-  bench.kill();
-  const path = bench.path("lock");
-  const [holder] = Buffer.from(bench.fileSystem.contents(path)).toString().split("\n") as [string];
+  const fixture = new StoreFixture();
+  await fixture.open();
+  fixture.kill();
+  const path = fixture.path("lock");
+  const [holder] = Buffer.from(fixture.fileSystem.contents(path)).toString().split("\n") as [
+    string,
+  ];
   const elsewhere = JSON.stringify({ ...(JSON.parse(holder) as object), host: "elsewhere" });
   const checksum = crc32(elsewhere).toString(16).padStart(8, "0");
-  await bench.write("lock", Buffer.from(`${elsewhere}\n${checksum}\n`));
-  await expect(bench.open()).rejects.toThrow(/elsewhere.*remove the file/s);
+  await fixture.write("lock", Buffer.from(`${elsewhere}\n${checksum}\n`));
+  await expect(fixture.open()).rejects.toThrow(/elsewhere.*remove the file/s);
 });
 
 test("a lock file that names nobody is not guessed about", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.close();
-  await bench.write("lock", Buffer.from("?"));
-  await expect(bench.open()).rejects.toMatchObject({
+  await fixture.write("lock", Buffer.from("?"));
+  await expect(fixture.open()).rejects.toMatchObject({
     code: "BITCASK_LOCKED",
-    file: bench.path("lock"),
+    file: fixture.path("lock"),
   });
 });
 
 test("a holder that cannot be looked up is asked, and respected unless it is surely dead", async () => {
-  const bench = new Bench();
-  await bench.open();
-  const { fileSystem, clock } = bench;
+  const fixture = new StoreFixture();
+  await fixture.open();
+  const { fileSystem, clock } = fixture;
   const asked: string[] = [];
   const open = (answer: "alive" | "dead" | "unknown") => {
     const self = { pid: 8, host: "test-host", startToken: "of another namespace" };
@@ -97,11 +99,11 @@ test("a holder that cannot be looked up is asked, and respected unless it is sur
 });
 
 test("the holder shows itself while it has the store open", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const shown: string[] = [];
-  const { fileSystem, clock } = bench;
+  const { fileSystem, clock } = fixture;
   const processes = {
-    ...bench.machine.start(7),
+    ...fixture.machine.start(7),
     announce: async (path: string) => {
       shown.push(path);
       return () => void shown.pop();

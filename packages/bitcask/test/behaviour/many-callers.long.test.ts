@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Bitcask, isBitcaskError } from "../../src/index.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 /** Enough for groups that are written and synced while others are answered. */
 const CALLERS = 1300;
@@ -11,7 +11,7 @@ const VALUE = "x".repeat(200);
 
 /** Callers who each put a fresh key, wait for the answer, and put the next. */
 class Crowd {
-  readonly bench = new Bench();
+  readonly fixture = new StoreFixture();
   /** Calls in their order; the key is the number. */
   calls = 0;
   readonly answered: number[] = [];
@@ -25,7 +25,7 @@ class Crowd {
       await new Promise<void>((resolve) => setImmediate(resolve));
       this.onDeferred?.();
     };
-    this.bench.fileSystem = new MemoryFileSystem({ clock: this.bench.clock, defer });
+    this.fixture.fileSystem = new MemoryFileSystem({ clock: this.fixture.clock, defer });
   }
 
   async run(db: Bitcask, callers = CALLERS): Promise<void> {
@@ -57,9 +57,9 @@ function prefixLength(db: Bitcask): number {
 
 test("of many callers, some are answered while the writes of others are on their way to disk", async () => {
   const crowd = new Crowd();
-  const db = await crowd.bench.open();
+  const db = await crowd.fixture.open();
   const answeredBefore: number[] = [];
-  crowd.bench.fileSystem.onOperation = ({ kind }) => {
+  crowd.fixture.fileSystem.onOperation = ({ kind }) => {
     if (kind === "write") answeredBefore.push(crowd.answered.length);
   };
   await crowd.run(db);
@@ -71,7 +71,7 @@ test("of many callers, some are answered while the writes of others are on their
 
 test("callers of whom few would be left behind are not divided: they share one sync", async () => {
   const crowd = new Crowd();
-  const db = await crowd.bench.open();
+  const db = await crowd.fixture.open();
   await crowd.run(db, 600);
   expect(db.stats().writes).toMatchObject({ records: 600 * ROUNDS, syncs: ROUNDS });
   await db.close();
@@ -79,9 +79,9 @@ test("callers of whom few would be left behind are not divided: they share one s
 
 test("nothing that many callers see can be taken back by a power cut", async () => {
   const crowd = new Crowd();
-  const { bench } = crowd;
-  const { fileSystem, clock } = bench;
-  const db = await bench.open();
+  const { fixture } = crowd;
+  const { fileSystem, clock } = fixture;
+  const db = await fixture.open();
   const moments: { seen: number; disk: MemoryDisk }[] = [];
   const record = () => {
     moments.push({ seen: db.stats().keys, disk: fileSystem.snapshot() });
@@ -93,9 +93,9 @@ test("nothing that many callers see can be taken back by a power cut", async () 
   crowd.onDeferred = undefined;
   await db.close();
   for (const { seen, disk } of moments) {
-    bench.fileSystem = new MemoryFileSystem({ clock }, disk);
-    bench.cutPower();
-    const again = await bench.open();
+    fixture.fileSystem = new MemoryFileSystem({ clock }, disk);
+    fixture.cutPower();
+    const again = await fixture.open();
     expect(prefixLength(again)).toBeGreaterThanOrEqual(seen);
     await again.close();
   }
@@ -104,14 +104,14 @@ test("nothing that many callers see can be taken back by a power cut", async () 
 
 test("files are filled and merged while many callers never pause", async () => {
   const crowd = new Crowd();
-  const db = await crowd.bench.open({ dataFileMaxBytes: 200_000, autoMerge: false });
+  const db = await crowd.fixture.open({ dataFileMaxBytes: 200_000, autoMerge: false });
   const writing = crowd.run(db);
   while (crowd.answered.length < CALLERS) await new Promise((resolve) => setImmediate(resolve));
   const merge = await db.merge({ all: true });
   expect(merge.filesMerged).toBeGreaterThan(0);
   await writing;
-  crowd.bench.cutPower();
-  const again = await crowd.bench.open();
+  crowd.fixture.cutPower();
+  const again = await crowd.fixture.open();
   expect(prefixLength(again)).toBe(CALLERS * ROUNDS);
   await again.close();
 });
@@ -125,15 +125,15 @@ describe.each([
     "after %i others costs many callers nothing that was answered",
     async (skip) => {
       const crowd = new Crowd();
-      const db = await crowd.bench.open();
-      crowd.bench.fileSystem.faults.add({ kind, skip, fault: { type: "error", code } });
+      const db = await crowd.fixture.open();
+      crowd.fixture.fileSystem.faults.add({ kind, skip, fault: { type: "error", code } });
       await crowd.run(db);
       expect(crowd.outcomes).toContain(outcome);
       const isStopped = outcome === "unknown";
       if (!isStopped) expect(prefixLength(db)).toBe(crowd.answered.length);
       await db.close().catch(() => undefined);
-      crowd.bench.cutPower();
-      const again = await crowd.bench.open();
+      crowd.fixture.cutPower();
+      const again = await crowd.fixture.open();
       const kept = prefixLength(again);
       // Whoever was answered called before everyone who was refused.
       expect(Math.max(...crowd.answered, -1)).toBeLessThan(Math.min(...crowd.refused));

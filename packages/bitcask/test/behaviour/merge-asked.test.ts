@@ -1,7 +1,7 @@
 /** Merges that a caller waits for, beside others that were asked for or that run in the background. */
 import { describe, expect, test } from "vitest";
 import type { Bitcask, MergeResult } from "../../src/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const MIB = 1024 * 1024;
 
@@ -31,8 +31,8 @@ async function fillFile(db: Bitcask, name: string): Promise<void> {
 }
 
 test("a merge that somebody waits for is not held up by the ration of one queued before it", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 4 * MIB });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ dataFileMaxBytes: 4 * MIB });
   await fillFile(db, "a");
   await withoutTime(db.merge());
   expect(db.stats().merge.completedSteps).toBeGreaterThan(0);
@@ -40,22 +40,22 @@ test("a merge that somebody waits for is not held up by the ration of one queued
 });
 
 test("once nobody waits, work in the background is rationed again", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 4 * MIB, autoMerge: false });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ dataFileMaxBytes: 4 * MIB, autoMerge: false });
   await fillFile(db, "a");
   await withoutTime(db.merge());
   await fillFile(db, "b");
-  const hints = () => bench.names().filter((name) => name.endsWith(".hint")).length;
+  const hints = () => fixture.names().filter((name) => name.endsWith(".hint")).length;
   const before = hints();
   await turns(2000);
-  expect(bench.clock.timerCount).toBeGreaterThan(0);
+  expect(fixture.clock.timerCount).toBeGreaterThan(0);
   expect(hints()).toBe(before);
   await db.close();
 });
 
 test("a merge of everything that is asked for during another rewrites every file", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 600, autoMerge: false });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ dataFileMaxBytes: 600, autoMerge: false });
   for (let key = 0; key < 30; key++) await db.put(`kept-${key}`, "x".repeat(50));
   for (let round = 0; round < 30; round++) await db.put("key", `value ${round}`);
   const before = db.stats().files.map(({ id }) => id);
@@ -72,11 +72,11 @@ test("a merge of everything that is asked for during another rewrites every file
 });
 
 test("a writer on a disk that takes 2.5 ms gives a merge a turn after each put", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ autoMerge: false });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ autoMerge: false });
   for (let key = 0; key < 400; key++) await db.put(`key-${key % 300}`, Buffer.alloc(4096));
-  let nowMs = bench.clock.monotonicMs();
-  bench.clock.monotonicMs = () => (nowMs += 2.5);
+  let nowMs = fixture.clock.monotonicMs();
+  fixture.clock.monotonicMs = () => (nowMs += 2.5);
   const turnsOfPuts = async (count: number) => {
     let [turned, isOver] = [0, false];
     const counting = turns(1000, () => ++turned > 0 && isOver);
@@ -97,19 +97,19 @@ test("a writer on a disk that takes 2.5 ms gives a merge a turn after each put",
 describe("a hint that is under way when a merge is asked for", () => {
   /** @returns a store that is reading its first file, and whether it has written that file's hint */
   async function hinting(keys: number) {
-    const bench = new Bench();
-    const db = await bench.open({ dataFileMaxBytes: 2 * MIB, autoMerge: false });
+    const fixture = new StoreFixture();
+    const db = await fixture.open({ dataFileMaxBytes: 2 * MIB, autoMerge: false });
     const written = new Set<string>();
-    bench.fileSystem.onOperation = ({ kind, path }) => {
+    fixture.fileSystem.onOperation = ({ kind, path }) => {
       if (kind === "write") written.add(path);
     };
     for (let key = 0; db.stats().files.length < 2; key++) {
       await db.put(`key-${key % keys}`, Buffer.alloc(4096));
     }
     await turns(3);
-    const isHinted = () => written.has(bench.path("0000000001.hint.tmp"));
+    const isHinted = () => written.has(fixture.path("0000000001.hint.tmp"));
     expect(isHinted()).toBe(false);
-    return { bench, db, isHinted };
+    return { fixture, db, isHinted };
   }
 
   test.each([
@@ -123,9 +123,9 @@ describe("a hint that is under way when a merge is asked for", () => {
   });
 
   test("is written after all if the merge fails", async () => {
-    const { bench, db, isHinted } = await hinting(300);
+    const { fixture, db, isHinted } = await hinting(300);
     const fault = { type: "error", code: "EMFILE" } as const;
-    bench.fileSystem.faults.add({ kind: "create", path: /data\.tmp/, fault });
+    fixture.fileSystem.faults.add({ kind: "create", path: /data\.tmp/, fault });
     await expect(db.merge()).rejects.toMatchObject({ code: "BITCASK_TOO_MANY_FILES" });
     await turns(3);
     await db.close();
@@ -136,7 +136,11 @@ describe("a hint that is under way when a merge is asked for", () => {
 describe("while keys move to a merge's new file", () => {
   /** Merges a store whose bound of garbage is 2.8 MiB, and makes three puts at that moment. */
   async function mergeAfterPuts(deadBytes: number) {
-    const db = await new Bench().open({ dataFileMaxBytes: MIB, autoMerge: false, sync: "never" });
+    const db = await new StoreFixture().open({
+      dataFileMaxBytes: MIB,
+      autoMerge: false,
+      sync: "never",
+    });
     const put = (number: number) =>
       db.put(String(number % 10_000).padStart(8, "0"), "x".repeat(56));
     for (let number = 0; db.stats().deadBytes < deadBytes; ) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Bitcask, BitcaskEvent } from "../../src/index.js";
-import { Bench, collect, text } from "./bench-store.js";
+import { collect, StoreFixture, text } from "./store-fixture.js";
 
 const SMALL_FILES = { dataFileMaxBytes: 4096, sync: "never" } as const;
 
@@ -25,8 +25,8 @@ async function until(condition: () => boolean): Promise<void> {
 
 test("a merge in the background tells how it begins, goes on and ends", async () => {
   const events: BitcaskEvent[] = [];
-  const bench = new Bench();
-  const db = await bench.open({ ...SMALL_FILES, onEvent: (event) => events.push(event) });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ ...SMALL_FILES, onEvent: (event) => events.push(event) });
   await overwrite(db, 300);
   await until(() => events.some(({ type }) => type === "merge-ended"));
   const [begun, ended] = events;
@@ -38,8 +38,8 @@ test("a merge in the background tells how it begins, goes on and ends", async ()
 });
 
 test("an observer that throws disturbs nothing", async () => {
-  const bench = new Bench();
-  const db = await bench.open({
+  const fixture = new StoreFixture();
+  const db = await fixture.open({
     ...SMALL_FILES,
     onEvent: () => {
       throw new Error("not my day");
@@ -53,13 +53,13 @@ test("an observer that throws disturbs nothing", async () => {
 
 test("a damaged file is left as it is, and the others are merged", async () => {
   const events: BitcaskEvent[] = [];
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { ...SMALL_FILES, autoMerge: false };
-  const db = await bench.open({ ...options, onEvent: (event) => events.push(event) });
+  const db = await fixture.open({ ...options, onEvent: (event) => events.push(event) });
   await overwrite(db, 600);
   const before = db.stats().files.length;
-  const damaged = bench.path("0000000002.data");
-  bench.fileSystem.flipBit(damaged, 1000, 0);
+  const damaged = fixture.path("0000000002.data");
+  fixture.fileSystem.flipBit(damaged, 1000, 0);
   await expect(db.merge()).rejects.toMatchObject({ code: "BITCASK_CORRUPT", file: damaged });
   const ids = db.stats().files.map(({ id }) => id);
   expect(ids).toContain(2);
@@ -75,16 +75,16 @@ test("a damaged file is left as it is, and the others are merged", async () => {
 });
 
 test("a damaged file does not keep merges in the background from the others", async () => {
-  const bench = new Bench();
-  const filled = await bench.open({ ...SMALL_FILES, autoMerge: false });
+  const fixture = new StoreFixture();
+  const filled = await fixture.open({ ...SMALL_FILES, autoMerge: false });
   await overwrite(filled, 300);
   await filled.close();
-  bench.fileSystem.flipBit(bench.path("0000000002.data"), 1000, 0);
+  fixture.fileSystem.flipBit(fixture.path("0000000002.data"), 1000, 0);
   const failures: unknown[] = [];
   const onEvent = (event: BitcaskEvent) => {
     if (event.type === "merge-failed") failures.push(event.error);
   };
-  const db = await bench.open({ ...SMALL_FILES, onEvent });
+  const db = await fixture.open({ ...SMALL_FILES, onEvent });
   await until(() => db.stats().merge.completedSteps > 0);
   await overwrite(db, 600);
   await until(() => db.stats().files.length <= 3);
@@ -95,25 +95,25 @@ test("a damaged file does not keep merges in the background from the others", as
 });
 
 test("with room for little, files are merged one by one, and those without live data go first", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ ...SMALL_FILES, autoMerge: false });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ ...SMALL_FILES, autoMerge: false });
   await db.put("old", "x".repeat(2000));
   await db.put("kept", "x".repeat(1500));
   await overwrite(db, 300);
   const before = db.stats().files.length;
   // Room for a manifest, but not for what one step over all files would write.
-  bench.fileSystem.capacityBytes = bench.fileSystem.snapshot().usedBytes() + 1500;
+  fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes() + 1500;
   await db.merge().catch(() => undefined);
   expect(db.stats().files.length).toBeLessThan(before);
-  bench.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+  fixture.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
   await db.merge();
   expect(text(db.getSync("old"))).toBe("x".repeat(2000));
   await db.close();
 });
 
 test("after a full disk the background tries again by itself", async () => {
-  const bench = new Bench();
-  const filled = await bench.open({ ...SMALL_FILES, autoMerge: false });
+  const fixture = new StoreFixture();
+  const filled = await fixture.open({ ...SMALL_FILES, autoMerge: false });
   await overwrite(filled, 300);
   await filled.close();
   const fault = { type: "error", code: "ENOSPC" } as const;
@@ -122,11 +122,11 @@ test("after a full disk the background tries again by itself", async () => {
   const onEvent = (event: BitcaskEvent) => {
     if (event.type === "merge-failed") failures.push(event.error);
   };
-  const db = await bench.open({ ...SMALL_FILES, onEvent });
-  const mend = bench.fileSystem.faults.add({ kind: "create", path, fault, times: 1000 });
+  const db = await fixture.open({ ...SMALL_FILES, onEvent });
+  const mend = fixture.fileSystem.faults.add({ kind: "create", path, fault, times: 1000 });
   await until(() => failures.length > 0);
   mend();
-  bench.clock.advance(10_000);
+  fixture.clock.advance(10_000);
   await until(() => db.stats().merge.completedSteps > 0);
   await expectNewest(db, 300);
   await db.close();

@@ -1,23 +1,23 @@
 /** Images of the index that are saved while the store is in use. */
 import assert from "node:assert/strict";
-import { setImmediate as turnOfEventLoop } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { decodeManifest, encodeManifest } from "../../src/files/format/manifest.js";
 import { FrozenTables } from "../../src/index/tables/frozen-tables.js";
 import { Bitcask, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { isChange, type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench, DIRECTORY, text } from "./bench-store.js";
+import { DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 const IMAGE = "keydir.image";
 const SEED = seedFrom(process.env, 1);
 const OPTIONS: InternalOptions = { minImagedKeys: 0, imageTailRecords: 64, sync: "never" };
 const ENCRYPTED = { encryption: { keyId: 1, key: () => Buffer.alloc(32, 1) } };
 
-async function pass(bench: Bench, seconds = 1): Promise<void> {
+async function pass(fixture: StoreFixture, seconds = 1): Promise<void> {
   for (let second = 0; second < seconds; second++) {
-    bench.clock.advance(1000);
-    for (let turn = 0; turn < 30; turn++) await turnOfEventLoop();
+    fixture.clock.advance(1000);
+    for (let turn = 0; turn < 30; turn++) await yieldToEventLoop();
   }
 }
 
@@ -32,18 +32,22 @@ function rowsOf(db: Bitcask): string[] {
 }
 
 async function saved(options = OPTIONS, keys = 100) {
-  const bench = new Bench();
-  const db = await bench.open(options);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(options);
   await putMany(db, keys, "old");
-  await pass(bench);
-  return { bench, db };
+  await pass(fixture);
+  return { fixture, db };
 }
 
 /** Kills the store and checks its contents. @returns the records that opening had to scan */
-async function scannedAfterKill(bench: Bench, db: Bitcask, options = OPTIONS): Promise<number> {
+async function scannedAfterKill(
+  fixture: StoreFixture,
+  db: Bitcask,
+  options = OPTIONS,
+): Promise<number> {
   const rows = rowsOf(db);
-  bench.kill();
-  const again = await bench.open(options);
+  fixture.kill();
+  const again = await fixture.open(options);
   assert.deepEqual(rowsOf(again), rows);
   expect(again.stats().open.ignoredHints).toEqual([]);
   return again.stats().open.recordsScanned;
@@ -53,17 +57,17 @@ test.each([
   ["plain", {}],
   ["encrypted", ENCRYPTED],
 ])("by default, only the writes after the image are replayed: %s", async (name, options) => {
-  const { bench, db } = await saved(options, 17_000);
+  const { fixture, db } = await saved(options, 17_000);
   await putMany(db, 300, "new");
-  expect((await bench.read(IMAGE)).includes("TITANBKI")).toBe(name === "plain");
-  expect(await scannedAfterKill(bench, db, options)).toBe(300);
+  expect((await fixture.read(IMAGE)).includes("TITANBKI")).toBe(name === "plain");
+  expect(await scannedAfterKill(fixture, db, options)).toBe(300);
 });
 
 test("stores with equal loads do not all save at once", async () => {
   const savedAfter = new Set<number>();
   for (let seed = 1; seed <= 6; seed++) {
-    const bench = new Bench();
-    const { fileSystem, clock, machine } = bench;
+    const fixture = new StoreFixture();
+    const { fileSystem, clock, machine } = fixture;
     const ports = {
       fileSystem,
       clock,
@@ -72,12 +76,12 @@ test("stores with equal loads do not all save at once", async () => {
     };
     const db = await Bitcask.open(DIRECTORY, { ...OPTIONS, ports });
     await putMany(db, 2000, "old");
-    await pass(bench);
-    const before = await bench.read(IMAGE);
+    await pass(fixture);
+    const before = await fixture.read(IMAGE);
     let seconds = 0;
-    for (; seconds < 50 && before.equals(await bench.read(IMAGE)); seconds++) {
+    for (; seconds < 50 && before.equals(await fixture.read(IMAGE)); seconds++) {
       await putMany(db, 20, "new");
-      await pass(bench);
+      await pass(fixture);
     }
     expect(seconds).toBeLessThan(50);
     savedAfter.add(seconds);
@@ -86,30 +90,30 @@ test("stores with equal loads do not all save at once", async () => {
 });
 
 test("a busy store saves in proportion to its writes, and an idle one only once", async () => {
-  const { bench, db } = await saved(OPTIONS, 2000);
+  const { fixture, db } = await saved(OPTIONS, 2000);
   let saves = 0;
-  bench.fileSystem.onOperation = ({ kind, path }) => {
+  fixture.fileSystem.onOperation = ({ kind, path }) => {
     if (kind === "create" && path.includes(IMAGE)) saves += 1;
   };
   for (let second = 0; second < 21; second++) {
     await putMany(db, 100, "new");
-    await pass(bench);
+    await pass(fixture);
   }
   expect(saves).toBe(4);
-  await pass(bench, 60);
-  expect([saves, bench.clock.timerCount]).toEqual([5, 0]);
-  expect(await scannedAfterKill(bench, db)).toBe(0);
+  await pass(fixture, 60);
+  expect([saves, fixture.clock.timerCount]).toEqual([5, 0]);
+  expect(await scannedAfterKill(fixture, db)).toBe(0);
 });
 
 test("a store that was opened without an image saves one without a write", async () => {
-  const { bench } = await saved({ ...OPTIONS, indexImage: false });
-  bench.kill();
-  await bench.open({ ...OPTIONS, readOnly: true });
-  await pass(bench, 5);
-  expect(bench.names()).not.toContain(IMAGE);
-  const db = await bench.open(OPTIONS);
-  await pass(bench);
-  expect(await scannedAfterKill(bench, db)).toBe(0);
+  const { fixture } = await saved({ ...OPTIONS, indexImage: false });
+  fixture.kill();
+  await fixture.open({ ...OPTIONS, readOnly: true });
+  await pass(fixture, 5);
+  expect(fixture.names()).not.toContain(IMAGE);
+  const db = await fixture.open(OPTIONS);
+  await pass(fixture);
+  expect(await scannedAfterKill(fixture, db)).toBe(0);
 });
 
 test.each([
@@ -122,150 +126,151 @@ test.each([
     [1, 100],
     [3, 0],
   ]) {
-    const { bench, db } = await saved();
-    bench.fileSystem.faults.add({ kind, path: /image/, fault: { type: "error", code } });
+    const { fixture, db } = await saved();
+    fixture.fileSystem.faults.add({ kind, path: /image/, fault: { type: "error", code } });
     await putMany(db, 100, "new");
-    await pass(bench, seconds);
-    expect(bench.names()).not.toContain(`${IMAGE}.tmp`);
-    expect(await scannedAfterKill(bench, db)).toBe(scanned);
+    await pass(fixture, seconds);
+    expect(fixture.names()).not.toContain(`${IMAGE}.tmp`);
+    expect(await scannedAfterKill(fixture, db)).toBe(scanned);
   }
 });
 
 test("a nearly full disk loses its image, and gets no new one until there is space", async () => {
-  const { bench, db } = await saved();
+  const { fixture, db } = await saved();
   let free = 400_000;
-  bench.fileSystem.freeBytes = async () => free;
+  fixture.fileSystem.freeBytes = async () => free;
   for (let round = 0; round < 3; round++) {
     await putMany(db, 100, "new");
-    await pass(bench);
+    await pass(fixture);
   }
-  expect(bench.names()).not.toContain(IMAGE);
+  expect(fixture.names()).not.toContain(IMAGE);
   free = 2 ** 30;
-  await pass(bench, 10);
-  expect(await scannedAfterKill(bench, db)).toBe(0);
+  await pass(fixture, 10);
+  expect(await scannedAfterKill(fixture, db)).toBe(0);
 });
 
 test("only durable writes wait for the sync of a save", async () => {
-  const { bench, db } = await saved();
+  const { fixture, db } = await saved();
   const fault = { type: "delay", milliseconds: 5000 } as const;
-  bench.fileSystem.faults.add({ kind: "sync", path: /data$/, fault });
+  fixture.fileSystem.faults.add({ kind: "sync", path: /data$/, fault });
   await putMany(db, 100, "new");
-  await pass(bench);
+  await pass(fixture);
   await db.put("unsynced", "1");
   let isDurable = false;
   void db.put("durable", "1", { sync: "always" }).then(() => (isDurable = true));
-  await pass(bench);
+  await pass(fixture);
   expect(isDurable).toBe(false);
-  await pass(bench, 5);
+  await pass(fixture, 5);
   expect(isDurable).toBe(true);
-  expect(await scannedAfterKill(bench, db)).toBe(2);
+  expect(await scannedAfterKill(fixture, db)).toBe(2);
 });
 
 test("a failed sync during a save stops the store", async () => {
-  const { bench, db } = await saved();
-  bench.fileSystem.faults.add({
+  const { fixture, db } = await saved();
+  fixture.fileSystem.faults.add({
     kind: "sync",
     path: /data$/,
     fault: { type: "error", code: "EIO" },
   });
   await putMany(db, 100, "new");
-  await pass(bench);
+  await pass(fixture);
   await expect(db.sync()).rejects.toMatchObject({ code: "BITCASK_SYNC_FAILED" });
-  bench.cutPower();
-  expect(text((await bench.open(OPTIONS)).getSync("k1"))).toBe("old");
+  fixture.cutPower();
+  expect(text((await fixture.open(OPTIONS)).getSync("k1"))).toBe("old");
 });
 
 test("closing cancels a save and leaves nothing open", async () => {
-  const { bench, db } = await saved();
+  const { fixture, db } = await saved();
   const fault = { type: "delay", milliseconds: 500 } as const;
-  bench.fileSystem.faults.add({ kind: "write", path: /image/, fault });
+  fixture.fileSystem.faults.add({ kind: "write", path: /image/, fault });
   await putMany(db, 100, "new");
-  await pass(bench);
-  expect(bench.names()).toContain(`${IMAGE}.tmp`);
-  await Promise.all([db.close(), pass(bench)]);
-  expect([bench.fileSystem.openHandleCount, bench.clock.timerCount]).toEqual([0, 0]);
-  expect((await bench.open(OPTIONS)).stats().open.recordsScanned).toBe(0);
+  await pass(fixture);
+  expect(fixture.names()).toContain(`${IMAGE}.tmp`);
+  await Promise.all([db.close(), pass(fixture)]);
+  expect([fixture.fileSystem.openHandleCount, fixture.clock.timerCount]).toEqual([0, 0]);
+  expect((await fixture.open(OPTIONS)).stats().open.recordsScanned).toBe(0);
 });
 
 test("no image is saved while a merge moves keys to its output", async () => {
   const options = { ...OPTIONS, autoMerge: false };
-  const { bench, db } = await saved(options, 2000);
+  const { fixture, db } = await saved(options, 2000);
   await putMany(db, 1000, "new");
   const merging = db.merge();
-  while (db.stats().files.length < 3) await turnOfEventLoop();
-  await Promise.all([pass(bench), merging]);
-  expect(await scannedAfterKill(bench, db, options)).toBe(0);
+  while (db.stats().files.length < 3) await yieldToEventLoop();
+  await Promise.all([pass(fixture), merging]);
+  expect(await scannedAfterKill(fixture, db, options)).toBe(0);
 });
 
 test("an image is discarded when a corrected clock changes its expiry times", async () => {
-  const { bench, db: first } = await saved();
+  const { fixture, db: first } = await saved();
   await first.close();
-  bench.clock.restart(1e10);
-  const db = await bench.open(OPTIONS);
+  fixture.clock.restart(1e10);
+  const db = await fixture.open(OPTIONS);
   await putMany(db, 100, "new", 60_000);
-  await pass(bench);
-  const image = await bench.read(IMAGE);
-  bench.clock.jumpWall(-1e10);
+  await pass(fixture);
+  const image = await fixture.read(IMAGE);
+  fixture.clock.jumpWall(-1e10);
   expect(db.has("k1")).toBe(true);
-  expect(db.getEntrySync("k1")?.expiresAtMs).toBe(bench.clock.wallMs() + 59_000);
-  await turnOfEventLoop();
-  await bench.write(IMAGE, image);
-  expect(await scannedAfterKill(bench, db)).toBe(200);
+  expect(db.getEntrySync("k1")?.expiresAtMs).toBe(fixture.clock.wallMs() + 59_000);
+  await yieldToEventLoop();
+  await fixture.write(IMAGE, image);
+  expect(await scannedAfterKill(fixture, db)).toBe(200);
 });
 
 test.each([
   ["wait for a save that has copied much", 20, false, 2],
   ["abandon a save at its memory limit", 40, true, 17_002],
 ])("writes %s", async (_, copiedMib, isAnswered, scanned) => {
-  const bench = new Bench();
-  const db = await bench.open(OPTIONS);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(OPTIONS);
   await putMany(db, 17_000, "old");
   const take = vi.spyOn(FrozenTables.prototype, "take");
   onTestFinished(() => take.mockRestore());
   const fault = { type: "delay", milliseconds: 1000 } as const;
-  const delayNextWrite = () => bench.fileSystem.faults.add({ kind: "write", path: /image/, fault });
+  const delayNextWrite = () =>
+    fixture.fileSystem.faults.add({ kind: "write", path: /image/, fault });
   delayNextWrite();
-  await pass(bench);
+  await pass(fixture);
   (take.mock.contexts[0] as FrozenTables).copiedBytes = copiedMib * 2 ** 20;
   await db.put("first", "1");
   delayNextWrite();
-  await pass(bench);
+  await pass(fixture);
   const second = db.put("second", "2").then(() => true);
-  for (let turn = 0; turn < 30; turn++) await turnOfEventLoop();
+  for (let turn = 0; turn < 30; turn++) await yieldToEventLoop();
   expect(await Promise.race([second, Promise.resolve(false)])).toBe(isAnswered);
-  await Promise.all([second, pass(bench)]);
-  expect(bench.names()).not.toContain(`${IMAGE}.tmp`);
-  expect(await scannedAfterKill(bench, db)).toBe(scanned);
+  await Promise.all([second, pass(fixture)]);
+  expect(fixture.names()).not.toContain(`${IMAGE}.tmp`);
+  expect(await scannedAfterKill(fixture, db)).toBe(scanned);
 });
 
 test.each(["this", "an earlier"])(
   "an image that an interrupted repair by %s release leaves behind is not used",
   async (release) => {
     const options = { ...OPTIONS, autoMerge: false, dataFileMaxBytes: 1024 };
-    const { bench, db } = await saved(options);
+    const { fixture, db } = await saved(options);
     await db.put("k0", "damaged");
     for (let at = 0; at < 100; at++) await db.put("other", "1");
-    await pass(bench);
-    bench.kill();
-    const image = await bench.read(IMAGE);
-    const manifest = async () => decodeManifest(await bench.read("manifest"), "manifest");
+    await pass(fixture);
+    fixture.kill();
+    const image = await fixture.read(IMAGE);
+    const manifest = async () => decodeManifest(await fixture.read("manifest"), "manifest");
     const { imageCrc, nextImageCrc } = await manifest();
-    for (const name of bench.names().filter((name) => name.endsWith(".data"))) {
-      const bytes = await bench.read(name);
+    for (const name of fixture.names().filter((name) => name.endsWith(".data"))) {
+      const bytes = await fixture.read(name);
       const at = bytes.indexOf("damaged");
-      if (at >= 0) await bench.write(name, bytes.fill(0, at, at + 7));
+      if (at >= 0) await fixture.write(name, bytes.fill(0, at, at + 7));
     }
-    const { fileSystem, clock, machine } = bench;
+    const { fileSystem, clock, machine } = fixture;
     await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
-    const repaired = await bench.open({ ...options, readOnly: true });
-    await bench.write(IMAGE, image);
+    const repaired = await fixture.open({ ...options, readOnly: true });
+    await fixture.write(IMAGE, image);
     if (release === "an earlier") {
-      await bench.write(
+      await fixture.write(
         "manifest",
         encodeManifest({ ...(await manifest()), imageCrc, nextImageCrc }),
       );
     }
-    assert.deepEqual(rowsOf(await bench.open(options)), rowsOf(repaired));
+    assert.deepEqual(rowsOf(await fixture.open(options)), rowsOf(repaired));
   },
 );
 
@@ -277,10 +282,10 @@ async function recovered(
   atMs: number,
   hasImage: boolean,
 ) {
-  const bench = new Bench(disk);
-  bench.clock.advance(atMs);
-  if (!hasImage) await bench.fileSystem.unlink(bench.path(IMAGE));
-  await using db = await bench.open({ ...options, readOnly: true });
+  const fixture = new StoreFixture(disk);
+  fixture.clock.advance(atMs);
+  if (!hasImage) await fixture.fileSystem.unlink(fixture.path(IMAGE));
+  await using db = await fixture.open({ ...options, readOnly: true });
   const { open, keys, files } = db.stats();
   assert.deepEqual(open.ignoredHints, []);
   const values = KEYS.map((key) => text(db.getSync(key)));
@@ -301,13 +306,13 @@ test.each([
   async (name, more) => {
     const random = new SeededRandom(SEED);
     const options = { ...OPTIONS, ...more, dataFileMaxBytes: 1024, minSpareBytes: 0 };
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const kills: [MemoryDisk, MemoryDisk, number][] = [];
     for (let life = 0; life < 4; life++) {
-      const db = await bench.open(options);
-      const { fileSystem, clock } = bench;
+      const db = await fixture.open(options);
+      const { fileSystem, clock } = fixture;
       fileSystem.onOperation = (operation) => {
-        if (!isChange(operation) || random.nextInt(30) > 0 || !bench.names().includes(IMAGE))
+        if (!isChange(operation) || random.nextInt(30) > 0 || !fixture.names().includes(IMAGE))
           return;
         kills.push([fileSystem.snapshot(), fileSystem.snapshot(), clock.monotonicMs()]);
       };
@@ -319,12 +324,12 @@ test.each([
           ? db.delete(key)
           : db.put(key, `${life}.${step}`, { ttlMs }));
         clock.advance(100);
-        await turnOfEventLoop();
+        await yieldToEventLoop();
         if (random.nextInt(40) > 0) continue;
         snapshot.release();
         snapshot = db.snapshot();
       }
-      bench.kill();
+      fixture.kill();
     }
     let imagesUsed = 0;
     for (const [first, second, atMs] of kills) {

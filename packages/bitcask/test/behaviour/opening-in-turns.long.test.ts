@@ -1,25 +1,25 @@
 /** Opening a store reads all it holds, and others have their turns meanwhile. */
 import { expect, test } from "vitest";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const KEYS = 20_000;
 
 test.each(["records", "hints"])(
   "the event loop turns while an index is built from %s",
   async (source) => {
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const dataFileMaxBytes = source === "hints" ? 64 * 1024 : 16 * 1024 * 1024;
-    const db = await bench.open({ sync: "never", dataFileMaxBytes, autoMerge: false });
+    const db = await fixture.open({ sync: "never", dataFileMaxBytes, autoMerge: false });
     for (let from = 0; from < KEYS; from += 500) {
       const keys = Array.from({ length: 500 }, (_, at) => `${((from + at) * 7919) % KEYS}`);
       await Promise.all(keys.map((key) => db.put(key, "")));
     }
     if (source === "hints") await db.merge({ all: true });
     await db.sync();
-    bench.kill();
+    fixture.kill();
     // Whoever looks at the clock finds that another millisecond has gone by.
     let nowMs = 0;
-    bench.clock.monotonicMs = () => nowMs++;
+    fixture.clock.monotonicMs = () => nowMs++;
     let turns = 0;
     let isOpen = false;
     const count = () => {
@@ -27,7 +27,7 @@ test.each(["records", "hints"])(
       if (!isOpen) setImmediate(count);
     };
     setImmediate(count);
-    const again = await bench.open({ dataFileMaxBytes, autoMerge: false });
+    const again = await fixture.open({ dataFileMaxBytes, autoMerge: false });
     isOpen = true;
     const looks = nowMs;
     expect(again.stats().keys).toBe(KEYS);

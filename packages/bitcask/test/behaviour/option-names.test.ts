@@ -2,10 +2,10 @@
 import { expect, test } from "vitest";
 import { Bitcask, deflateCodec, repair, restore, verify } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
-import { Bench, DIRECTORY } from "./bench-store.js";
+import { DIRECTORY, StoreFixture } from "./store-fixture.js";
 
 function level(options: object = {}) {
-  const { fileSystem, clock } = new Bench();
+  const { fileSystem, clock } = new StoreFixture();
   return new BitcaskLevel(DIRECTORY, { ...options, ports: { fileSystem, clock } });
 }
 
@@ -37,14 +37,14 @@ test.each([
 });
 
 test("repair, verify and restore refuse what they do not know before they do anything", async () => {
-  const options = { dryRun: true, ports: { fileSystem: new Bench().fileSystem } };
+  const options = { dryRun: true, ports: { fileSystem: new StoreFixture().fileSystem } };
   await expect(repair(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
   await expect(verify(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
   await expect(restore([], DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
 });
 
 test("verify takes the options that the store was opened with", async () => {
-  const { fileSystem, clock } = new Bench();
+  const { fileSystem, clock } = new StoreFixture();
   const options = { sync: "never", values: "json", ports: { fileSystem, clock } } as const;
   await (await Bitcask.open(DIRECTORY, options)).close();
   expect(await verify(DIRECTORY, options)).toMatchObject({ ok: true });
@@ -58,10 +58,10 @@ test("verify takes the options that the store was opened with", async () => {
 test("compression refuses an option that it does not have, but a codec may have more members", async () => {
   const codec = { ...deflateCodec(), level: 9 };
   const misspelt = { codec, minbytes: 1 };
-  await expect(new Bench().open({ compression: misspelt })).rejects.toThrow(
+  await expect(new StoreFixture().open({ compression: misspelt })).rejects.toThrow(
     'compression has no option "minbytes": use minBytes',
   );
-  await (await new Bench().open({ compression: { codec }, codecs: [codec] })).close();
+  await (await new StoreFixture().open({ compression: { codec }, codecs: [codec] })).close();
 });
 
 test.each([
@@ -72,7 +72,7 @@ test.each([
   ["rng", "random"],
   ["processTable", "processes"],
 ] as const)("a port called %s is refused, not replaced by the real one", async (name, meant) => {
-  const { fileSystem, clock, machine } = new Bench();
+  const { fileSystem, clock, machine } = new StoreFixture();
   const all = { fileSystem, clock, random: { nextInt: () => 0 }, processes: machine.start(1) };
   const ports = { ...all, [meant]: undefined, [name]: all[meant] };
   await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toThrow(
@@ -81,13 +81,13 @@ test.each([
 });
 
 test("ports may be an object that a program shares with its other parts", async () => {
-  const { fileSystem, clock } = new Bench();
+  const { fileSystem, clock } = new StoreFixture();
   const ports = { fileSystem, clock, fs: fileSystem, logger: console, requests: [], process };
   await (await Bitcask.open(DIRECTORY, { ports })).close();
 });
 
 test("Node's own fs among the ports is not taken for a misnamed file system", async () => {
-  const ports = { clock: new Bench().clock, fs: await import("node:fs/promises") };
+  const ports = { clock: new StoreFixture().clock, fs: await import("node:fs/promises") };
   await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toMatchObject({
     code: "BITCASK_NOT_FOUND",
   });

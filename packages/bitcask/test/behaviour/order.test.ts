@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { Bench, collect, text } from "./bench-store.js";
+import { collect, StoreFixture, text } from "./store-fixture.js";
 
 test("a write shows when its promise resolves, and not before", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   const put = db.put("a", "1");
   expect(db.getSync("a")).toBeUndefined();
   await put;
@@ -19,8 +19,8 @@ test("a write shows when its promise resolves, and not before", async () => {
 });
 
 test("writes take effect in the order of the calls, whatever they ask for", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 300, maxQueuedBytes: 200 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ dataFileMaxBytes: 300, maxQueuedBytes: 200 });
   const modes = ["always", "never", "interval"] as const;
   const answers: string[] = [];
   const writes = Array.from({ length: 60 }, async (_, index) => {
@@ -36,28 +36,28 @@ test("writes take effect in the order of the calls, whatever they ask for", asyn
 });
 
 test("what is durable after a power cut is a prefix of what was called", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   for (let index = 0; index < 5; index++) await db.put(`k${index}`, "v");
   await db.put("last", "v", { sync: "always" });
   await db.put("lost", "v");
-  bench.cutPower();
-  const again = await bench.open();
+  fixture.cutPower();
+  const again = await fixture.open();
   expect(again.stats().keys).toBe(6);
   expect(again.has("lost")).toBe(false);
   await again.close();
 });
 
 test("a timed sync covers interval writes", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "interval", syncIntervalMs: 50 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "interval", syncIntervalMs: 50 });
   await db.put("a", "1");
-  bench.clock.advance(50);
+  fixture.clock.advance(50);
   await Promise.resolve();
   await new Promise((resolve) => setImmediate(resolve));
   await db.put("b", "2");
-  bench.cutPower();
-  const again = await bench.open();
+  fixture.cutPower();
+  const again = await fixture.open();
   expect([again.has("a"), again.has("b")]).toEqual([true, false]);
   await again.close();
 });

@@ -1,11 +1,11 @@
 /** Some programs replace the global `Promise`, as with Bluebird. Async functions do not use it. */
 import { afterEach, expect, test, vi } from "vitest";
-import { Bench, collect } from "./bench-store.js";
+import { collect, StoreFixture } from "./store-fixture.js";
 
 afterEach(() => void vi.unstubAllGlobals());
 
 test("reads give their values, and not promises of them, under another global Promise", async () => {
-  const db = (await new Bench().open()).view({ values: "string" });
+  const db = (await new StoreFixture().open()).view({ values: "string" });
   const large = "x".repeat(100_000);
   const entries = [
     { key: "large", value: large },

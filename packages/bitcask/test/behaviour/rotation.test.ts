@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const SMALL_FILES = { dataFileMaxBytes: 4096, autoMerge: false };
 
 /** A store with many files behind it, whose active file holds `count` records, each synced. */
-async function withFreshFile(bench: Bench, count: number): Promise<Bitcask> {
-  const db = await bench.open(SMALL_FILES);
+async function withFreshFile(fixture: StoreFixture, count: number): Promise<Bitcask> {
+  const db = await fixture.open(SMALL_FILES);
   for (let index = 0; index < 1000; index++) await db.put(`key-${index}`, `value ${index}`);
   const files = db.stats().files.length;
   while (db.stats().files.length === files) await db.put("filler", "x".repeat(100));
@@ -14,33 +14,33 @@ async function withFreshFile(bench: Bench, count: number): Promise<Bitcask> {
   return db;
 }
 
-function activeFile(bench: Bench): string {
-  const names = bench.names().filter((name) => name.endsWith(".data"));
-  return bench.path(names.sort().at(-1) as string);
+function activeFile(fixture: StoreFixture): string {
+  const names = fixture.names().filter((name) => name.endsWith(".data"));
+  return fixture.path(names.sort().at(-1) as string);
 }
 
 test("rot in the first record of a fresh active file is refused, not cut with all behind it", async () => {
-  const bench = new Bench();
-  await withFreshFile(bench, 6);
-  bench.kill();
-  bench.fileSystem.flipBit(activeFile(bench), 64 + 30, 3);
-  await expect(bench.open(SMALL_FILES)).rejects.toMatchObject({
+  const fixture = new StoreFixture();
+  await withFreshFile(fixture, 6);
+  fixture.kill();
+  fixture.fileSystem.flipBit(activeFile(fixture), 64 + 30, 3);
+  await expect(fixture.open(SMALL_FILES)).rejects.toMatchObject({
     code: "BITCASK_CORRUPT",
     offset: 64,
   });
 });
 
 test("a file counts as sealed only once the manifest says so: until then merges leave it alone", async () => {
-  const bench = new Bench();
-  const db = await bench.open(SMALL_FILES);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(SMALL_FILES);
   const activeCounts: number[] = [];
-  const rename = bench.fileSystem.rename.bind(bench.fileSystem);
-  bench.fileSystem.rename = (from, to) => {
+  const rename = fixture.fileSystem.rename.bind(fixture.fileSystem);
+  fixture.fileSystem.rename = (from, to) => {
     activeCounts.push(db.stats().files.filter(({ isActive }) => isActive).length);
     return rename(from, to);
   };
   for (let index = 0; index < 200; index++) await db.put(`key-${index}`, "x".repeat(50));
-  bench.fileSystem.rename = rename;
+  fixture.fileSystem.rename = rename;
   expect(db.stats().files.length).toBeGreaterThan(2);
   expect(new Set(activeCounts)).toEqual(new Set([1]));
   await db.close();
@@ -48,8 +48,8 @@ test("a file counts as sealed only once the manifest says so: until then merges 
 
 test("no data file is larger than allowed, however many writes are called at once", async () => {
   for (const sync of ["always", "never"] as const) {
-    const bench = new Bench();
-    const db = await bench.open({ ...SMALL_FILES, sync });
+    const fixture = new StoreFixture();
+    const db = await fixture.open({ ...SMALL_FILES, sync });
     const calls: Promise<unknown>[] = [];
     for (let index = 0; index < 3000; index++) {
       calls.push(db.put(`key-${index % 700}`, "x".repeat(index % 120)));
@@ -66,8 +66,8 @@ test("no data file is larger than allowed, however many writes are called at onc
 });
 
 test("a record that no file can hold has one for itself, with nothing called beside it", async () => {
-  const bench = new Bench();
-  const db = await bench.open(SMALL_FILES);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(SMALL_FILES);
   const large = new Uint8Array(10_000);
   const small = Array.from({ length: 40 }, (_, index) => db.put(`small-${index}`, "x"));
   await Promise.all([db.put("large", large), ...small, db.put("larger", large)]);

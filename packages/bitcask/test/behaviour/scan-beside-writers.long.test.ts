@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const KEYS = 6000;
 const MODES = ["always", "interval", "never"] as const;
@@ -88,14 +88,14 @@ process.stdout.write(`scans beside writers, TITAN_SEED=${seed}\n`);
 for (const sync of MODES) {
   test(`no scan misses a write that was answered before it, sync ${sync}`, async () => {
     const random = new SeededRandom(seed);
-    const bench = new Bench();
+    const fixture = new StoreFixture();
     const dataFileMaxBytes = 2 ** (14 + random.nextInt(4));
-    const db = await bench.open({ sync, dataFileMaxBytes, autoMerge: random.nextInt(2) === 0 });
+    const db = await fixture.open({ sync, dataFileMaxBytes, autoMerge: random.nextInt(2) === 0 });
     const race = new Race(db, random);
     await race.run([1, 16, 64, 300][random.nextInt(4)] ?? 1);
     expect(race.scans).toBeGreaterThan(1);
     await db.close();
-    const again = await bench.open();
+    const again = await fixture.open();
     expect(again.stats().keys).toBe(KEYS);
     await again.close();
   });

@@ -1,10 +1,10 @@
 /** Views of the store as it was. */
 import { expect, test } from "vitest";
-import { Bench, collect, text } from "./bench-store.js";
+import { collect, StoreFixture, text } from "./store-fixture.js";
 
 test("every read and scan through a snapshot sees one moment, whatever is written and merged", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 4096, valueCacheBytes: 1024 * 1024 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ dataFileMaxBytes: 4096, valueCacheBytes: 1024 * 1024 });
   const large = Buffer.alloc(100_000, "x");
   await db.put("large", large);
   await db.put("gone", "1");
@@ -17,7 +17,7 @@ test("every read and scan through a snapshot sees one moment, whatever is writte
     await db.put("fresh", "1");
     await db.delete("gone");
     await db.merge();
-    bench.clock.advance(1000);
+    fixture.clock.advance(1000);
     expect(text(db.getSync("kept"))).toBe(`later ${round}`);
     expect(db.has("expires")).toBe(false);
 
@@ -41,24 +41,24 @@ test("every read and scan through a snapshot sees one moment, whatever is writte
 });
 
 test("files that merges replace stay until the snapshot is released", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1");
   const snapshot = db.snapshot();
   await db.put("a", "2");
   await db.merge();
-  const before = bench.names().filter((name) => name.endsWith(".data"));
+  const before = fixture.names().filter((name) => name.endsWith(".data"));
   snapshot.release();
   snapshot.release();
   await db.merge();
-  const after = bench.names().filter((name) => name.endsWith(".data"));
+  const after = fixture.names().filter((name) => name.endsWith(".data"));
   expect(before.length).toBeGreaterThan(after.length);
   await db.close();
 });
 
 test("one that is released, or whose store is closed, says so at every read", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1");
   const released = db.snapshot();
   const scan = released.entries();

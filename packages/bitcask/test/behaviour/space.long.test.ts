@@ -1,18 +1,18 @@
 /** Space that nobody asks for: what ran out or was overwritten gives it back by itself. */
 import { expect, test } from "vitest";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /** Bytes of the data files, as they lie on disk. */
-function dataBytes({ fileSystem }: Bench): number {
+function dataBytes({ fileSystem }: StoreFixture): number {
   const paths = fileSystem.paths().filter((path) => path.endsWith(".data"));
   return paths.reduce((sum, path) => sum + fileSystem.contents(path).length, 0);
 }
 
 /** Lets time pass, a millisecond with each turn of the event loop. */
-async function until({ clock }: Bench, condition: () => boolean): Promise<void> {
+async function until({ clock }: StoreFixture, condition: () => boolean): Promise<void> {
   for (let turn = 0; !condition(); turn++) {
     if (turn > 20_000) throw new Error("it never came to be");
     clock.advance(1);
@@ -29,63 +29,63 @@ const logins = (count: number, ttlMs: number) =>
   }));
 
 test("keys that ran out leave memory and disk although nobody asks for them", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
   await db.put("kept", "1");
   for (let round = 0; round < 10; round++) await db.batch(logins(100, 5000 + round));
   await db.batch(logins(1000, 5000));
   expect(db.stats().keys).toBe(1001);
-  bench.clock.advance(6100);
-  await until(bench, () => db.stats().keys === 1);
-  await until(bench, () => dataBytes(bench) < 130 * KIB);
+  fixture.clock.advance(6100);
+  await until(fixture, () => db.stats().keys === 1);
+  await until(fixture, () => dataBytes(fixture) < 130 * KIB);
   await db.close();
-  const again = await bench.open();
+  const again = await fixture.open();
   expect(again.stats().keys).toBe(1);
   await again.close();
 });
 
 test("an older value beneath one that ran out does not come back, whichever file is merged first", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { dataFileMaxBytes: 600, autoMerge: false } as const;
-  const db = await bench.open(options);
+  const db = await fixture.open(options);
   await db.put("a", "old and for ever");
   for (let index = 0; index < 10; index++) await db.put(`fill-${index}`, "x".repeat(100));
   await db.put("a", "short-lived", { ttlMs: 100 });
   for (let index = 0; index < 10; index++) await db.put(`more-${index}`, "x".repeat(100));
-  bench.clock.advance(2000);
-  await until(bench, () => db.stats().keys === 20);
+  fixture.clock.advance(2000);
+  await until(fixture, () => db.stats().keys === 20);
   // Only the file of the short-lived value has garbage for now.
   await db.close();
-  const merging = await bench.open({ ...options, autoMerge: true, mergeDeadFraction: 0.05 });
-  await until(bench, () => merging.stats().merge.completedSteps > 0);
+  const merging = await fixture.open({ ...options, autoMerge: true, mergeDeadFraction: 0.05 });
+  await until(fixture, () => merging.stats().merge.completedSteps > 0);
   expect(merging.has("a")).toBe(false);
   await merging.close();
-  const again = await bench.open(options);
+  const again = await fixture.open(options);
   expect(again.has("a")).toBe(false);
   await again.close();
 });
 
 test("a small state that is saved again and again stays small, in the log that takes writes, too", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   const state = Buffer.alloc(MIB);
   for (let count = 0; count < 20; count++) await db.put("state", state);
-  await until(bench, () => db.stats().merge.completedSteps > 0);
+  await until(fixture, () => db.stats().merge.completedSteps > 0);
   await db.close();
-  expect(dataBytes(bench)).toBeLessThan(10 * MIB);
+  expect(dataBytes(fixture)).toBeLessThan(10 * MIB);
 });
 
 test("whoever overwrites faster than merges can copy is slowed down, and the disk keeps to its bound", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const fileBytes = MIB;
-  const db = await bench.open({ sync: "never", dataFileMaxBytes: fileBytes });
+  const db = await fixture.open({ sync: "never", dataFileMaxBytes: fileBytes });
   const value = Buffer.alloc(1000);
   let most = 0;
   for (let round = 0; round < 800; round++) {
     const keys = Array.from({ length: 20 }, (_, index) => `key ${(round * 7 + index * 13) % 300}`);
     await Promise.all(keys.map((key) => db.put(key, value)));
     if (round % 10 > 0) continue;
-    most = Math.max(most, dataBytes(bench) / (2 * db.stats().liveBytes + 4 * fileBytes));
+    most = Math.max(most, dataBytes(fixture) / (2 * db.stats().liveBytes + 4 * fileBytes));
   }
   expect(db.stats().merge.completedSteps).toBeGreaterThan(3);
   expect(most).toBeLessThan(1);
@@ -96,30 +96,30 @@ test.each([
   ["sealed files", MIB],
   ["the file that takes writes", 256 * MIB],
 ])("what is deleted leaves %s although nothing more is written", async (_, dataFileMaxBytes) => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never", dataFileMaxBytes });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never", dataFileMaxBytes });
   for (let n = 0; n < 30; n++) await db.put(`key-${n}`, Buffer.alloc(400 * KIB));
   for (let n = 0; n < 30; n++) await db.delete(`key-${n}`);
-  bench.clock.advance(2000);
-  await until(bench, () => db.stats().deadBytes < MIB && !db.stats().merge.isRunning);
-  expect(dataBytes(bench)).toBeLessThan(MIB);
+  fixture.clock.advance(2000);
+  await until(fixture, () => db.stats().deadBytes < MIB && !db.stats().merge.isRunning);
+  expect(dataBytes(fixture)).toBeLessThan(MIB);
   await db.close();
-  expect(bench.clock.timerCount).toBe(0);
+  expect(fixture.clock.timerCount).toBe(0);
 });
 
 test("writes that never pause put the merge of what was deleted off by half a minute at most", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
   await db.put("large", Buffer.alloc(100 * KIB));
   await db.put("tick", "0");
   await db.delete("large");
   for (let second = 0; second < 30; second++) {
     expect(db.stats().merge.completedSteps).toBe(0);
     await db.put("tick", `${second}`);
-    bench.clock.advance(1000);
+    fixture.clock.advance(1000);
   }
-  const dueMs = bench.clock.monotonicMs();
-  await until(bench, () => db.stats().merge.completedSteps > 0);
-  expect(bench.clock.monotonicMs() - dueMs).toBeLessThan(500);
+  const dueMs = fixture.clock.monotonicMs();
+  await until(fixture, () => db.stats().merge.completedSteps > 0);
+  expect(fixture.clock.monotonicMs() - dueMs).toBeLessThan(500);
   await db.close();
 });

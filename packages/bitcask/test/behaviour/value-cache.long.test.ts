@@ -1,11 +1,11 @@
 /** Reads through the value cache, and of many keys at once. */
 import { expect, test } from "vitest";
 import { deflateCodec } from "../../src/index.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 test("what the cache serves follows overwriting, deleting, expiry and merging", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ valueCacheBytes: 1024 * 1024 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ valueCacheBytes: 1024 * 1024 });
   await db.put("a", "1");
   await db.put("b", "1", { ttlMs: 1000 });
   for (let round = 0; round < 2; round++) {
@@ -22,7 +22,7 @@ test("what the cache serves follows overwriting, deleting, expiry and merging", 
   const { misses } = db.stats().cache;
   expect(text(db.getSync("a"))).toBe("2");
   expect(db.stats().cache.misses).toBe(misses);
-  bench.clock.advance(1000);
+  fixture.clock.advance(1000);
   expect(db.getSync("b")).toBeUndefined();
   await db.delete("a");
   expect(db.getSync("a")).toBeUndefined();
@@ -30,7 +30,7 @@ test("what the cache serves follows overwriting, deleting, expiry and merging", 
 });
 
 test("getMany gives values in order, all as of the call, small and large", async () => {
-  const db = await new Bench().open({ valueCacheBytes: 4 * 1024 * 1024 });
+  const db = await new StoreFixture().open({ valueCacheBytes: 4 * 1024 * 1024 });
   const large = Buffer.alloc(100_000, "x");
   await db.batch([
     { type: "put", key: "small", value: "1" },
@@ -60,8 +60,8 @@ test("getMany gives values in order, all as of the call, small and large", async
 });
 
 test("by default gets are cached, writes and scans take no memory, and 0 turns it off", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   await db.put("a", "1");
   expect([...db.entriesSync()]).toHaveLength(1);
   expect(db.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 1 });
@@ -71,13 +71,13 @@ test("by default gets are cached, writes and scans take no memory, and 0 turns i
   expect([...db.entriesSync()].map(({ value }) => text(value))).toEqual(["1"]);
   expect(db.stats().cache).toMatchObject({ hits: 3, misses: 2 });
   await db.close();
-  await using off = await bench.open({ valueCacheBytes: 0 });
+  await using off = await fixture.open({ valueCacheBytes: 0 });
   off.getSync("a");
   expect(off.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 0 });
 });
 
 test("scans start a cache of a given size once they have read some hundred rows", async () => {
-  await using db = await new Bench().open({ valueCacheBytes: 1024 * 1024 });
+  await using db = await new StoreFixture().open({ valueCacheBytes: 1024 * 1024 });
   await Promise.all(Array.from({ length: 100 }, (_, at) => db.put(`key ${at}`, `${at}`)));
   const first = [...db.entriesSync()];
   expect(db.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 100 });
@@ -88,7 +88,7 @@ test("scans start a cache of a given size once they have read some hundred rows"
 });
 
 test("a cached value has the class that a read from the disk gives", async () => {
-  await using db = await new Bench().open({ compression: { codec: deflateCodec() } });
+  await using db = await new StoreFixture().open({ compression: { codec: deflateCodec() } });
   await db.put("compressed", "x".repeat(5000));
   await db.put("expiring", "x".repeat(5000), { ttlMs: 1000 });
   await db.put("plain", "x");
@@ -99,11 +99,11 @@ test("a cached value has the class that a read from the disk gives", async () =>
 });
 
 test("a key that expired and was forgotten does not get its cached value back", async () => {
-  const bench = new Bench();
-  await using db = await bench.open();
+  const fixture = new StoreFixture();
+  await using db = await fixture.open();
   await db.put("a", "old", { ttlMs: 10 });
   db.getSync("a");
-  bench.clock.advance(5000);
+  fixture.clock.advance(5000);
   await db.merge();
   expect(db.stats().keys).toBe(0);
   await db.put("a", "new");
@@ -111,7 +111,7 @@ test("a key that expired and was forgotten does not get its cached value back", 
 });
 
 test("the default cache stays beside readers, and is emptied by overwrites alone", async () => {
-  await using db = await new Bench().open({ sync: "never" });
+  await using db = await new StoreFixture().open({ sync: "never" });
   for (const readCount of [300, 0]) {
     for (let round = 0; round < 6; round++) {
       await Promise.all(Array.from({ length: 1000 }, () => db.put("a", `${round}`)));
@@ -123,8 +123,8 @@ test("the default cache stays beside readers, and is emptied by overwrites alone
 });
 
 test.each(["deleted", "expired", "resized"])("%s values leave the cache's memory", async (fate) => {
-  const bench = new Bench();
-  await using db = await bench.open({ valueCacheBytes: 16 * 1024 * 1024, sync: "never" });
+  const fixture = new StoreFixture();
+  await using db = await fixture.open({ valueCacheBytes: 16 * 1024 * 1024, sync: "never" });
   const kept: string[] = [];
   for (let step = 0; step < 1000; step++) {
     // Every segment gets a few values that stay, so none becomes empty by itself.
@@ -135,7 +135,7 @@ test.each(["deleted", "expired", "resized"])("%s values leave the cache's memory
     if (isKept) kept.push(key);
     else if (fate === "deleted") await db.delete(key);
     if (step % 50 < 49) continue;
-    bench.clock.advance(5000);
+    fixture.clock.advance(5000);
     await db.merge();
   }
   const { bytes, misses } = db.stats().cache;
@@ -147,7 +147,7 @@ test.each(["deleted", "expired", "resized"])("%s values leave the cache's memory
 });
 
 test("by default, documents are cached at their second read", async () => {
-  const db = await new Bench().open();
+  const db = await new StoreFixture().open();
   const keys = Array.from({ length: 5000 }, (_, at) => `document ${at}`);
   await db.putMany(keys.map((key) => [key, Buffer.alloc(2000, key)] as const));
   await db.getMany(keys);

@@ -2,7 +2,7 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 function valueOf(db: Bitcask, key: string): Uint8Array {
   const value = db.getSync(key);
@@ -37,7 +37,7 @@ for (const [size, valueCacheBytes] of [
 ] as const) {
   const kept = valueCacheBytes === 0 ? "uncached" : "cached";
   test(`transferring a value of ${size} bytes empties no other, ${kept}`, async () => {
-    const db = await new Bench().open({ valueCacheBytes });
+    const db = await new StoreFixture().open({ valueCacheBytes });
     for (const key of ["a", "b", "c"]) await db.put(key, key.repeat(size));
     for (let round = 0; round < 3; round++) {
       const others = [valueOf(db, "a"), valueOf(db, "c")];
@@ -51,7 +51,7 @@ for (const [size, valueCacheBytes] of [
 }
 
 test("a value may be changed, whatever its size, and the next read is as it was stored", async () => {
-  const db = await new Bench().open({ valueCacheBytes: 4 * 1024 * 1024 });
+  const db = await new StoreFixture().open({ valueCacheBytes: 4 * 1024 * 1024 });
   for (const size of [0, 1, 320, 321, 16_384, 16_385, 40_000, 65_536, 70_000]) {
     await db.put("key", "x".repeat(size));
     for (let round = 0; round < 3; round++) {

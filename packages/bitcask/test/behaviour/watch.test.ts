@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { deflateCodec, type Watch, type WatchEvent, type WatchOptions } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench } from "./bench-store.js";
+import { StoreFixture } from "./store-fixture.js";
 
 async function open(options: InternalOptions = {}) {
-  const bench = new Bench();
-  const raw = await bench.open(options);
-  return { bench, raw, db: raw.view() };
+  const fixture = new StoreFixture();
+  const raw = await fixture.open(options);
+  return { fixture, raw, db: raw.view() };
 }
 
 async function begun<E>(watch: Watch<E>): Promise<Watch<E>> {
@@ -61,7 +61,7 @@ describe.each<[string, InternalOptions]>([
   });
 
   test("an expiry is reported once, whether a sweep or a write finds it", async () => {
-    const { bench, raw, db } = await open(options);
+    const { fixture, raw, db } = await open(options);
     const key = "é, a key that is longer than sixteen bytes";
     await db.put(key, "1", { ttlMs: 10 });
     await db.putMany(
@@ -72,9 +72,9 @@ describe.each<[string, InternalOptions]>([
       { ttlMs: 20 },
     );
     const watch = await begun(db.watch());
-    await bench.clock.advanceAsync(10);
+    await fixture.clock.advanceAsync(10);
     await db.merge();
-    bench.clock.advance(10);
+    fixture.clock.advance(10);
     await Promise.all([db.put("b", "2"), db.delete("c")]);
     await db.merge();
     await raw.close();
@@ -132,16 +132,16 @@ test("a slow reader fails without affecting writes or other watches", async () =
 });
 
 test("a waiting watch reports progress, and ends on return, abort or a failed write", async () => {
-  const { bench, db } = await open();
+  const { fixture, db } = await open();
   const controller = new AbortController();
   const watches = await Promise.all(
     [db.watch(), db.watch({ signal: controller.signal }), db.watch()].map(begun),
   );
   const results = Promise.all(watches.map(rest));
-  await bench.clock.advanceAsync(5000);
+  await fixture.clock.advanceAsync(5000);
   await watches[0]?.return?.();
   controller.abort();
-  bench.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
+  fixture.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
   await expect(db.put("a", "lost")).rejects.toMatchObject({ outcome: "unknown" });
   expect(await results).toEqual([
     "progress",
@@ -166,11 +166,11 @@ test("a change that does not decode ends the watch, or goes to onError", async (
 });
 
 test("an unordered store has initial for one key, and a read-only store has no watch", async () => {
-  const { bench, db } = await open({ ordered: false });
+  const { fixture, db } = await open({ ordered: false });
   await db.put("a", "1");
   expect((await db.watch({ key: "a", initial: true }).next()).value).toMatchObject({ value: "1" });
   expect(await rest(db.watch({ initial: true }))).toBe("BITCASK_UNORDERED");
-  expect(await rest((await bench.open({ readOnly: true })).view().watch())).toBe(
+  expect(await rest((await fixture.open({ readOnly: true })).view().watch())).toBe(
     "BITCASK_READ_ONLY",
   );
   expect(() => db.watch("a" as never)).toThrow(TypeError);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Codec } from "../../src/index.js";
-import { Bench, text } from "./bench-store.js";
+import { StoreFixture, text } from "./store-fixture.js";
 
 test("a codec that throws refuses its own call, also when that had to wait outside", async () => {
   const picky: Codec = {
@@ -12,8 +12,8 @@ test("a codec that throws refuses its own call, also when that had to wait outsi
     },
     decompress: (compressed) => compressed,
   };
-  const bench = new Bench();
-  const db = await bench.open({ maxQueuedBytes: 500, compression: { codec: picky } });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ maxQueuedBytes: 500, compression: { codec: picky } });
   const values = [1, 0, 2, 0, 3].map((first) => new Uint8Array(400).fill(first));
   const puts = values.map((value, index) => db.put(`key-${index}`, value));
   const results = await Promise.allSettled(puts);
@@ -28,8 +28,8 @@ test("a codec that throws refuses its own call, also when that had to wait outsi
 });
 
 test("writes outside wait up to a bound in bytes; those beyond are refused", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ maxQueuedBytes: 500, maxWaitingBytes: 1000 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ maxQueuedBytes: 500, maxWaitingBytes: 1000 });
   const value = "v".repeat(400);
   const puts = Array.from({ length: 6 }, (_, index) => db.put(`key-${index}`, value));
   const synced = db.sync();
@@ -49,16 +49,16 @@ test("writes outside wait up to a bound in bytes; those beyond are refused", asy
 });
 
 test("a write larger than the bound waits outside when nothing else does", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ maxQueuedBytes: 500, maxWaitingBytes: 1000 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ maxQueuedBytes: 500, maxWaitingBytes: 1000 });
   await Promise.all([db.put("a", "v".repeat(400)), db.put("b", new Uint8Array(5000))]);
   expect(db.getSync("b")?.length).toBe(5000);
   await db.close();
 });
 
 test("syncs that wait outside one behind the other take up one place", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ maxQueuedBytes: 500 });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ maxQueuedBytes: 500 });
   const puts = [db.put("a", "v".repeat(400)), db.put("b", "v".repeat(400))];
   const syncs = Array.from({ length: 1000 }, () => db.sync());
   expect(db.stats().writes.queuedWrites).toBe(3);
@@ -68,8 +68,8 @@ test("syncs that wait outside one behind the other take up one place", async () 
 });
 
 test("syncs that nothing comes between are one, however many are called", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ maxQueuedWrites: 3, sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ maxQueuedWrites: 3, sync: "never" });
   const put = db.put("a", "1");
   const syncs = Array.from({ length: 5000 }, () => db.sync());
   expect(new Set(syncs).size).toBe(1);

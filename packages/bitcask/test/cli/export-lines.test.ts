@@ -4,10 +4,10 @@ import { EntryReader } from "@titan/kv-common/import";
 import { ManualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { load } from "../../src/cli/load.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 async function loaded(text: string): Promise<unknown[]> {
-  await using db = await new Bench().open();
+  await using db = await new StoreFixture().open();
   await load(db, new EntryReader().read(Readable.from([Buffer.from(text)])), {
     batchEntries: 10,
     clock: new ManualClock(),

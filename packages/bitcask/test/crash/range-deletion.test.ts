@@ -2,7 +2,7 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { expect, test } from "vitest";
 import { type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
 /** Two of these fill a batch. */
@@ -18,13 +18,13 @@ test.each([
   async (index, sync) => {
     const random = new SeededRandom(SEED);
     const options = { index, maxBatchBytes: 1024 };
-    const bench = new Bench();
-    await using db = await bench.open(options);
+    const fixture = new StoreFixture();
+    await using db = await fixture.open(options);
     await Promise.all(OLD_KEYS.map((key) => db.put(key, "old")));
     const cuts: { disk: MemoryDisk; durable: number }[] = [];
     let durable = 0;
-    const cut = (): void => void cuts.push({ disk: bench.fileSystem.snapshot(), durable });
-    bench.fileSystem.onOperation = cut;
+    const cut = (): void => void cuts.push({ disk: fixture.fileSystem.snapshot(), durable });
+    fixture.fileSystem.onOperation = cut;
 
     await Promise.all([
       db.deleteRange({ prefix: "k", sync }),
@@ -38,7 +38,7 @@ test.each([
 
     expect(cuts.length).toBeGreaterThan(NEW_KEYS.length);
     for (const { disk, durable } of cuts) {
-      const after = new Bench(disk);
+      const after = new StoreFixture(disk);
       const choice = disk.crashDecisions().map(({ options }) => random.nextInt(options));
       after.fileSystem = after.fileSystem.crash(choice);
       await using reopened = await after.open({ ...options, readOnly: true });

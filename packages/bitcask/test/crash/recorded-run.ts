@@ -1,5 +1,5 @@
 /** Runs a workload once and keeps, at every operation that changes the disk, what a crash would meet. */
-import { setImmediate as turnOfEventLoop } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { Bitcask, BitcaskOptions, SyncMode } from "../../src/index.js";
 import {
   type FaultRule,
@@ -106,7 +106,7 @@ async function runStep(
     case "advance":
       machine.clock.advance(step.milliseconds);
       // Timers and earlier writes start work in the background; let it happen before the next step.
-      for (let turn = 0; turn < 20; turn += 1) await turnOfEventLoop();
+      for (let turn = 0; turn < 20; turn += 1) await yieldToEventLoop();
       return db;
     default:
       return step satisfies never;

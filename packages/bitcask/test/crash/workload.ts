@@ -153,12 +153,12 @@ export function randomWorkload(random: Random, stepCount: number): readonly Step
   const writes = (most: number): Write[] => Array.from({ length: 1 + random.nextInt(most) }, write);
   const sync = (): SyncMode => pick(["always", "always", "interval", "never"] as const);
   return Array.from({ length: stepCount }, (): Step => {
-    const dice = random.nextInt(12);
-    if (dice < 7) return { type: "write", writes: writes(4), sync: sync() };
-    if (dice === 7) return { type: "merge", writes: [], sync: "always" };
-    if (dice === 8) return { type: "merge", writes: writes(3), sync: sync() };
-    if (dice === 9) return { type: "reopen" };
-    return dice === 10
+    const roll = random.nextInt(12);
+    if (roll < 7) return { type: "write", writes: writes(4), sync: sync() };
+    if (roll === 7) return { type: "merge", writes: [], sync: "always" };
+    if (roll === 8) return { type: "merge", writes: writes(3), sync: sync() };
+    if (roll === 9) return { type: "reopen" };
+    return roll === 10
       ? { type: "sync" }
       : { type: "advance", milliseconds: 1 + random.nextInt(500) };
   });

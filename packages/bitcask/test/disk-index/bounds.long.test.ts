@@ -1,24 +1,24 @@
 /** The memory, disk space and blocking time of a disk index. */
 import { createHash } from "node:crypto";
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
 import { IndexMemory } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
-import { Bench, collect, text } from "../behaviour/bench-store.js";
+import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 
 test("stores share one budget, which can shrink while they are idle", async () => {
   const indexMemory = new IndexMemory(64 * MIB);
-  const benches = [new Bench(), new Bench(), new Bench()];
+  const benches = [new StoreFixture(), new StoreFixture(), new StoreFixture()];
   const stores = await Promise.all(
-    benches.map((bench) => bench.open({ index: "disk", sync: "never", indexMemory })),
+    benches.map((fixture) => fixture.open({ index: "disk", sync: "never", indexMemory })),
   );
   const longKey = (key: number) => `${key}`.padEnd(500);
   const write = async (key: number) => Promise.all(stores.map((db) => db.put(longKey(key), "")));
   for (let key = 0; key < 4000; key++) await write(key);
   expect(indexMemory.usedBytes).toBeGreaterThan(6 * MIB);
   indexMemory.resize(4 * MIB);
-  for (const bench of benches) await idle(bench);
+  for (const fixture of benches) await idle(fixture);
   let peak = 0;
   for (let key = 0; key < 4000; key++) {
     peak = Math.max(peak, indexMemory.usedBytes);
@@ -30,20 +30,20 @@ test("stores share one budget, which can shrink while they are idle", async () =
 });
 
 test("a burst of writes waits for flushes instead of overfilling the memtable", async () => {
-  const bench = new Bench();
-  await using db = await bench.open({ index: "disk", sync: "never", indexMemoryBytes: 4 * MIB });
+  const fixture = new StoreFixture();
+  await using db = await fixture.open({ index: "disk", sync: "never", indexMemoryBytes: 4 * MIB });
   let peak = 0;
-  bench.fileSystem.onOperation = () => {
+  fixture.fileSystem.onOperation = () => {
     peak = Math.max(peak, indexOf(db).memtableBytes);
   };
   await Promise.all(Array.from({ length: 50_000 }, (_, key) => db.put(keyOf(key), "")));
-  bench.fileSystem.onOperation = undefined;
+  fixture.fileSystem.onOperation = undefined;
   expect(peak).toBeLessThan(2.2 * MIB);
 });
 
 test("old snapshots and scans move to temporary runs", async () => {
-  const bench = new Bench();
-  await using db = await bench.open(DISK);
+  const fixture = new StoreFixture();
+  await using db = await fixture.open(DISK);
   const held = [];
   for (let round = 0; round < 10; round++) {
     await fill(db, 1000, `${round}`);
@@ -62,18 +62,18 @@ test("old snapshots and scans move to temporary runs", async () => {
     expect(values.map(text)).toEqual([undefined, `${round}`]);
     snapshot.release();
   }
-  await idle(bench);
-  expect(runsOf(bench)).toHaveLength(indexOf(db).levels.reduce((sum, { runs }) => sum + runs, 0));
+  await idle(fixture);
+  expect(runsOf(fixture)).toHaveLength(indexOf(db).levels.reduce((sum, { runs }) => sum + runs, 0));
 });
 
 test("scans yield among tombstones, and range deletes continue after them", async () => {
   // A flush would drop the tombstones.
-  await using db = await new Bench().open({ ...DISK, memtableEntries: 262_144 });
+  await using db = await new StoreFixture().open({ ...DISK, memtableEntries: 262_144 });
   await fill(db, 20_000);
   await Promise.all(Array.from({ length: 19_996 }, (_, key) => db.delete(keyOf(key + 2))));
   const scan = db.keys({ lt: keyOf(10_000), reverse: true });
   const rows = Promise.all([scan.next(), scan.next(), scan.next()]);
-  expect(await Promise.race([rows, turnOfEventLoop()])).toBeUndefined();
+  expect(await Promise.race([rows, yieldToEventLoop()])).toBeUndefined();
   expect((await rows).map(({ value }) => text(value))).toEqual([keyOf(1), keyOf(0), undefined]);
   await db.put(keyOf(5000), "");
   const results = [db.put(keyOf(15_000), ""), db.deleteRange({ prefix: "" })];
@@ -81,59 +81,59 @@ test("scans yield among tombstones, and range deletes continue after them", asyn
 });
 
 test.each(["deleted", "expired"])("%s keys give back the space of the index", async (how) => {
-  const bench = new Bench();
-  await using db = await bench.open(DISK);
+  const fixture = new StoreFixture();
+  await using db = await fixture.open(DISK);
   await fill(db, 5000, "v", { ttlMs: 1000 });
   if (how === "deleted") await db.deleteRange({ prefix: "" });
-  else bench.clock.advance(1000);
+  else fixture.clock.advance(1000);
   await db.merge();
-  await idle(bench);
+  await idle(fixture);
   expect(db.stats()).toMatchObject({ keys: 0, liveBytes: 0, index: { diskBytes: 0 } });
 });
 
 test("prefetching on a slow disk spares the lookups their reads", async () => {
-  const bench = new Bench();
-  await using db = await bench.open(DISK);
+  const fixture = new StoreFixture();
+  await using db = await fixture.open(DISK);
   await fill(db, 10_000);
   await db.merge({ all: true });
   let nowMs = 0;
-  bench.clock.monotonicMs = () => nowMs++;
+  fixture.clock.monotonicMs = () => nowMs++;
   for (let key = 0; key < 7000; key += 100) db.has(keyOf(key));
   const keys = [keyOf(8500), keyOf(9900)];
   await db.prefetch([...keys, "\ud800"]);
-  const before = bench.fileSystem.operationCount;
+  const before = fixture.fileSystem.operationCount;
   expect(keys.map((key) => db.has(key))).toEqual([true, true]);
-  expect(bench.fileSystem.operationCount).toBe(before);
+  expect(fixture.fileSystem.operationCount).toBe(before);
 });
 
 test("closing abandons a slow background merge", async () => {
-  const bench = new Bench();
-  const before = await bench.open({ ...DISK, autoMerge: false, dataFileMaxBytes: 100_000 });
+  const fixture = new StoreFixture();
+  const before = await fixture.open({ ...DISK, autoMerge: false, dataFileMaxBytes: 100_000 });
   for (const count of [4000, 3000]) await fill(before, count);
   await before.close();
   const events: string[] = [];
-  const db = await bench.open({ onEvent: ({ type }) => void events.push(type) });
+  const db = await fixture.open({ onEvent: ({ type }) => void events.push(type) });
   let nowMs = 0;
-  bench.clock.monotonicMs = () => (nowMs += 100);
+  fixture.clock.monotonicMs = () => (nowMs += 100);
   await db.close();
   expect(new Set(events)).toEqual(new Set(["merge-begun", "merge-failed"]));
-  await using again = await bench.open();
+  await using again = await fixture.open();
   expect(await collect(again.values())).toHaveLength(4000);
 });
 
 test("a disk full of small values can be emptied through a scan", async () => {
-  const bench = new Bench(undefined, { capacityBytes: 3 * MIB });
+  const fixture = new StoreFixture(undefined, { capacityBytes: 3 * MIB });
   const options = { ...DISK, memtableEntries: 262_144 };
-  const full = await bench.open(options);
+  const full = await fixture.open(options);
   const refused = { code: "BITCASK_DISK_FULL", outcome: "not-applied" };
   await expect(fill(full, 100_000, "v".repeat(100))).rejects.toMatchObject(refused);
   const { keys } = full.stats();
   await full.close();
-  await using db = await bench.open(options);
+  await using db = await fixture.open(options);
   expect(db.stats().keys).toBe(keys);
   await new KeyvBitcask(db).clear();
   await db.merge();
-  await idle(bench);
+  await idle(fixture);
   await db.put("new", new Uint8Array(2 * MIB));
   expect(db.stats().keys).toBe(1);
 });
@@ -144,8 +144,8 @@ test.each([
   { mebibytes: 7, keyBytes: 128, value: "x" },
 ])("clear() empties a full disk whose index is as large as its data: %o", async (sizes) => {
   const capacityBytes = sizes.mebibytes * MIB;
-  const bench = new Bench(undefined, { capacityBytes });
-  await using db = await bench.open({ index: "disk", sync: "never" });
+  const fixture = new StoreFixture(undefined, { capacityBytes });
+  await using db = await fixture.open({ index: "disk", sync: "never" });
   let count = 0;
   const put = () => {
     const key = createHash("sha512").update(`${count++}`).digest("hex").slice(0, sizes.keyBytes);
@@ -158,16 +158,16 @@ test.each([
   await new KeyvBitcask(db).clear();
   expect(await collect(db.keys())).toEqual([]);
   await db.merge();
-  await idle(bench);
+  await idle(fixture);
   await db.put("new", new Uint8Array(capacityBytes / 2));
 });
 
 test("keys can be deleted after another program has filled the disk", async () => {
-  const bench = new Bench();
-  const before = await bench.open(DISK);
+  const fixture = new StoreFixture();
+  const before = await fixture.open(DISK);
   await fill(before, 5000);
   await before.close();
-  bench.fileSystem.capacityBytes = bench.fileSystem.snapshot().usedBytes();
-  await using db = await bench.open(DISK);
+  fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes();
+  await using db = await fixture.open(DISK);
   expect(await db.deleteRange({ lt: keyOf(500) })).toBe(500);
 });

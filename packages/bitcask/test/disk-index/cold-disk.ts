@@ -1,5 +1,5 @@
-import { type FileHandle, turnOfEventLoop } from "@titan/platform";
-import type { Bench } from "../behaviour/bench-store.js";
+import { type FileHandle, yieldToEventLoop } from "@titan/platform";
+import type { StoreFixture } from "../behaviour/store-fixture.js";
 
 /**
  * Gives a bench a page cache. A blocking read of bytes that were neither read nor written since the
@@ -12,7 +12,7 @@ export class ColdDisk {
   readonly #cached = new Set<string>();
   #elapsedMs = 0;
 
-  constructor({ fileSystem, clock }: Bench) {
+  constructor({ fileSystem, clock }: StoreFixture) {
     const monotonicMs = clock.monotonicMs.bind(clock);
     clock.monotonicMs = () => monotonicMs() + this.#elapsedMs;
     const open = fileSystem.open.bind(fileSystem);
@@ -32,7 +32,7 @@ export class ColdDisk {
     const readSync = handle.readSync.bind(handle);
     const write = handle.write.bind(handle);
     handle.read = async (into, position) => {
-      await turnOfEventLoop();
+      await yieldToEventLoop();
       if (this.#touch(path, position, into.length)) this.pooledReads += 1;
       return read(into, position);
     };

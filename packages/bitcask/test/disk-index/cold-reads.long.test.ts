@@ -1,12 +1,12 @@
 /** Asynchronous calls on a disk that takes a millisecond for each block that has not been read yet. */
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { describe, expect, test, vi } from "vitest";
 import { ExpirySweep } from "../../src/engine/merge/expiry-sweep.js";
 import { RecordReader } from "../../src/engine/read/record-reader.js";
 import { LayerMerge } from "../../src/index/disk/layer-merge.js";
 import type { Bitcask } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench, collect, text } from "../behaviour/bench-store.js";
+import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { ColdDisk } from "./cold-disk.js";
 import { DISK, fill, keyOf } from "./stores.js";
 
@@ -16,28 +16,28 @@ const OPTIONS = { ...DISK, memtableEntries: 8192, autoMerge: false, valueCacheBy
 const SCATTERED = Array.from({ length: 200 }, (_, at) => keyOf(5000 + ((at * 7331) % 15_000)));
 
 const image = await (async () => {
-  const bench = new Bench();
-  const db = await bench.open(OPTIONS);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(OPTIONS);
   await fill(db, KEYS, "1", { ttlMs: 3_600_000 });
   await db.close();
-  return bench.fileSystem;
+  return fixture.fileSystem;
 })();
 
 /** A store that has found out that its disk is slow. */
 async function coldStore(options: InternalOptions = {}) {
-  const bench = new Bench(image.snapshot());
-  const disk = new ColdDisk(bench);
-  const db = await bench.open({ ...OPTIONS, ...options });
+  const fixture = new StoreFixture(image.snapshot());
+  const disk = new ColdDisk(fixture);
+  const db = await fixture.open({ ...OPTIONS, ...options });
   disk.evict();
   for (let key = 0; key < 5000; key += 25) await db.get(keyOf(key));
   disk.evict();
-  return { bench, db, disk };
+  return { fixture, db, disk };
 }
 
 const each = <T>(call: (key: string) => Promise<T>) => Promise.all(SCATTERED.map(call));
 const ones = SCATTERED.map(() => "1");
 
-const CALLS: Record<string, (db: Bitcask, bench: Bench) => Promise<void>> = {
+const CALLS: Record<string, (db: Bitcask, fixture: StoreFixture) => Promise<void>> = {
   async getEntry(db) {
     const entries = await Promise.all(SCATTERED.map((key) => db.getEntry(key)));
     expect(entries.map((entry) => entry?.expiresAtMs && text(entry.value))).toEqual(ones);
@@ -91,8 +91,8 @@ const CALLS: Record<string, (db: Bitcask, bench: Bench) => Promise<void>> = {
     expect(await db.merge({ all: true })).toMatchObject({ filesMerged: 1 });
     expect(db.stats()).toMatchObject({ keys: KEYS, deadBytes: 0 });
   },
-  async "the expiry sweep"(db, bench) {
-    bench.clock.advance(7_200_000);
+  async "the expiry sweep"(db, fixture) {
+    fixture.clock.advance(7_200_000);
     await db.merge();
     expect(db.stats().keys).toBe(0);
   },
@@ -100,8 +100,8 @@ const CALLS: Record<string, (db: Bitcask, bench: Bench) => Promise<void>> = {
 
 describe("on a cold disk", () => {
   test.each(Object.keys(CALLS))("%s blocks only to sample the latency", async (name) => {
-    const { bench, db, disk } = await coldStore();
-    await CALLS[name]?.(db, bench);
+    const { fixture, db, disk } = await coldStore();
+    await CALLS[name]?.(db, fixture);
     expect(disk.pooledReads).toBeGreaterThan(60);
     expect(disk.blockingReads).toBeLessThan(disk.pooledReads / 10);
     await db.close();
@@ -115,7 +115,7 @@ describe("on a cold disk", () => {
     const written = writing.then(() => true);
     for (let isDone = false; !isDone; ) {
       const before = disk.blockingReads;
-      isDone = (await Promise.race([written, turnOfEventLoop()])) === true;
+      isDone = (await Promise.race([written, yieldToEventLoop()])) === true;
       longest = Math.max(longest, disk.blockingReads - before);
     }
     expect(disk.pooledReads).toBeGreaterThan(128);
@@ -146,9 +146,9 @@ describe("on a cold disk", () => {
   });
 
   test("a step of deleteRange fetches no expired keys beyond its own", async () => {
-    const { bench, db } = await coldStore();
+    const { fixture, db } = await coldStore();
     using _sweep = vi.spyOn(ExpirySweep.prototype, "run").mockResolvedValue();
-    bench.clock.advance(7_200_000);
+    fixture.clock.advance(7_200_000);
     using moves = vi.spyOn(LayerMerge.prototype, "next");
     expect(await db.deleteRange({ prefix: "key" })).toBe(0);
     // A step passes its keys to fetch them, to find its end, and to delete.

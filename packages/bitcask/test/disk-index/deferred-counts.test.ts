@@ -4,19 +4,19 @@ import { Run } from "../../src/index/disk/runs/run.js";
 import { RunFiles } from "../../src/index/disk/runs/run-files.js";
 import { type Bitcask, verify } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench, DIRECTORY, text } from "../behaviour/bench-store.js";
+import { DIRECTORY, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, keyOf, MIB, runsOf } from "./stores.js";
 
 const OPTIONS = { ...DISK, memtableEntries: 4096, countedIndexBytes: 0, autoMerge: false } as const;
 
 /** A store with 2,000 keys in runs and nothing in its cache. */
 async function reopened(options: InternalOptions = {}) {
-  const bench = new Bench();
-  const first = await bench.open(OPTIONS);
+  const fixture = new StoreFixture();
+  const first = await fixture.open(OPTIONS);
   await fill(first, 2000);
   const recordBytes = first.stats().liveBytes / 2000;
   await first.close();
-  return { bench, recordBytes, db: await bench.open({ ...OPTIONS, ...options }) };
+  return { fixture, recordBytes, db: await fixture.open({ ...OPTIONS, ...options }) };
 }
 
 const overwrite = (db: Bitcask, count: number, value = "w") =>
@@ -36,11 +36,11 @@ test("an overwrite looks nothing up, and stats() is exact at once", async () => 
 });
 
 test("neighbouring keys are counted with shared reads, without being asked for", async () => {
-  const { bench, db } = await reopened();
+  const { fixture, db } = await reopened();
   await overwrite(db, 2000);
   using reads = vi.spyOn(RunFiles.prototype, "readSync");
-  bench.clock.advance(500);
-  await idle(bench);
+  fixture.clock.advance(500);
+  await idle(fixture);
   // Four for the tail, the filter and the index, and one read for each step of 256 keys.
   expect(reads).toHaveBeenCalledTimes(4 + 8);
   expect(db.stats().keys).toBe(2000);
@@ -49,16 +49,16 @@ test("neighbouring keys are counted with shared reads, without being asked for",
 });
 
 test.each([0, 2])("the counts survive a crash after %i flushes", async (flushes) => {
-  const { bench, db, recordBytes } = await reopened({ memtableEntries: 256 });
+  const { fixture, db, recordBytes } = await reopened({ memtableEntries: 256 });
   for (let round = 0; round < flushes; round++) await overwrite(db, 300 * (round + 1));
   await overwrite(db, 200, "xy");
-  await idle(bench);
+  await idle(fixture);
   await db.sync();
-  bench.cutPower();
-  const again = await bench.open(OPTIONS);
+  fixture.cutPower();
+  const again = await fixture.open(OPTIONS);
   expect(again.stats()).toMatchObject({ keys: 2000, liveBytes: 2000 * recordBytes + 200 });
   await again.close();
-  const { fileSystem, clock } = bench;
+  const { fileSystem, clock } = fixture;
   expect(await verify(DIRECTORY, { ports: { fileSystem, clock } })).toMatchObject({
     index: "sound",
   });
@@ -73,38 +73,38 @@ test("a merge finds the garbage that has not been counted yet", async () => {
 });
 
 test("a full disk is relieved of garbage that has not been counted yet", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { ...OPTIONS, dataFileMaxBytes: 256 * 1024, mergeSmallFileBytes: 0 };
-  const first = await bench.open(options);
+  const first = await fixture.open(options);
   await fill(first, 400, "v".repeat(2000));
   await first.close();
-  await using db = await bench.open({ ...options, autoMerge: true });
+  await using db = await fixture.open({ ...options, autoMerge: true });
   await overwrite(db, 100);
   await db.delete(keyOf(399));
-  bench.fileSystem.capacityBytes = bench.fileSystem.snapshot().usedBytes();
+  fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes();
   const refused = db.put("large", new Uint8Array(8 * MIB));
   await expect(refused).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
-  bench.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+  fixture.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
   for (let look = 0; look < 8; look++) {
-    bench.clock.advance(250);
-    await idle(bench);
+    fixture.clock.advance(250);
+    await idle(fixture);
   }
   // Only the tombstone may be left.
   expect(db.stats().deadBytes).toBeLessThan(100);
 });
 
 test("while stats() is polled, writes keep the counts current", async () => {
-  const { bench, db } = await reopened();
+  const { fixture, db } = await reopened();
   await overwrite(db, 1100);
   db.stats();
   using lookups = vi.spyOn(Run.prototype, "get");
   for (const key of [1500, 1501, 1502]) {
-    bench.clock.advance(60_000);
+    fixture.clock.advance(60_000);
     await db.put(keyOf(key), "w");
     expect(lookups).toHaveBeenCalledTimes(key - 1499);
     db.stats();
   }
-  bench.clock.advance(120_000);
+  fixture.clock.advance(120_000);
   await db.put(keyOf(1503), "w");
   expect(lookups).toHaveBeenCalledTimes(3);
   await db.close();
@@ -112,14 +112,14 @@ test("while stats() is polled, writes keep the counts current", async () => {
 
 test("damage that the counting finds loses no write", async () => {
   const onIndexDamage = vi.fn();
-  const { bench, db } = await reopened({ onIndexDamage });
-  for (const name of runsOf(bench)) bench.fileSystem.flipBit(bench.path(name), 20, 0);
+  const { fixture, db } = await reopened({ onIndexDamage });
+  for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 0);
   await overwrite(db, 10);
-  bench.clock.advance(500);
-  await idle(bench);
+  fixture.clock.advance(500);
+  await idle(fixture);
   expect(onIndexDamage).toHaveBeenCalledOnce();
   await db.close();
-  await using again = await bench.open(OPTIONS);
+  await using again = await fixture.open(OPTIONS);
   expect(again.stats()).toMatchObject({ keys: 2000, open: { indexRebuilt: expect.any(String) } });
   expect(text(again.getSync(keyOf(0)))).toBe("w");
 });
@@ -127,37 +127,37 @@ test("damage that the counting finds loses no write", async () => {
 test.each(["stats()", "the background", "a read"])(
   "damage that %s finds does not raise the key count",
   async (finder) => {
-    const { bench, db } = await reopened();
-    for (const name of runsOf(bench)) bench.fileSystem.flipBit(bench.path(name), 20, 0);
+    const { fixture, db } = await reopened();
+    for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 0);
     const keys = ["new", ...Array.from({ length: 1000 }, (_, key) => keyOf(2 * key + 1))];
     await db.batch(keys.map((key) => ({ type: "put", key, value: "w" })));
     if (finder === "a read") expect(() => db.getSync(keyOf(0))).toThrow(".run");
     if (finder === "the background") {
-      bench.clock.advance(500);
-      await idle(bench);
+      fixture.clock.advance(500);
+      await idle(fixture);
     }
     expect(db.stats()).toMatchObject({ keys: 2001, index: { isDamaged: true } });
     expect(db.stats().index?.uncertainKeys).toBeLessThan(500);
     await db.delete(keyOf(1));
     expect(db.stats().keys).toBe(2000);
     await db.close();
-    await using again = await bench.open(OPTIONS);
+    await using again = await fixture.open(OPTIONS);
     expect([again.stats().keys, again.stats().index?.uncertainKeys]).toEqual([2000, undefined]);
   },
 );
 
 test("a put in a watched store with expiring keys looks up what it replaces", async () => {
-  const bench = new Bench();
-  const first = await bench.open(OPTIONS);
+  const fixture = new StoreFixture();
+  const first = await fixture.open(OPTIONS);
   await fill(first, 100, "v", { ttlMs: 60_000 });
   await first.close();
-  await using db = await bench.open(OPTIONS);
+  await using db = await fixture.open(OPTIONS);
   using lookups = vi.spyOn(Run.prototype, "get");
   await db.put(keyOf(1), "w");
   expect(lookups).not.toHaveBeenCalled();
   const watch = db.watch({ prefix: "" });
   const change = watch[Symbol.asyncIterator]().next();
-  await idle(bench);
+  await idle(fixture);
   await db.put(keyOf(2), "w");
   expect(lookups).toHaveBeenCalledOnce();
   expect((await change).done).toBe(false);

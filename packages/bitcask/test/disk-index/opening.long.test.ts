@@ -1,15 +1,15 @@
 import { expect, test, vi } from "vitest";
 import { IndexMemory } from "../../src/index.js";
 import type { OpenProgress } from "../../src/model/stats.js";
-import { Bench, collect, text } from "../behaviour/bench-store.js";
+import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 
-async function filled(options = {}, count = 2000): Promise<Bench> {
-  const bench = new Bench();
-  await using db = await bench.open({ ...DISK, ...options });
+async function filled(options = {}, count = 2000): Promise<StoreFixture> {
+  const fixture = new StoreFixture();
+  await using db = await fixture.open({ ...DISK, ...options });
   await fill(db, count);
-  await idle(bench);
-  return bench;
+  await idle(fixture);
+  return fixture;
 }
 
 test.each([
@@ -20,26 +20,26 @@ test.each([
   [{ indexMemory: 8 * MIB }, "use indexMemoryBytes"],
   [{ indexMemory: new IndexMemory(8 * MIB), indexMemoryBytes: 8 * MIB }, "cannot be combined"],
 ])("%j is refused before anything is written", async (options: object, message) => {
-  const bench = new Bench();
-  await expect(bench.open({ ...DISK, ...options })).rejects.toThrow(message);
-  expect(bench.names()).toEqual([]);
+  const fixture = new StoreFixture();
+  await expect(fixture.open({ ...DISK, ...options })).rejects.toThrow(message);
+  expect(fixture.names()).toEqual([]);
 });
 
 test("a store converts both ways with progress, and otherwise keeps its mode", async () => {
-  const bench = await filled({ index: "memory", dataFileMaxBytes: 16_384, minImagedKeys: 0 });
+  const fixture = await filled({ index: "memory", dataFileMaxBytes: 16_384, minImagedKeys: 0 });
   let keys = 2000;
   for (const index of ["disk", "memory", "disk"] as const) {
     const shares: number[] = [];
     const onOpenProgress = (at: OpenProgress) => void shares.push(at.loadedBytes / at.totalBytes);
-    const converted = await bench.open({ index, onOpenProgress, autoMerge: false });
+    const converted = await fixture.open({ index, onOpenProgress, autoMerge: false });
     expect(await converted.delete(keyOf(--keys))).toBe(true);
     await converted.close();
     expect(shares.length).toBeGreaterThan(3);
     expect(shares).toEqual([...shares.slice(0, -1).sort((a, b) => a - b), 1]);
-    await using db = await bench.open({ autoMerge: false });
+    await using db = await fixture.open({ autoMerge: false });
     const isOnDisk = index === "disk";
-    expect(["index" in db.stats(), runsOf(bench).length > 0]).toEqual([isOnDisk, isOnDisk]);
-    expect(text(await bench.read("manifest"))).toContain(`TITAN-BITCASK ${isOnDisk ? 2 : 1} `);
+    expect(["index" in db.stats(), runsOf(fixture).length > 0]).toEqual([isOnDisk, isOnDisk]);
+    expect(text(await fixture.read("manifest"))).toContain(`TITAN-BITCASK ${isOnDisk ? 2 : 1} `);
     expect(db.stats().open.indexRebuilt).toBeUndefined();
     expect(await collect(db.keys())).toHaveLength(keys);
   }
@@ -49,21 +49,21 @@ test.each([
   [10_000, 1],
   [100, 100],
 ])("a crash after %i keys written %i times replays two memtables at most", async (keys, times) => {
-  const bench = new Bench();
-  const db = await bench.open(DISK);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(DISK);
   for (let round = 1; round <= times; round++) await fill(db, keys, `${round}`);
-  bench.kill();
-  await using again = await bench.open();
+  fixture.kill();
+  await using again = await fixture.open();
   expect(again.stats().open.recordsScanned).toBeLessThanOrEqual(600);
   expect(again.stats()).toMatchObject({ keys, open: { hintEntriesLoaded: 0 } });
   expect(text(again.getSync(keyOf(99)))).toBe(`${times}`);
 });
 
 test("a damaged block fails reads and writes of its keys until reopening rebuilds it", async () => {
-  const bench = await filled();
-  for (const name of runsOf(bench)) bench.fileSystem.flipBit(bench.path(name), 20, 1);
+  const fixture = await filled();
+  for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 1);
   const onIndexDamage = vi.fn();
-  const db = await bench.open({ onIndexDamage });
+  const db = await fixture.open({ onIndexDamage });
   const key = keyOf(0);
   const corrupt = { code: "BITCASK_CORRUPT" };
   const onDamage = () => undefined;
@@ -82,55 +82,55 @@ test("a damaged block fails reads and writes of its keys until reopening rebuild
   await expect(db.merge({ all: true })).rejects.toMatchObject(corrupt);
   expect(onIndexDamage).toHaveBeenCalledOnce();
   expect(indexOf(db).isDamaged).toBe(true);
-  bench.cutPower();
-  await using again = await bench.open();
+  fixture.cutPower();
+  await using again = await fixture.open();
   expect([again.stats().keys, text(again.getSync(key))]).toEqual([2001, "v"]);
 });
 
 test("a missing run is rebuilt by a writer, and a reader can do without the runs", async () => {
-  const bench = await filled();
-  await bench.fileSystem.unlink(bench.path(runsOf(bench)[0] as string));
-  await expect(bench.open({ readOnly: true })).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
-  await using reader = await bench.open({ readOnly: true, index: "memory" });
-  await using db = await bench.open();
+  const fixture = await filled();
+  await fixture.fileSystem.unlink(fixture.path(runsOf(fixture)[0] as string));
+  await expect(fixture.open({ readOnly: true })).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
+  await using reader = await fixture.open({ readOnly: true, index: "memory" });
+  await using db = await fixture.open();
   expect(db.stats().open.indexRebuilt).toContain("missing");
   expect([reader.stats().keys, [...db.keysSync()].length]).toEqual([2000, 2000]);
 });
 
 test("keys that exceed the memory are refused with the way out", async () => {
-  const bench = new Bench();
-  const db = await bench.open({ sync: "never" });
+  const fixture = new StoreFixture();
+  const db = await fixture.open({ sync: "never" });
   for (let key = 0; key < 400; key++) await db.put(`${key}`.padEnd(40_000), "");
   await db.close();
   const small = { index: "disk", indexMemoryBytes: 4 * MIB } as const;
-  await expect(bench.open({ maxKeydirBytes: 4 * MIB })).rejects.toThrow('index: "disk"');
-  await expect(bench.open({ ...small, readOnly: true })).rejects.toThrow("open it for writing");
-  await using converted = await bench.open(small);
+  await expect(fixture.open({ maxKeydirBytes: 4 * MIB })).rejects.toThrow('index: "disk"');
+  await expect(fixture.open({ ...small, readOnly: true })).rejects.toThrow("open it for writing");
+  await using converted = await fixture.open(small);
   expect(converted.has("7".padEnd(40_000))).toBe(true);
 });
 
 test("a read-only store keeps its moment while the writer replaces every file", async () => {
-  const bench = await filled();
-  await using db = await bench.open(DISK);
+  const fixture = await filled();
+  await using db = await fixture.open(DISK);
   await db.delete(keyOf(5));
-  await using reader = await bench.open({ readOnly: true, maxOpenFiles: 1 });
+  await using reader = await fixture.open({ readOnly: true, maxOpenFiles: 1 });
   await fill(db, 2000, "new");
   await db.merge({ all: true });
   expect((await collect(reader.values())).map(text)).toEqual(Array(1999).fill("v"));
 });
 
 test("a merge encrypts the runs, and later frees them of an old key", async () => {
-  const bench = await filled();
+  const fixture = await filled();
   const showsKeys = (name: string) =>
-    text(bench.fileSystem.contents(bench.path(name)))?.includes("key-00");
-  expect(runsOf(bench).some(showsKeys)).toBe(true);
+    text(fixture.fileSystem.contents(fixture.path(name)))?.includes("key-00");
+  expect(runsOf(fixture).some(showsKeys)).toBe(true);
   for (const keyId of [1, 2]) {
     const key = (id: number) => Buffer.alloc(32, id);
-    const db = await bench.open({ ...DISK, encryption: { keyId, key } });
+    const db = await fixture.open({ ...DISK, encryption: { keyId, key } });
     await db.merge();
     await db.close();
-    expect(bench.names().filter(showsKeys)).toEqual([]);
-    await using reader = await bench.open({
+    expect(fixture.names().filter(showsKeys)).toEqual([]);
+    await using reader = await fixture.open({
       readOnly: true,
       encryption: { keyId, key: key(keyId) },
     });
@@ -140,13 +140,13 @@ test("a merge encrypts the runs, and later frees them of an old key", async () =
 });
 
 test("the runs of an interrupted rebuild are not mistaken for those it replaces", async () => {
-  const bench = await filled({ index: "memory" }, 100);
-  await (await bench.open(DISK)).close();
-  await bench.fileSystem.unlink(bench.path(runsOf(bench)[0] as string));
+  const fixture = await filled({ index: "memory" }, 100);
+  await (await fixture.open(DISK)).close();
+  await fixture.fileSystem.unlink(fixture.path(runsOf(fixture)[0] as string));
   const onOpenProgress = ({ loadedBytes, totalBytes }: OpenProgress) => {
-    if (loadedBytes === totalBytes) bench.kill();
+    if (loadedBytes === totalBytes) fixture.kill();
   };
-  await expect(bench.open({ ...DISK, onOpenProgress })).rejects.toThrow();
-  await using db = await bench.open(DISK);
+  await expect(fixture.open({ ...DISK, onOpenProgress })).rejects.toThrow();
+  await using db = await fixture.open(DISK);
   expect(await collect(db.keys())).toHaveLength(100);
 });

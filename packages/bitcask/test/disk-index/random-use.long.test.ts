@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "vitest";
 import type { Bitcask, Snapshot } from "../../src/index.js";
 import { SeededRandom } from "../../src/testing/index.js";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 
 const SEED = Number(process.env["TITAN_SEED"] ?? 1);
 const STEPS = Number(process.env["TITAN_RUNS"] ?? 200);
@@ -25,9 +25,9 @@ function compare(view: Bitcask | Snapshot, model: Map<string, string>, random: S
 
 test.each([20, 300])(`memtables of %i entries, seed ${SEED}`, async (memtableEntries) => {
   const random = new SeededRandom(SEED + memtableEntries);
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { memtableEntries, dataFileMaxBytes: 16_384, sync: "never" } as const;
-  let db = await bench.open({ ...options, index: "disk" });
+  let db = await fixture.open({ ...options, index: "disk" });
   const model = new Map<string, string>();
   const snapshots: [Snapshot, Map<string, string>][] = [];
   let merging: Promise<unknown> | undefined;
@@ -55,8 +55,8 @@ test.each([20, 300])(`memtables of %i entries, seed ${SEED}`, async (memtableEnt
       await db.sync();
       merging = undefined;
       snapshots.length = 0;
-      bench.cutPower();
-      db = await bench.open(options);
+      fixture.cutPower();
+      db = await fixture.open(options);
       assert.equal(db.stats().open.indexRebuilt, undefined);
     }
     assert.equal(db.stats().keys, model.size);
@@ -65,14 +65,14 @@ test.each([20, 300])(`memtables of %i entries, seed ${SEED}`, async (memtableEnt
   await merging;
   const { keys, liveBytes } = db.stats();
   await db.close();
-  await using loaded = await bench.open({ index: "memory" });
+  await using loaded = await fixture.open({ index: "memory" });
   assert.deepEqual([loaded.stats().keys, loaded.stats().liveBytes], [keys, liveBytes]);
   compare(loaded, model, random);
 });
 
 test("a merge does not move keys that were written or deleted after it copied them", async () => {
-  const bench = new Bench();
-  await using db = await bench.open({
+  const fixture = new StoreFixture();
+  await using db = await fixture.open({
     index: "disk",
     memtableEntries: 20,
     dataFileMaxBytes: 4096,
@@ -80,14 +80,14 @@ test("a merge does not move keys that were written or deleted after it copied th
   });
   for (let key = 0; key < 40; key++) await db.put(keyOf(key), "old");
   let writes: Promise<unknown> | undefined;
-  bench.fileSystem.onOperation = ({ path }) => {
+  fixture.fileSystem.onOperation = ({ path }) => {
     if (!path.endsWith(".data.tmp")) return;
     writes ??= Promise.all([db.put(keyOf(1), "new"), db.delete(keyOf(2))]);
   };
   await db.merge({ all: true });
   await writes;
   assert.deepEqual((await db.getMany([0, 1, 2].map(keyOf))).map(text), ["old", "new", undefined]);
-  await using loaded = await bench.open({ readOnly: true, index: "memory" });
+  await using loaded = await fixture.open({ readOnly: true, index: "memory" });
   const liveBytes = (store: Bitcask) => store.stats().files.map((file) => file.liveBytes);
   assert.deepEqual(liveBytes(db), liveBytes(loaded));
 });

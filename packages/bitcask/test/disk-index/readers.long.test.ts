@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemtableCursor } from "../../src/index/disk/memtable-cursor.js";
 import { type Bitcask, IndexMemory } from "../../src/index.js";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 
 const SMALL = { index: "disk", sync: "never", indexMemoryBytes: 4 * MIB } as const;
@@ -17,8 +17,8 @@ function usedBytes(db: Bitcask): number {
 test.each([{}, { encryption: { keyId: 1, key: new Uint8Array(32) } }])(
   "any number of scans of one memtable keep their moments in two temporary runs: %#",
   async (options) => {
-    const bench = new Bench();
-    await using db = await bench.open({ ...SMALL, ...DISK, ...options });
+    const fixture = new StoreFixture();
+    await using db = await fixture.open({ ...SMALL, ...DISK, ...options });
     const model = new Map<string, string>();
     const readers = [];
     for (let step = 0; step < 200; step++) {
@@ -33,9 +33,9 @@ test.each([{}, { encryption: { keyId: 1, key: new Uint8Array(32) } }])(
       readers.push({ scan, snapshot, seen: [first], rows: reverse ? rows.reverse() : rows });
     }
     await fill(db, 900, "later");
-    await idle(bench);
+    await idle(fixture);
     const listed = indexOf(db).levels.reduce((sum, { runs }) => sum + runs, 0);
-    expect(runsOf(bench).length - listed).toBeLessThanOrEqual(4);
+    expect(runsOf(fixture).length - listed).toBeLessThanOrEqual(4);
     expect(indexOf(db).memtableBytes).toBeLessThan(20_000);
     for (let round = 0; round < 60; round++) {
       for (const { scan, seen } of readers) seen.push(scan.next().value ?? []);
@@ -48,8 +48,8 @@ test.each([{}, { encryption: { keyId: 1, key: new Uint8Array(32) } }])(
       assert.equal(text(snapshot.getSync(keyOf(14))), value);
       snapshot.release();
     }
-    await idle(bench);
-    expect(runsOf(bench)).toHaveLength(listed);
+    await idle(fixture);
+    expect(runsOf(fixture)).toHaveLength(listed);
   },
 );
 
@@ -57,7 +57,7 @@ test("snapshots of stores that share a budget keep to it, and stay open", async 
   const indexMemory = new IndexMemory(4 * MIB);
   const stores = await Promise.all(
     Array.from({ length: 8 }, () =>
-      new Bench().open({ index: "disk", sync: "never", indexMemory }),
+      new StoreFixture().open({ index: "disk", sync: "never", indexMemory }),
     ),
   );
   const snapshots = [];
@@ -73,30 +73,30 @@ test("snapshots of stores that share a budget keep to it, and stay open", async 
 });
 
 test("a burst of long keys keeps to the budget", async () => {
-  const bench = new Bench();
-  await using db = await bench.open(SMALL);
+  const fixture = new StoreFixture();
+  await using db = await fixture.open(SMALL);
   const longKey = (key: number) => createHash("sha1").update(`${key}`).digest("hex").repeat(250);
   let peak = 0;
-  bench.fileSystem.onOperation = () => {
+  fixture.fileSystem.onOperation = () => {
     peak = Math.max(peak, usedBytes(db));
   };
   await Promise.all(Array.from({ length: 600 }, (_, key) => db.put(longKey(key), "")));
-  bench.fileSystem.onOperation = undefined;
+  fixture.fileSystem.onOperation = undefined;
   expect(peak).toBeLessThanOrEqual(4 * MIB);
   expect([0, 300, 599, 600].map((key) => db.has(longKey(key)))).toEqual([true, true, true, false]);
 });
 
 test("the memtable of a large batch is flushed without waiting for another write", async () => {
-  const bench = new Bench();
-  await using db = await bench.open(SMALL);
+  const fixture = new StoreFixture();
+  await using db = await fixture.open(SMALL);
   const keys = Array.from({ length: 2000 }, (_, key) => keyOf(key).padEnd(1000));
   await db.putMany(keys.map((key) => ({ key, value: "" })));
-  await idle(bench);
+  await idle(fixture);
   expect(indexOf(db).memtableBytes).toBe(0);
 });
 
 test("polling many queues passes the tombstones of each only once", async () => {
-  await using db = await new Bench().open({ ...DISK, memtableEntries: 262_144 });
+  await using db = await new StoreFixture().open({ ...DISK, memtableEntries: 262_144 });
   const prefixes = Array.from({ length: 40 }, (_, queue) => `${keyOf(queue)}/`);
   for (const prefix of prefixes) {
     const keys = Array.from({ length: 300 }, (_, key) => prefix + keyOf(key));

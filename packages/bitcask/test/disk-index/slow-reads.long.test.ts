@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, keyOf } from "./stores.js";
 
 const HOUR_MS = 3_600_000;
@@ -8,11 +8,11 @@ test.each([
   ["before", undefined],
   ["after", "v"],
 ])("a key that expires %s the start of a slow get reads as %s", async (when, expected) => {
-  const bench = new Bench();
-  await using db = await bench.open(DISK);
+  const fixture = new StoreFixture();
+  await using db = await fixture.open(DISK);
   await fill(db, 4000, "v", { ttlMs: HOUR_MS });
   await db.merge({ all: true });
-  const { clock } = bench;
+  const { clock } = fixture;
   const wallMs = clock.wallMs();
   const startMs = clock.monotonicMs();
   let elapsedMs = 0;

@@ -1,14 +1,14 @@
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import type { Bitcask, IndexStats, PutOptions } from "../../src/index.js";
-import type { Bench } from "../behaviour/bench-store.js";
+import type { StoreFixture } from "../behaviour/store-fixture.js";
 
 export const MIB: number = 1024 * 1024;
 export const DISK = { index: "disk", sync: "never", memtableEntries: 256 } as const;
 
 export const keyOf = (number: number): string => `key-${String(number).padStart(6, "0")}`;
 export const indexOf = (db: Bitcask): IndexStats => db.stats().index as IndexStats;
-export const runsOf = (bench: Bench): string[] =>
-  bench.names().filter((name) => name.endsWith(".run"));
+export const runsOf = (fixture: StoreFixture): string[] =>
+  fixture.names().filter((name) => name.endsWith(".run"));
 
 /** Writes the first `count` keys, a multiple of 100, in scattered order. */
 export async function fill(
@@ -24,9 +24,9 @@ export async function fill(
 }
 
 /** Waits until background work has stopped using the disk. */
-export async function idle({ fileSystem }: Bench): Promise<void> {
+export async function idle({ fileSystem }: StoreFixture): Promise<void> {
   for (let count = -1; count !== fileSystem.operationCount; ) {
     count = fileSystem.operationCount;
-    for (let turn = 0; turn < 50; turn++) await turnOfEventLoop();
+    for (let turn = 0; turn < 50; turn++) await yieldToEventLoop();
   }
 }

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import type { BitcaskOptions } from "../../src/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 import { fill, idle, indexOf, keyOf, MIB } from "./stores.js";
 
 const SMALL = { index: "disk", sync: "never", indexMemtableBytes: 65_536 } as const;
 
 /** The statistics after 3,000 keys were written, and as many missing ones looked up. */
 async function measure(options: BitcaskOptions) {
-  const bench = new Bench();
-  await using db = await bench.open({ ...SMALL, ...options });
+  const fixture = new StoreFixture();
+  await using db = await fixture.open({ ...SMALL, ...options });
   await fill(db, 3_000);
-  await idle(bench);
+  await idle(fixture);
   const before = indexOf(db).filterFalsePositives;
   for (let at = 0; at < 3_000; at++) db.getSync(`${keyOf(at)}x`);
   return { ...indexOf(db), needlessReads: indexOf(db).filterFalsePositives - before };
@@ -27,16 +27,16 @@ test("the memtable size, the compaction threshold and the filter bits take effec
 });
 
 test("a large memtable keeps to the budget, and the store opens with other settings", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { ...SMALL, indexMemoryBytes: 4 * MIB, indexMemtableBytes: 1024 * MIB };
-  const first = await bench.open({ ...options, indexFilterBits: 32 });
+  const first = await fixture.open({ ...options, indexFilterBits: 32 });
   const keys = Array.from({ length: 3_000 }, (_, at) => keyOf(at).padEnd(1_000));
   for (let at = 0; at < keys.length; at += 100) {
     await Promise.all(keys.slice(at, at + 100).map((key) => first.put(key, "v")));
     expect(indexOf(first).memtableBytes).toBeLessThan(2 * MIB);
   }
   await first.close();
-  await using db = await bench.open({ ...SMALL, indexFilterBits: 1 });
+  await using db = await fixture.open({ ...SMALL, indexFilterBits: 1 });
   expect(keys.every((key) => db.has(key))).toBe(true);
 });
 
@@ -47,5 +47,5 @@ test.each([
   { indexCompactionThreshold: 1 },
   { indexCompactionThreshold: 17 },
 ])("%o is refused", async (options) => {
-  await expect(new Bench().open(options)).rejects.toThrow(RangeError);
+  await expect(new StoreFixture().open(options)).rejects.toThrow(RangeError);
 });

@@ -1,14 +1,14 @@
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
-import { Bench, text } from "../behaviour/bench-store.js";
+import { StoreFixture, text } from "../behaviour/store-fixture.js";
 
 test("a flush makes the data that it covers durable, even without syncs", async () => {
-  const bench = new Bench();
+  const fixture = new StoreFixture();
   const options = { index: "disk", memtableEntries: 4, sync: "never" } as const;
-  const db = await bench.open(options);
+  const db = await fixture.open(options);
   for (const key of "abcdef") await db.put(key, key);
-  while (db.stats().index?.flushes === 0) await turnOfEventLoop();
-  bench.cutPower();
-  await using again = await bench.open(options);
+  while (db.stats().index?.flushes === 0) await yieldToEventLoop();
+  fixture.cutPower();
+  await using again = await fixture.open(options);
   expect(["a", "d"].map((key) => text(again.getSync(key)))).toEqual(["a", "d"]);
 });

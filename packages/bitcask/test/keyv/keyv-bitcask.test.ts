@@ -7,7 +7,7 @@ import { FakeMachine, ManualClock, MemoryFileSystem } from "../../src/testing/in
 
 const DIRECTORY = "/data/keyv";
 
-class Bench {
+class StoreFixture {
   readonly clock = new ManualClock(Date.now());
   readonly fileSystem = new MemoryFileSystem({ clock: this.clock });
   readonly #machine = new FakeMachine();
@@ -26,20 +26,20 @@ class Bench {
 }
 
 test("an adapter of a directory opens it at the first use and keeps entries across a reopen", async () => {
-  const bench = new Bench();
-  const first = new Keyv({ store: bench.adapter(), namespace: "users" });
-  expect(bench.fileSystem.paths()).toEqual([]);
+  const fixture = new StoreFixture();
+  const first = new Keyv({ store: fixture.adapter(), namespace: "users" });
+  expect(fixture.fileSystem.paths()).toEqual([]);
   await first.set("ada", { born: 1815 });
   await first.disconnect();
-  expect(bench.fileSystem.openHandleCount).toBe(0);
+  expect(fixture.fileSystem.openHandleCount).toBe(0);
 
-  const second = new Keyv({ store: bench.adapter(), namespace: "users" });
+  const second = new Keyv({ store: fixture.adapter(), namespace: "users" });
   expect(await second.get("ada")).toEqual({ born: 1815 });
 });
 
 test("an adapter of an open store leaves the store open when it disconnects", async () => {
-  const bench = new Bench();
-  const store = await Bitcask.open(DIRECTORY, bench.options());
+  const fixture = new StoreFixture();
+  const store = await Bitcask.open(DIRECTORY, fixture.options());
   const adapter = new KeyvBitcask(store);
   await adapter.set("a", "1");
   await adapter.disconnect();
@@ -49,8 +49,8 @@ test("an adapter of an open store leaves the store open when it disconnects", as
 });
 
 test("namespaces share a store and are cleared and iterated each on its own", async () => {
-  const bench = new Bench();
-  const store = await Bitcask.open(DIRECTORY, bench.options());
+  const fixture = new StoreFixture();
+  const store = await Bitcask.open(DIRECTORY, fixture.options());
   const open = (namespace: string) => new Keyv({ store: new KeyvBitcask(store), namespace });
   const [a, ab, b] = [open("a"), open("ab"), open("b")];
   await a.set("k", 1);
@@ -67,10 +67,10 @@ test("namespaces share a store and are cleared and iterated each on its own", as
 });
 
 test("a ttl is the store's expiry: fractions round up, none and Infinity last, zero and less remove", async () => {
-  const bench = new Bench();
-  const store = await Bitcask.open(DIRECTORY, bench.options());
+  const fixture = new StoreFixture();
+  const store = await Bitcask.open(DIRECTORY, fixture.options());
   const adapter = new KeyvBitcask(store);
-  const start = bench.clock.wallMs();
+  const start = fixture.clock.wallMs();
   await adapter.set("short", "1", 99.5);
   await adapter.setMany([
     { key: "many", value: "2", ttl: 200 },
@@ -87,14 +87,14 @@ test("a ttl is the store's expiry: fractions round up, none and Infinity last, z
     true,
     false,
   ]);
-  bench.clock.advance(100);
+  fixture.clock.advance(100);
   expect(await adapter.getMany(["short", "many"])).toEqual([undefined, "2"]);
-  bench.clock.advance(100);
+  fixture.clock.advance(100);
   expect(await adapter.has("many")).toBe(false);
 });
 
 test("setMany sets all or none", async () => {
-  const adapter = new Bench().adapter({ maxValueBytes: 4 });
+  const adapter = new StoreFixture().adapter({ maxValueBytes: 4 });
   const entries = [
     { key: "a", value: "1" },
     { key: "b", value: "too large" },
@@ -104,14 +104,14 @@ test("setMany sets all or none", async () => {
 });
 
 test("deleteMany tells whether any key was there", async () => {
-  const adapter = new Bench().adapter();
+  const adapter = new StoreFixture().adapter();
   await adapter.set("a", "1");
   expect(await adapter.deleteMany(["a", "b"])).toBe(true);
   expect(await adapter.deleteMany(["a", "b"])).toBe(false);
 });
 
 test("values that are no strings, and ttls that are no numbers, are refused", async () => {
-  const adapter = new Bench().adapter();
+  const adapter = new StoreFixture().adapter();
   await expect(adapter.set("a", { no: "string" })).rejects.toBeInstanceOf(TypeError);
   await expect(adapter.set("a", "1", Number.NaN)).rejects.toBeInstanceOf(TypeError);
   await expect(adapter.set("a", "1", "5" as unknown as number)).rejects.toBeInstanceOf(TypeError);
@@ -121,30 +121,30 @@ test("values that are no strings, and ttls that are no numbers, are refused", as
 });
 
 test("a failed read reaches Keyv's error listeners, which would else see a missing key", async () => {
-  const bench = new Bench();
-  const adapter = bench.adapter();
+  const fixture = new StoreFixture();
+  const adapter = fixture.adapter();
   const keyv = new Keyv({ store: adapter });
   const errors: unknown[] = [];
   keyv.on("error", (error: unknown) => errors.push(error));
   await keyv.set("a", 1);
-  bench.fileSystem.faults.add({ kind: "read", fault: { type: "error", code: "EIO" } });
+  fixture.fileSystem.faults.add({ kind: "read", fault: { type: "error", code: "EIO" } });
   expect(await keyv.get("a")).toBeUndefined();
   expect(errors).toEqual([expect.objectContaining({ code: "BITCASK_READ_FAILED" })]);
   expect(await keyv.get("a")).toBe(1);
 });
 
 test("a directory that is locked is tried again by the next call", async () => {
-  const bench = new Bench();
-  const holder = await Bitcask.open(DIRECTORY, bench.options());
-  const adapter = bench.adapter();
+  const fixture = new StoreFixture();
+  const holder = await Bitcask.open(DIRECTORY, fixture.options());
+  const adapter = fixture.adapter();
   await expect(adapter.has("a")).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
   await holder.close();
   expect(await adapter.has("a")).toBe(false);
 });
 
 test("adapters of one directory share a store until the last disconnects", async () => {
-  const bench = new Bench();
-  const options = bench.options();
+  const fixture = new StoreFixture();
+  const options = fixture.options();
   const open = (path = DIRECTORY) => new KeyvBitcask(path, { ...options });
   const [first, second, third] = [open(), open(`${DIRECTORY}/`), open()];
   await Promise.all([first.set("a", "1"), second.set("b", "2")]);
@@ -153,13 +153,13 @@ test("adapters of one directory share a store until the last disconnects", async
   await closing[0];
   expect(await third.getMany(["a", "b", "c"])).toEqual(["1", "2", "3"]);
   await Promise.all([...closing, third.disconnect()]);
-  expect(bench.fileSystem.openHandleCount).toBe(0);
+  expect(fixture.fileSystem.openHandleCount).toBe(0);
 });
 
 test("an adapter with other options does not share, and says why once", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
-  const options = new Bench().options();
+  const options = new StoreFixture().options();
   await new KeyvBitcask(DIRECTORY, { ...options, sync: "never" }).set("a", "1");
   const keyv = new Keyv({ store: new KeyvBitcask(DIRECTORY, options) });
   expect([await keyv.set("a", 1), await keyv.set("a", 1)]).toEqual([false, false]);
@@ -169,7 +169,7 @@ test("an adapter with other options does not share, and says why once", async ()
 });
 
 test("clear fits the batch size of an open store, and reports a partial deletion", async () => {
-  const store = await Bitcask.open(DIRECTORY, new Bench().options({ maxBatchBytes: 4096 }));
+  const store = await Bitcask.open(DIRECTORY, new StoreFixture().options({ maxBatchBytes: 4096 }));
   const adapter = new KeyvBitcask(store);
   const fill = () =>
     Promise.all(Array.from({ length: 40 }, (_, at) => adapter.set(`${at}`.padEnd(500), "")));

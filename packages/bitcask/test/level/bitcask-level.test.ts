@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { Bitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
-import { LevelBench, LOCATION } from "./memory-level.js";
+import { LevelFixture, LOCATION } from "./memory-level.js";
 
 /** What a promise is rejected with. */
 async function failureOf(promise: Promise<unknown>): Promise<Error & Record<string, unknown>> {
@@ -20,20 +20,20 @@ function settled(): Promise<void> {
 }
 
 test("what was written with sync: true is there after a power cut, with sync: false it may not be", async () => {
-  const bench = new LevelBench();
-  const db = bench.create({ sync: "never" });
+  const fixture = new LevelFixture();
+  const db = fixture.create({ sync: "never" });
   await db.put("kept", "1", { sync: true });
   await db.put("lost", "2");
-  bench.cutPower();
+  fixture.cutPower();
 
-  const after = bench.create();
+  const after = fixture.create();
   expect(await after.get("kept")).toBe("1");
   expect(await after.get("lost")).toBeUndefined();
 });
 
 test("sync: false spares the fsync of a store that is durable by default, and sync() makes up for it", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.put("a", "1");
   const before = db.stats().writes.syncs;
   await db.put("b", "2", { sync: false });
@@ -41,17 +41,17 @@ test("sync: false spares the fsync of a store that is durable by default, and sy
   await db.del("a", { sync: false });
   expect(db.stats().writes.syncs).toBe(before);
   await db.sync();
-  bench.cutPower();
+  fixture.cutPower();
 
-  expect(await bench.create().iterator().all()).toEqual([
+  expect(await fixture.create().iterator().all()).toEqual([
     ["b", "2"],
     ["c", "3"],
   ]);
 });
 
 test("a key with ttlMs is absent once its time is over, for reads and iterators", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.put("short", "1", { ttlMs: 100 });
   await db.batch(
     [
@@ -61,7 +61,7 @@ test("a key with ttlMs is absent once its time is over, for reads and iterators"
     { ttlMs: 100 },
   );
   await db.put("forever", "4");
-  bench.clock.advance(100);
+  fixture.clock.advance(100);
 
   expect(await db.getMany(["short", "batched", "own", "forever"])).toEqual([
     undefined,
@@ -73,24 +73,24 @@ test("a key with ttlMs is absent once its time is over, for reads and iterators"
 });
 
 test("a store written through Level reads the same through Bitcask, and the other way round", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.put("text", "ü");
   await db.close();
 
-  const ports = { fileSystem: bench.fileSystem, clock: bench.clock };
-  const processes = bench.machine.start(1);
+  const ports = { fileSystem: fixture.fileSystem, clock: fixture.clock };
+  const processes = fixture.machine.start(1);
   const store = await Bitcask.open(LOCATION, { ports: { ...ports, processes } });
   expect(Buffer.from((await store.get("text")) ?? []).toString()).toBe("ü");
   await store.put("bytes", Uint8Array.of(0xff));
   await store.close();
 
-  const again = bench.create();
+  const again = fixture.create();
   expect(await again.get("bytes", { valueEncoding: "view" })).toEqual(Uint8Array.of(0xff));
 });
 
 test("a seek backwards, past the end of a walk that began late, still sees the old view", async () => {
-  const db = new LevelBench().create();
+  const db = new LevelFixture().create();
   await db.put("b", "1");
   const iterator = db.keys();
   iterator.seek("c");
@@ -102,23 +102,23 @@ test("a seek backwards, past the end of a walk that began late, still sees the o
 });
 
 test("an iterator made while a write is under way does not show it, not even after a seek", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.put("k", "0");
   const fault = { type: "delay", milliseconds: 50 } as const;
-  bench.fileSystem.faults.add({ kind: "sync", path: /\.data$/, times: 2, fault });
+  fixture.fileSystem.faults.add({ kind: "sync", path: /\.data$/, times: 2, fault });
   // Large enough for the store not to block for them.
   const large = "x".repeat(512 * 1024);
   const first = db.put("a", large);
   await settled();
   // The first waits for the disk, so the second has to take the next turn.
   const second = db.put("b", large);
-  bench.clock.advance(50);
+  fixture.clock.advance(50);
   await first;
   expect(db.getSync("b")).toBeUndefined();
   const iterator = db.keys();
   await settled();
-  bench.clock.advance(50);
+  fixture.clock.advance(50);
   await second;
   expect(await db.get("b")).toBe(large);
 
@@ -128,7 +128,7 @@ test("an iterator made while a write is under way does not show it, not even aft
 });
 
 test("a seek target may be changed by its owner before the next read", async () => {
-  const db = new LevelBench().create<Uint8Array>({ keyEncoding: "view" });
+  const db = new LevelFixture().create<Uint8Array>({ keyEncoding: "view" });
   await db.put(Uint8Array.of(1), "one");
   await db.put(Uint8Array.of(2), "two");
   const iterator = db.values();
@@ -139,7 +139,7 @@ test("a seek target may be changed by its owner before the next read", async () 
 });
 
 test("clear removes a range of many batches, up to its limit, from the end it is told", async () => {
-  const db = new LevelBench().create({ maxBatchBytes: 1000 });
+  const db = new LevelFixture().create({ maxBatchBytes: 1000 });
   const keys = Array.from({ length: 100 }, (_, index) => `key-${String(index).padStart(3, "0")}`);
   await Promise.all(keys.map((key) => db.put(key, "")));
   await db.clear({ gte: "key-010", lt: "key-090", reverse: true, limit: 60 });
@@ -147,10 +147,10 @@ test("clear removes a range of many batches, up to its limit, from the end it is
 });
 
 test("a second opener gets LEVEL_LOCKED with the holder's name as the cause of the cause", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.open();
-  const failure = await failureOf(bench.create().open());
+  const failure = await failureOf(fixture.create().open());
   expect(failure).toMatchObject({
     code: "LEVEL_DATABASE_NOT_OPEN",
     cause: { code: "LEVEL_LOCKED", cause: { code: "BITCASK_LOCKED" } },
@@ -158,7 +158,7 @@ test("a second opener gets LEVEL_LOCKED with the holder's name as the cause of t
 });
 
 test("keys and values that cannot be stored are refused by code, and nothing is written", async () => {
-  const db = new LevelBench().create({ maxKeyBytes: 4, maxValueBytes: 4, maxBatchBytes: 200 });
+  const db = new LevelFixture().create({ maxKeyBytes: 4, maxValueBytes: 4, maxBatchBytes: 200 });
   const loneSurrogate = await failureOf(db.put("\ud800", ""));
   expect(loneSurrogate).toMatchObject({ code: "LEVEL_INVALID_KEY", outcome: "not-applied" });
   expect(await failureOf(db.put("12345", ""))).toMatchObject({ code: "LEVEL_INVALID_KEY" });
@@ -180,10 +180,10 @@ test("keys and values that cannot be stored are refused by code, and nothing is 
 });
 
 test("a failed fsync is LEVEL_IO_ERROR of unknown outcome, for the write and for all after it", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.put("a", "1");
-  bench.fileSystem.faults.add({ kind: "sync", fault: { type: "error", code: "EIO" } });
+  fixture.fileSystem.faults.add({ kind: "sync", fault: { type: "error", code: "EIO" } });
   expect(await failureOf(db.put("b", "2"))).toMatchObject({
     code: "LEVEL_IO_ERROR",
     outcome: "unknown",
@@ -193,7 +193,7 @@ test("a failed fsync is LEVEL_IO_ERROR of unknown outcome, for the write and for
 });
 
 test("sync and ttlMs of the wrong kind are the caller's mistake", async () => {
-  const db = new LevelBench().create();
+  const db = new LevelFixture().create();
   const put = db.put.bind(db) as (key: string, value: string, options: object) => Promise<void>;
   expect(await failureOf(put("a", "1", { sync: "always" }))).toBeInstanceOf(TypeError);
   expect(await failureOf(put("a", "1", { ttlMs: 0 }))).toBeInstanceOf(RangeError);
@@ -202,14 +202,14 @@ test("sync and ttlMs of the wrong kind are the caller's mistake", async () => {
 
 test("a nonsensical location or option is refused", async () => {
   expect(() => new BitcaskLevel("")).toThrow(TypeError);
-  const bench = new LevelBench();
-  expect(await failureOf(bench.create({ maxKeyBytes: 0 }).open())).toMatchObject({
+  const fixture = new LevelFixture();
+  expect(await failureOf(fixture.create({ maxKeyBytes: 0 }).open())).toMatchObject({
     cause: expect.any(RangeError) as unknown,
   });
 });
 
 test("an explicit snapshot serves every kind of read, from a sublevel too, until it is closed", async () => {
-  const db = new LevelBench().create();
+  const db = new LevelFixture().create();
   const part = db.sublevel("part");
   await db.batch([
     { type: "put", key: "a", value: "1" },
@@ -246,8 +246,8 @@ test("an explicit snapshot serves every kind of read, from a sublevel too, until
 });
 
 test("sync, merge and stats are there; those that can wait for the opening do", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   expect(db.status).toBe("opening");
   expect(() => db.stats()).toThrow(expect.objectContaining({ code: "LEVEL_DATABASE_NOT_OPEN" }));
   await Promise.all([db.sync(), db.merge()]);
@@ -260,8 +260,8 @@ test("sync, merge and stats are there; those that can wait for the opening do", 
 });
 
 test("closing with iterators open releases the directory and leaves no file open", async () => {
-  const bench = new LevelBench();
-  const db = bench.create();
+  const fixture = new LevelFixture();
+  const db = fixture.create();
   await db.batch([
     { type: "put", key: "a", value: "1" },
     { type: "put", key: "b", value: "2" },
@@ -271,7 +271,7 @@ test("closing with iterators open releases the directory and leaves no file open
   await db.put("c", "3");
   await db.close();
   expect(await failureOf(iterator.next())).toMatchObject({ code: "LEVEL_ITERATOR_NOT_OPEN" });
-  expect(bench.fileSystem.openHandleCount).toBe(0);
-  const again = bench.create();
+  expect(fixture.fileSystem.openHandleCount).toBe(0);
+  const again = fixture.create();
   expect(await again.get("c")).toBe("3");
 });

@@ -1,9 +1,9 @@
 /** What libraries that were written for classic-level pass and expect. */
 import { expect, test, vi } from "vitest";
 import { Bitcask } from "../../src/index.js";
-import { LevelBench } from "./memory-level.js";
+import { LevelFixture } from "./memory-level.js";
 
-const level = (options: object = {}) => new LevelBench().create(options);
+const level = (options: object = {}) => new LevelFixture().create(options);
 
 test.each<[object, object]>([
   [{ compression: true }, { compression: { codec: { name: "deflate" } } }],
@@ -30,10 +30,10 @@ test.each<[object, object]>([
 });
 
 test("a second opener with multithreading is told what to pass instead", async () => {
-  const bench = new LevelBench();
-  await using db = bench.create();
+  const fixture = new LevelFixture();
+  await using db = fixture.create();
   await db.open();
-  await expect(bench.create({ multithreading: true } as object).open()).rejects.toMatchObject({
+  await expect(fixture.create({ multithreading: true } as object).open()).rejects.toMatchObject({
     cause: { code: "LEVEL_LOCKED", message: expect.stringContaining("{ shared: true }") },
   });
 });

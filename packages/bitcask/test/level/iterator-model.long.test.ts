@@ -7,7 +7,7 @@ import { Bitcask } from "../../src/index.js";
 import type { BitcaskLevel } from "../../src/level/index.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { INDEX_MODES, IndexWork, TINY_INDEX } from "../crash/index-modes.js";
-import { LevelBench } from "./memory-level.js";
+import { LevelFixture } from "./memory-level.js";
 
 const LIVES = { memory: 300, disk: 30 };
 const STEPS = 60;
@@ -62,7 +62,7 @@ class Life {
 
   constructor(random: SeededRandom) {
     this.#random = random;
-    this.#db = new LevelBench().create();
+    this.#db = new LevelFixture().create();
   }
 
   /** @param isEnough is asked after the usual steps; the life continues until it is true */

@@ -10,7 +10,7 @@ import {
 
 export const LOCATION = "/data/level";
 
-export class LevelBench {
+export class LevelFixture {
   readonly clock = new ManualClock();
   readonly machine = new FakeMachine();
   fileSystem = new MemoryFileSystem({ clock: this.clock });

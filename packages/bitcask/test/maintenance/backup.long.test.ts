@@ -8,7 +8,7 @@ import { pipeline } from "node:stream/promises";
 import { describe, expect, test } from "vitest";
 import { Bitcask, isBitcaskError, restore, verify } from "../../src/index.js";
 import { MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 import { crashImages, failEach } from "./crashes.js";
 import { contentsOf, DIRECTORY, portsOver, read, SAMPLE_OPTIONS, sampleStore } from "./stores.js";
 
@@ -210,8 +210,8 @@ describe("backup and restore", () => {
 });
 
 test("closing does not wait for a backup that was abandoned in the middle of a file", async () => {
-  const bench = new Bench();
-  const db = await bench.open();
+  const fixture = new StoreFixture();
+  const db = await fixture.open();
   for (let index = 0; index < 3; index++) await db.put(`k${index}`, new Uint8Array(800_000));
   const backup = db.backup();
   // The header, the file's description, the first piece of its records.

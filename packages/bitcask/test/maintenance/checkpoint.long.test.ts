@@ -2,7 +2,7 @@
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { Bitcask, isBitcaskError, verify } from "../../src/index.js";
 import { crashImages, failEach } from "./crashes.js";
@@ -61,7 +61,7 @@ describe("checkpoint", () => {
       while (!state.isDone) {
         await db.merge();
         // The disk is in memory: without this the writers would never have the turn that they may wait for.
-        await nextTurn();
+        await yieldToEventLoop();
       }
     };
     const writers = [writer("p"), writer("q"), writer("r"), merger()];

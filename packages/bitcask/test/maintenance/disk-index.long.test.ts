@@ -5,7 +5,7 @@ import type { IndexState } from "../../src/files/format/manifest.js";
 import { type BatchOperation, Bitcask, repair, restore, verify } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { collect } from "../behaviour/bench-store.js";
+import { collect } from "../behaviour/store-fixture.js";
 import { FORMS } from "../crash/forms.js";
 import { assertEqualsRebuild, editManifest, manifestOf, TINY_DISK } from "../crash/index-modes.js";
 import { Machine, TINY_FILES } from "../crash/machine.js";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { describeRepair } from "../../src/cli/describe.js";
 import { type RepairReport, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench, DIRECTORY, text } from "../behaviour/bench-store.js";
+import { DIRECTORY, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { portsOver, read, sampleStore } from "./stores.js";
 
 const FIRST = "0000000001.data";
@@ -14,8 +14,8 @@ const doubtsOf = ({ keysInDoubt = [] }: RepairReport): string[] =>
 
 /** Damages the last place where the data file has `marker`, and repairs the store. */
 async function repaired(marker: string, options: InternalOptions = {}): Promise<RepairReport> {
-  const bench = new Bench();
-  const db = await bench.open(options);
+  const fixture = new StoreFixture();
+  const db = await fixture.open(options);
   for (const key of ["a", "b", "gone", "price", "other", "renewed"]) await db.put(key, "old");
   await db.put("price", "NEW PRICE");
   await db.put("renewed", "LOST RENEWAL");
@@ -27,8 +27,8 @@ async function repaired(marker: string, options: InternalOptions = {}): Promise<
   ]);
   await db.put("later", "1");
   await db.close();
-  const { fileSystem, clock, machine } = bench;
-  fileSystem.flipBit(bench.path(FIRST), (await bench.read(FIRST)).lastIndexOf(marker), 0);
+  const { fileSystem, clock, machine } = fixture;
+  fileSystem.flipBit(fixture.path(FIRST), (await fixture.read(FIRST)).lastIndexOf(marker), 0);
   return repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
 }
 

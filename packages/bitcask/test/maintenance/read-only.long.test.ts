@@ -1,5 +1,5 @@
 /** Reading beside a writer: one moment's state, nothing written, nothing locked. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { Bitcask, restore } from "../../src/index.js";
 import { isChange, MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
@@ -72,7 +72,7 @@ describe("a store open for reading only", () => {
     const state = { isDone: false };
     const writing = (async () => {
       for (let n = 0; n < 300; n += 1) {
-        await nextTurn();
+        await yieldToEventLoop();
         const value = String(n).padEnd(50, ".");
         await writer.batch([
           { type: "put", key: "left", value },
@@ -88,7 +88,7 @@ describe("a store open for reading only", () => {
     let rounds = 0;
     while (!state.isDone) {
       // The disk is in memory: without this the writer would never have the turn that it may wait for.
-      await nextTurn();
+      await yieldToEventLoop();
       let reader: Bitcask;
       try {
         reader = await Bitcask.openReadOnly(DIRECTORY, { ports });

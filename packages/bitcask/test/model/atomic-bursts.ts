@@ -10,7 +10,7 @@ import {
   isBitcaskError,
 } from "../../src/index.js";
 import { type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 import { type IndexMode, TINY_INDEX } from "../crash/index-modes.js";
 import { entryOf, type Model, pass, pick, randomCall } from "./atomic-calls.js";
 
@@ -44,8 +44,8 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
   let refusals = 0;
   for (let run = 0; run < RUNS; run++) {
     const options = randomOptions(random, index);
-    const bench = new Bench();
-    await using raw = await bench.open(options);
+    const fixture = new StoreFixture();
+    await using raw = await fixture.open(options);
     const db = raw.view();
     const model: Model = new Map();
     for (let burst = 0; burst < (needsIndexWork(raw) ? MAX_BURSTS : 8); burst++) {
@@ -53,7 +53,7 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
       if (hasFault) {
         const fault = { type: "error", code: "ENOSPC" } as const;
         const skip = random.nextInt(3);
-        bench.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/, skip });
+        fixture.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/, skip });
       }
       const calls = [];
       for (let count = 0; count < 20; count++) {
@@ -71,11 +71,11 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
         if ((await answer) === "BITCASK_DISK_FULL") refusals += 1;
         else expect(await answer, `run ${run}, ${call.name}`).toEqual(call.twin(model));
       }
-      bench.fileSystem.faults.clear();
+      fixture.fileSystem.faults.clear();
       expect([...db.entriesSync()], `run ${run}`).toEqual(contentsOf(model));
       if (random.nextInt(8) === 0) await db.merge();
       const ms = pick(random, [0, 5, 10]);
-      bench.clock.advance(ms);
+      fixture.clock.advance(ms);
       pass(model, ms);
     }
     expect(needsIndexWork(raw), `run ${run}`).toBe(false);
@@ -87,14 +87,14 @@ async function checkPowerCuts(index: IndexMode): Promise<void> {
   const random = new SeededRandom(SEED);
   for (let run = 0; run < RUNS / 8; run++) {
     const options = randomOptions(random, index);
-    const bench = new Bench();
-    await using raw = await bench.open(options);
+    const fixture = new StoreFixture();
+    await using raw = await fixture.open(options);
     const model: Model = new Map();
     const states = [contentsOf(model)];
     const cuts: { disk: MemoryDisk; answered: number }[] = [];
     let answered = 0;
-    const cut = () => void cuts.push({ disk: bench.fileSystem.snapshot(), answered });
-    bench.fileSystem.onOperation = ({ kind }) => (kind === "sync" ? cut() : undefined);
+    const cut = () => void cuts.push({ disk: fixture.fileSystem.snapshot(), answered });
+    fixture.fileSystem.onOperation = ({ kind }) => (kind === "sync" ? cut() : undefined);
     const bursts = index === "disk" ? 8 : 3;
     for (let burst = 0; burst < (needsIndexWork(raw) ? MAX_BURSTS : bursts); burst++) {
       const calls = Array.from({ length: 10 }, async () => {
@@ -109,7 +109,7 @@ async function checkPowerCuts(index: IndexMode): Promise<void> {
     cut();
     expect(needsIndexWork(raw), `run ${run}`).toBe(false);
     for (const { disk, answered } of cuts) {
-      const after = new Bench(disk);
+      const after = new StoreFixture(disk);
       const choice = disk.crashDecisions().map(({ options }) => random.nextInt(options));
       after.fileSystem = after.fileSystem.crash(choice);
       await using reopened = await after.open({ ...options, readOnly: true });

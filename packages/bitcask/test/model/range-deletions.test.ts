@@ -6,7 +6,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { isBitcaskError, type TypedBitcask } from "../../src/index.js";
 import { type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench } from "../behaviour/bench-store.js";
+import { StoreFixture } from "../behaviour/store-fixture.js";
 import type { IndexMode } from "../crash/index-modes.js";
 import { type Call, entryOf, type Model, pick, randomCall } from "./atomic-calls.js";
 
@@ -92,15 +92,15 @@ async function checkRun(
     maxBatchBytes: 1024,
     maxQueuedBytes: pick(random, [undefined, 150]),
   };
-  const bench = new Bench();
-  await using raw = await bench.open(options);
+  const fixture = new StoreFixture();
+  await using raw = await fixture.open(options);
   const db = raw.view();
   await Promise.all(OLD_KEYS.map((key) => db.put(key, "1")));
   const history = new History();
   const cuts: { disk: MemoryDisk; answered: Map<string, number> }[] = [];
-  bench.fileSystem.onOperation = ({ kind }) => {
+  fixture.fileSystem.onOperation = ({ kind }) => {
     if (kind !== "sync" || random.nextInt(24) !== 0) return;
-    cuts.push({ disk: bench.fileSystem.snapshot(), answered: new Map(history.answered) });
+    cuts.push({ disk: fixture.fileSystem.snapshot(), answered: new Map(history.answered) });
   };
 
   await history.run(db, random, overtaking);
@@ -110,7 +110,7 @@ async function checkRun(
   const { queuedWrites, queuedBytes } = raw.stats().writes;
   deepEqual([queuedWrites, queuedBytes], [0, 0]);
   for (const { disk, answered } of cuts) {
-    const after = new Bench(disk);
+    const after = new StoreFixture(disk);
     const choice = disk.crashDecisions().map(({ options }) => random.nextInt(options));
     after.fileSystem = after.fileSystem.crash(choice);
     await using reopened = await after.open({ ...options, readOnly: true });

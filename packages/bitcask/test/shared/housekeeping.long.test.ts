@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { COMMAND, ENTRY, isLinux, kill, OPEN, start, startOwner } from "./programs.js";
 import { newDirectory, open, openPair, range } from "./rig.js";
 
-const PATIENTLY = { timeout: 60_000 };
+const LONG_WAIT = { timeout: 60_000 };
 const entryOf = (directory: string) =>
   readdirSync(directory).find((name) => name.endsWith(".shared"));
 
@@ -39,7 +39,7 @@ test.runIf(isLinux)("so does release 0.2.0, which only keeps trying the lock", a
     rmSync(record);
     return statSync(join(directory, entryOf(directory) ?? "")).isSocket();
   };
-  await expect.poll(tryLock, PATIENTLY).toBe(true);
+  await expect.poll(tryLock, LONG_WAIT).toBe(true);
 });
 
 test.runIf(isLinux)("a store that is not shared stays private in a group's directory", async () => {
@@ -59,7 +59,7 @@ test("a server with its own options takes the store over from bitcask load", asy
   const exited = once(load, "exit");
   onTestFinished(() => void load.kill());
   load.stdin.write('{"key":"a","value":"1"}\n');
-  await expect.poll(() => entryOf(directory), PATIENTLY).toBeDefined();
+  await expect.poll(() => entryOf(directory), LONG_WAIT).toBeDefined();
   const db = await open(directory, { maxKeyBytes: 100 });
   load.stdin.end('{"key":"b","value":"2"}\n');
   expect([await exited, db.isOwner, await db.getMany(["a", "b"])]).toEqual([

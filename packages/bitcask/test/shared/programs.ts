@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished } from "vitest";
-import { newDirectory, PATIENT } from "./rig.js";
+import { LONG_TIMEOUT, newDirectory } from "./rig.js";
 
 export const ENTRY = join(import.meta.dirname, "../../dist/shared/index.js");
 export const COMMAND = join(import.meta.dirname, "../../bin/bitcask.js");
 const IMPORT = `const { openShared } = await import(${JSON.stringify(pathToFileURL(ENTRY).href)});`;
-export const OPEN = `const db = await openShared(process.env.STORE, { values: "string", ...${JSON.stringify(PATIENT)} });`;
+export const OPEN = `const db = await openShared(process.env.STORE, { values: "string", ...${JSON.stringify(LONG_TIMEOUT)} });`;
 /** Says "ready" and lives until its input ends. */
 export const STAY = `console.log("ready"); process.stdin.resume();`;
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { Bitcask, NodeFileSystem } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
 import { openShared } from "../../src/shared/index.js";
-import { gather, newDirectory, nextChange, open, PATIENT } from "./rig.js";
+import { gather, LONG_TIMEOUT, newDirectory, nextChange, open } from "./rig.js";
 
 const READ_ONLY = { readOnly: true };
 const REFUSED = { code: "BITCASK_READ_ONLY", outcome: "not-applied" };
@@ -70,11 +70,12 @@ test("it follows one writer after another", async () => {
 
 test("it creates no store, and does not keep a writer of its process from doing so", async () => {
   const directory = newDirectory();
-  const reading = () => openShared(directory, { ...PATIENT, ...READ_ONLY, createIfMissing: true });
+  const reading = () =>
+    openShared(directory, { ...LONG_TIMEOUT, ...READ_ONLY, createIfMissing: true });
   await expect(reading()).rejects.toThrow("a reader creates none");
   expect(readdirSync(directory)).toEqual([]);
   const early = reading().then((db) => db.close(), String);
-  await using writer = await openShared(directory, PATIENT);
+  await using writer = await openShared(directory, LONG_TIMEOUT);
   await early;
   await using reader = await reading();
   await writer.put("k", "v");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { openShared, type SharedBitcask, type SharedOptions } from "../../src/shared/index.js";
 
-export const PATIENT = { timeoutMs: 120_000, lockTimeoutMs: 120_000 };
+export const LONG_TIMEOUT = { timeoutMs: 120_000, lockTimeoutMs: 120_000 };
 
 export function newDirectory(): string {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), "titan-shared-")));
@@ -16,7 +16,7 @@ export function newDirectory(): string {
 /** Handles with `ports` never share a member. */
 export async function open(directory: string, options?: SharedOptions): Promise<SharedBitcask> {
   const db = await openShared(directory, {
-    ...PATIENT,
+    ...LONG_TIMEOUT,
     sync: "never",
     ports: {},
     ...options,

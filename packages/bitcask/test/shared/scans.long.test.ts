@@ -4,7 +4,7 @@ import { KeyvBitcask } from "../../src/keyv/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
 import { Handle } from "../../src/shared/api/handle.js";
 import type { SharedBitcask, SharedOptions } from "../../src/shared/index.js";
-import { gather, openPair, PATIENT, range } from "./rig.js";
+import { gather, LONG_TIMEOUT, openPair, range } from "./rig.js";
 
 const KEYS = range(200).map((at) => `k${1000 + at}`);
 const REFUSAL = {
@@ -68,7 +68,7 @@ test("a Level iterator continues, but does not seek back into a change", async (
   const { directory, owner } = await filledPair();
   await using level = new BitcaskLevel(directory, {
     shared: true,
-    lockTimeoutMs: PATIENT.lockTimeoutMs,
+    lockTimeoutMs: LONG_TIMEOUT.lockTimeoutMs,
   });
   await level.open();
   const keys = level.keys();
@@ -84,7 +84,7 @@ test("a Level iterator continues, but does not seek back into a change", async (
 
 test("Keyv's iterator continues after a change ahead of it", async () => {
   const { directory, owner } = await filledPair();
-  const adapter = new KeyvBitcask(directory, { shared: true, ...PATIENT });
+  const adapter = new KeyvBitcask(directory, { shared: true, ...LONG_TIMEOUT });
   onTestFinished(() => adapter.disconnect());
   const entries = adapter.iterator();
   await entries.next();
@@ -96,7 +96,7 @@ test("Keyv's iterator continues after a change ahead of it", async () => {
 
 test.each(["Keyv", "Level"])("clear() of %s continues after a change ahead of it", async (name) => {
   const { directory, owner, follower } = await filledPair();
-  const options = { shared: true, lockTimeoutMs: PATIENT.lockTimeoutMs } as const;
+  const options = { shared: true, lockTimeoutMs: LONG_TIMEOUT.lockTimeoutMs } as const;
   const adapter =
     name === "Keyv" ? new KeyvBitcask(directory, options) : new BitcaskLevel(directory, options);
   onTestFinished(() => ("disconnect" in adapter ? adapter.disconnect() : adapter.close()));

@@ -1,13 +1,13 @@
 import { ManualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { freeze, isLinux, kill, startOwner } from "./programs.js";
-import { gather, open, PATIENT } from "./rig.js";
+import { gather, LONG_TIMEOUT, open } from "./rig.js";
 
 test.runIf(isLinux)("a call's own timeout outlasts the store's", async () => {
   const { directory, owner } = await startOwner();
   const clock = new ManualClock();
   const db = await open(directory, { timeoutMs: 400, ports: { clock } });
-  const long = { timeoutMs: PATIENT.timeoutMs };
+  const long = { timeoutMs: LONG_TIMEOUT.timeoutMs };
   const taken = db.take({ prefix: "job", waitMs: long.timeoutMs, ...long });
   await db.put("a", "1");
   freeze(owner);

@@ -7,7 +7,7 @@ import {
 } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { ManualClock, MemoryFileSystem } from "../../src/testing/index.js";
-import { collect } from "../behaviour/bench-store.js";
+import { collect } from "../behaviour/store-fixture.js";
 
 interface User {
   name: string;

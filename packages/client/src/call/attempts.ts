@@ -18,7 +18,7 @@ import {
 import { type Clock, type Logger, type Random, RpcFailure } from "../model/ports.js";
 import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoint-pool.js";
 import type { LeaderRoutes } from "../routing/leader-routes.js";
-import { judge, type RetryPolicy, toClientError } from "../transport/failure-mapping.js";
+import { classifyFailure, type RetryPolicy, toClientError } from "../transport/failure-mapping.js";
 import type { RetryBudget } from "./backoff.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
@@ -148,7 +148,7 @@ export class Attempts {
     }
     if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
 
-    const verdict = judge(error, this.#policy);
+    const verdict = classifyFailure(error, this.#policy);
     // A scan cancels the try that it leaves, and that failure is not the connection's.
     const mayBeCancelled = this.#hasLeft && error.info === undefined && route.connection.isUp();
     if (verdict.endpoint !== "broken") route.link.heard();

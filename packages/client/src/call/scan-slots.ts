@@ -10,7 +10,7 @@ import type { Clock } from "../model/ports.js";
 import { CallLimiter } from "./call-limiter.js";
 
 /** A scan first waits this long for a slot to become free by itself, or half of `maxWaitMs`. */
-const PATIENCE_MS = 50;
+const GRACE_MS = 50;
 /** Slots count as scarce for this long after a scan has had to take one from another. */
 const SCARCE_MS = 5_000;
 
@@ -21,17 +21,17 @@ export interface SlotHolder {
 
 export class ScanSlots {
   readonly #clock: Clock;
-  readonly #patienceMs: number;
+  readonly #graceMs: number;
   /** The lines of the `Scanner` bound the number of scans that wait here. */
   readonly #limiter: CallLimiter;
   /** The holders whose readers are busy with a page, longest first. */
   readonly #idle = new Set<SlotHolder>();
   /** The number of scans whose patience has run out. */
-  #impatient = 0;
+  #overdue = 0;
   #scarceUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, count: number, maxWaitMs: number = Number.POSITIVE_INFINITY) {
-    this.#patienceMs = Math.min(PATIENCE_MS, Math.floor(maxWaitMs / 2));
+    this.#graceMs = Math.min(GRACE_MS, Math.floor(maxWaitMs / 2));
     this.#clock = clock;
     this.#limiter = new CallLimiter(count, Number.POSITIVE_INFINITY);
   }
@@ -47,24 +47,24 @@ export class ScanSlots {
 
   /** Resolves with a slot, or rejects when the scope ends. */
   async wait(scope: CallScope): Promise<void> {
-    let isImpatient = false;
-    const cancel = this.#clock.schedule(this.#patienceMs, () => {
-      isImpatient = true;
-      this.#impatient += 1;
+    let isOverdue = false;
+    const cancel = this.#clock.schedule(this.#graceMs, () => {
+      isOverdue = true;
+      this.#overdue += 1;
       this.#takeFromIdle();
     });
     try {
       await this.#limiter.wait(scope);
     } finally {
       cancel();
-      this.#impatient -= Number(isImpatient);
+      this.#overdue -= Number(isOverdue);
     }
   }
 
   /** Notes that the holder's reader has a page. The holder may lose its slot at once. */
   noteIdle(holder: SlotHolder): void {
     this.#idle.add(holder);
-    if (this.#impatient > 0) this.#takeFromIdle();
+    if (this.#overdue > 0) this.#takeFromIdle();
   }
 
   noteBusy(holder: SlotHolder): void {

@@ -35,7 +35,7 @@ type Open = (scope: CallScope, extend?: SessionShard) => Promise<OpenSessionResp
 const NEW_SESSION = -1;
 /** An isolated write polls for another's opening at this interval, and then opens by itself. */
 const POLL_MS = 10;
-const PATIENCE_MS = 1_000;
+const MAX_WAIT_MS = 1_000;
 
 interface Opening {
   readonly by: CallScope;
@@ -115,7 +115,7 @@ export class SessionPool {
   async #share(subject: number, scope: CallScope, open: () => Promise<void>): Promise<void> {
     const opening = this.#openings.get(subject);
     const nowMs = scope.clock.monotonicMs();
-    if (opening === undefined || (this.#isolatesCalls && nowMs - opening.sinceMs >= PATIENCE_MS)) {
+    if (opening === undefined || (this.#isolatesCalls && nowMs - opening.sinceMs >= MAX_WAIT_MS)) {
       const done = open().finally(() => this.#openings.delete(subject));
       this.#openings.set(subject, { by: scope, sinceMs: nowMs, done });
       await done;

@@ -17,7 +17,7 @@
 import { REMOVE, type Remove, retryConflicts, withTimeLeft } from "@titan/kv-common";
 import { ChurnMap, captureContext, type InContext } from "@titan/platform";
 import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
-import { type CallScope, mostPatient } from "../model/call-scope.js";
+import { type CallScope, latestDeadlineScope } from "../model/call-scope.js";
 import {
   abortedError,
   ClientError,
@@ -321,7 +321,7 @@ class KeyQueue {
 
   /** A call lasts as long as the most patient of its updates. */
   #boundsFor(updates: readonly Update[]): CallOptions {
-    const scope = mostPatient(updates);
+    const scope = latestDeadlineScope(updates);
     const leftMs = Math.max(1, Math.floor(scope.remainingMs()) - CALL_MARGIN_MS);
     return withTimeLeft({ signal: this.#closing.signal }, scope.timeoutMs, leftMs);
   }

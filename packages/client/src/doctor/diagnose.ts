@@ -77,15 +77,15 @@ export function judgedForRestart({
   findings,
   causes,
 }: Diagnosis & Partial<GroupedDiagnosis>): GroupedDiagnosis {
-  const judged = (one: Finding): Finding => {
+  const adjusted = (one: Finding): Finding => {
     if (one.severity === "ok") return one;
     const delays = one.delaysRestart ?? REDUNDANCY.includes(one.check);
     return { ...one, severity: delays ? "problem" : "warning" };
   };
   return inOrder(
-    findings.map(judged),
+    findings.map(adjusted),
     (causes ?? groupByCause(findings, undefined)).map((one) =>
-      toCause(judged(one), one.effects.map(judged)),
+      toCause(adjusted(one), one.effects.map(adjusted)),
     ),
   );
 }

@@ -287,8 +287,8 @@ export function checkClocks({ nodes }: ClusterStatus): readonly Finding[] {
     if (Math.abs(offMs) <= CLOCK_OFF_MS) return [];
     const how = `${Math.abs(offMs)} ms ${offMs > 0 ? "ahead of" : "behind"} the others`;
     const meaning = `The clock of ${nodeId} is ${how}. This affects log timestamps, but not expiry.`;
-    const judge = Math.abs(offMs) > CLOCK_FAR_OFF_MS ? problem : warning;
-    return [judge("clocks", meaning, "Synchronize that machine's clock with NTP.")];
+    const toFinding = Math.abs(offMs) > CLOCK_FAR_OFF_MS ? problem : warning;
+    return [toFinding("clocks", meaning, "Synchronize that machine's clock with NTP.")];
   });
   const apart = Math.max(...sorted) - Math.min(...sorted);
   return orFine(found, ok("clocks", `Clocks differ by ${apart} ms at most.`));

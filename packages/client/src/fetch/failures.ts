@@ -9,7 +9,7 @@ import { isRecord, posixCode, reasonOf } from "@titan/platform";
 import { ERROR_DOMAIN, type PipelineFailure } from "@titan/proto";
 import { READ } from "../call/retry-policies.js";
 import { RpcFailure } from "../model/ports.js";
-import { connectionLost, judge, STATUS } from "../transport/failure-mapping.js";
+import { classifyFailure, connectionLost, STATUS } from "../transport/failure-mapping.js";
 import type { ResolvedFetchOptions } from "./fetch-options.js";
 
 type Details = Pick<RpcFailure, "info" | "retryAfterMs">;
@@ -139,7 +139,7 @@ export function ofResendable(failure: RpcFailure, hasId: boolean): RpcFailure {
   const { status, info } = failure;
   if (info === undefined) return failure;
   const isFull = !hasId && status === STATUS.RESOURCE_EXHAUSTED;
-  return isFull || judge(failure, READ).retry ? ofCopy(failure) : failure;
+  return isFull || classifyFailure(failure, READ).retry ? ofCopy(failure) : failure;
 }
 
 /** Marks a refusal that may be that of a second copy, which makes the outcome unknown. */

@@ -216,7 +216,7 @@ export class CallScope extends Deadline {
 }
 
 /** Of the calls that share a request, the scope with the most time left. There must be at least one. */
-export function mostPatient(calls: readonly { readonly scope: CallScope }[]): CallScope {
+export function latestDeadlineScope(calls: readonly { readonly scope: CallScope }[]): CallScope {
   return calls
     .map(({ scope }) => scope)
     .reduce((most, scope) => (scope.remainingMs() > most.remainingMs() ? scope : most));

@@ -10,7 +10,7 @@ import { within } from "@titan/platform";
 import type { ClusterHealth } from "@titan/proto";
 import { nothing } from "../model/call-scope.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
-import { judge } from "../transport/failure-mapping.js";
+import { classifyFailure } from "../transport/failure-mapping.js";
 import { WITHHELD } from "./cluster-identity.js";
 import type { EndpointLink, Health } from "./endpoint-link.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
@@ -162,7 +162,7 @@ export class NodeHealth {
       return true;
     } catch (error) {
       if (!(error instanceof RpcFailure)) return false;
-      const { endpoint } = judge(error, { writes: false, retryUnknown: false });
+      const { endpoint } = classifyFailure(error, { writes: false, retryUnknown: false });
       if (endpoint === "broken") link.broke(connection, error.message);
       // A refusal is an answer too.
       else if (error.info !== undefined) this.#mark(link, endpoint === "fine" ? "fit" : "cut-off");

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { failure } from "../../test/fakes/fake-transport.js";
 import { CLIENT_ERROR_CODES } from "../model/errors.js";
 import { RpcFailure } from "../model/ports.js";
-import { judge, toClientError } from "./failure-mapping.js";
+import { classifyFailure, toClientError } from "./failure-mapping.js";
 
 const READ = { writes: false, retryUnknown: false };
 const WRITE = { writes: true, retryUnknown: false };
@@ -16,7 +16,7 @@ describe("codes", () => {
   test("every reason of the contract has a code of the closed set", () => {
     const known: readonly string[] = CLIENT_ERROR_CODES;
     for (const reason of ERROR_REASONS) {
-      const { code } = judge(failure(2, reason), READ);
+      const { code } = classifyFailure(failure(2, reason), READ);
       expect(known, reason).toContain(code);
       if (reason !== "INTERNAL") expect(code, reason).not.toBe("CLIENT_INTERNAL");
     }
@@ -25,33 +25,36 @@ describe("codes", () => {
   test("every gRPC status has a code, and an unknown reason is judged by its status", () => {
     const known: readonly string[] = CLIENT_ERROR_CODES;
     for (let status = 0; status <= 17; status++) {
-      const bare = judge(failure(status), READ).code;
+      const bare = classifyFailure(failure(status), READ).code;
       expect(known).toContain(bare);
-      expect(judge(failure(status, "FROM_THE_FUTURE"), READ).code).toBe(bare);
+      expect(classifyFailure(failure(status, "FROM_THE_FUTURE"), READ).code).toBe(bare);
     }
   });
 
   test("a reset stream is an unavailable server, an internal error is not", () => {
     const reset = failure(13, undefined, { message: "Received RST_STREAM with code 2" });
-    expect(judge(reset, READ)).toMatchObject({ code: "CLIENT_UNAVAILABLE", retry: true });
-    expect(judge(failure(13), READ)).toMatchObject({ code: "CLIENT_INTERNAL", retry: false });
+    expect(classifyFailure(reset, READ)).toMatchObject({ code: "CLIENT_UNAVAILABLE", retry: true });
+    expect(classifyFailure(failure(13), READ)).toMatchObject({
+      code: "CLIENT_INTERNAL",
+      retry: false,
+    });
   });
 });
 
 describe("outcomes", () => {
   test("a write is not applied when the server says so", () => {
     const refused = failure(UNAVAILABLE, "NO_LEADER", { outcome: "not-applied" });
-    expect(judge(refused, WRITE).outcome).toBe("not-applied");
+    expect(classifyFailure(refused, WRITE).outcome).toBe("not-applied");
   });
 
   test("it is unknown in every other case", () => {
-    expect(judge(failure(UNAVAILABLE, "STORE_FAILED", { outcome: "unknown" }), WRITE).outcome).toBe(
-      "unknown",
-    );
-    expect(judge(failure(UNAVAILABLE, "NO_LEADER"), WRITE).outcome).toBe("unknown");
+    expect(
+      classifyFailure(failure(UNAVAILABLE, "STORE_FAILED", { outcome: "unknown" }), WRITE).outcome,
+    ).toBe("unknown");
+    expect(classifyFailure(failure(UNAVAILABLE, "NO_LEADER"), WRITE).outcome).toBe("unknown");
     // A status without a reason may be a proxy's, which has passed the write on and dislikes the answer.
     for (let status = 1; status <= 16; status++) {
-      expect(judge(failure(status), WRITE).outcome, String(status)).toBe("unknown");
+      expect(classifyFailure(failure(status), WRITE).outcome, String(status)).toBe("unknown");
     }
   });
 
@@ -65,13 +68,16 @@ describe("outcomes", () => {
     });
 
   test("a request over the limit of this side is not applied, a write whose answer is over it may be", () => {
-    const request = judge(oversized("Attempted to send message with …", true), WRITE);
+    const request = classifyFailure(oversized("Attempted to send message with …", true), WRITE);
     expect(request).toMatchObject({
       code: "CLIENT_INVALID_ARGUMENT",
       outcome: "not-applied",
       retry: false,
     });
-    const answer = judge(oversized("Received message larger than max (5 vs 4)", false), WRITE);
+    const answer = classifyFailure(
+      oversized("Received message larger than max (5 vs 4)", false),
+      WRITE,
+    );
     expect(answer).toMatchObject({ code: "CLIENT_RESOURCE_EXHAUSTED", outcome: "unknown" });
   });
 
@@ -81,52 +87,55 @@ describe("outcomes", () => {
   ])("a message over gRPC's limit: what to do is said (%s)", (message, neverSent, advice) => {
     const refused = oversized(message, neverSent);
     const where = { endpoint: "n:1", attempts: 1 };
-    const error = toClientError(refused, judge(refused, WRITE), where);
+    const error = toClientError(refused, classifyFailure(refused, WRITE), where);
     expect(error.message).toContain(`n:1: ${message}; ${advice}`);
     expect(error.message).toContain("raise maxMessageBytes");
   });
 
   test("a call that was never sent is not applied, and sent again", () => {
     const init = { status: UNAVAILABLE, message: "", info: undefined, retryAfterMs: undefined };
-    const verdict = judge(new RpcFailure({ ...init, neverSent: true }), WRITE);
+    const verdict = classifyFailure(new RpcFailure({ ...init, neverSent: true }), WRITE);
     expect(verdict).toMatchObject({ outcome: "not-applied", retry: true, endpoint: "broken" });
   });
 
   test("a read is never applied", () => {
-    expect(judge(failure(UNAVAILABLE), READ).outcome).toBe("not-applied");
+    expect(classifyFailure(failure(UNAVAILABLE), READ).outcome).toBe("not-applied");
   });
 });
 
 describe("retries", () => {
   test("a write of unknown outcome is retried only when it may be repeated", () => {
     const cut = failure(UNAVAILABLE);
-    expect(judge(cut, WRITE).retry).toBe(false);
-    expect(judge(cut, REPEATABLE).retry).toBe(true);
-    expect(judge(cut, READ).retry).toBe(true);
+    expect(classifyFailure(cut, WRITE).retry).toBe(false);
+    expect(classifyFailure(cut, REPEATABLE).retry).toBe(true);
+    expect(classifyFailure(cut, READ).retry).toBe(true);
   });
 
   test("what passes is retried, what stays is not", () => {
     const overloaded = failure(RESOURCE_EXHAUSTED, "OVERLOADED", { outcome: "not-applied" });
     const full = failure(RESOURCE_EXHAUSTED, "DISK_FULL", { outcome: "not-applied" });
-    expect(judge(overloaded, WRITE).retry).toBe(true);
-    expect(judge(full, WRITE).retry).toBe(false);
+    expect(classifyFailure(overloaded, WRITE).retry).toBe(true);
+    expect(classifyFailure(full, WRITE).retry).toBe(false);
     for (const status of [2, 3, 5, 6, 7, 8, 9, 11, 12, 15, 16]) {
-      expect(judge(failure(status), READ).retry, String(status)).toBe(false);
+      expect(classifyFailure(failure(status), READ).retry, String(status)).toBe(false);
     }
   });
 });
 
 test("a broken endpoint is told from one that another may do better than", () => {
-  expect(judge(failure(UNAVAILABLE), READ).endpoint).toBe("broken");
-  expect(judge(failure(UNAVAILABLE, "NOT_SERVING"), READ).endpoint).toBe("broken");
-  expect(judge(failure(UNAVAILABLE, "STORE_FAILED"), READ).endpoint).toBe("broken");
-  expect(judge(failure(UNAVAILABLE, "NO_LEADER"), READ).endpoint).toBe("elsewhere");
-  expect(judge(failure(RESOURCE_EXHAUSTED, "OVERLOADED"), READ).endpoint).toBe("fine");
+  expect(classifyFailure(failure(UNAVAILABLE), READ).endpoint).toBe("broken");
+  expect(classifyFailure(failure(UNAVAILABLE, "NOT_SERVING"), READ).endpoint).toBe("broken");
+  expect(classifyFailure(failure(UNAVAILABLE, "STORE_FAILED"), READ).endpoint).toBe("broken");
+  expect(classifyFailure(failure(UNAVAILABLE, "NO_LEADER"), READ).endpoint).toBe("elsewhere");
+  expect(classifyFailure(failure(RESOURCE_EXHAUSTED, "OVERLOADED"), READ).endpoint).toBe("fine");
 });
 
 test("the caller's error carries everything that the server said", () => {
   const cause = failure(RESOURCE_EXHAUSTED, "OVERLOADED", { outcome: "unknown", retryAfterMs: 7 });
-  const error = toClientError(cause, judge(cause, WRITE), { endpoint: "n1:7420", attempts: 2 });
+  const error = toClientError(cause, classifyFailure(cause, WRITE), {
+    endpoint: "n1:7420",
+    attempts: 2,
+  });
   expect(error).toMatchObject({
     code: "CLIENT_OVERLOADED",
     outcome: "unknown",

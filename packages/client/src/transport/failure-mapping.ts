@@ -96,7 +96,7 @@ export interface Verdict {
   readonly endpoint: "broken" | "elsewhere" | "fine";
 }
 
-export function judge(failure: RpcFailure, policy: RetryPolicy): Verdict {
+export function classifyFailure(failure: RpcFailure, policy: RetryPolicy): Verdict {
   const code = codeOf(failure);
   const outcome = policy.writes ? outcomeOf(failure) : "not-applied";
   const safe = outcome === "not-applied" || policy.retryUnknown;

@@ -13,7 +13,7 @@ import { FakeNode } from "./fake-node.js";
 /** Retries without long waits. */
 export const FAST = { maxAttempts: 10, baseDelayMs: 1, maxDelayMs: 5 };
 /** By the real clock, a busy machine exceeds the default deadline. */
-const PATIENT = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 
 const cleanups: (() => Promise<void> | void)[] = [];
 
@@ -39,7 +39,7 @@ export function clientOf(
   options: ClientOptions<"string", "string"> = {},
   ports: Partial<ClientPorts> = {},
 ) {
-  const patience = ports.clock === undefined ? PATIENT : {};
+  const patience = ports.clock === undefined ? LONG_TIMEOUT : {};
   const client = new TitanClient({ endpoints, retry: FAST, ...patience, ...options }, ports);
   afterTest(() => client.close());
   return client;

@@ -8,7 +8,7 @@ import { Rig } from "./rig.js";
 const iso = (timeMs: number): string => new Date(timeMs).toISOString();
 const KEY = "0123456789abcdef0123456789abcdef";
 /** Encryption and large frames use the thread pool, which the virtual clock does not wait for. */
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 
 async function started(options: Parameters<Rig["follow"]>[0] = {}) {
   const rig = new Rig();
@@ -119,7 +119,10 @@ describe("moments", () => {
   test("an encrypted feed shows no data, and needs its key to be read or continued", async () => {
     const rig = new Rig();
     const follower = rig.follow({ encryptionKey: KEY });
-    await vi.waitUntil(async () => (await rig.busy(1), follower.progress?.isRestorable), PATIENT);
+    await vi.waitUntil(
+      async () => (await rig.busy(1), follower.progress?.isRestorable),
+      LONG_TIMEOUT,
+    );
     rig.put("a-secret-key", "a-secret-value");
     await follower.stop();
     expect(await rig.restored("latest", KEY)).toEqual(rig.state());

@@ -127,12 +127,12 @@ describe("time", () => {
     await using watch = client.watch();
     await watch.next();
     await server.advance(3_600_000);
-    const told: unknown[] = [];
-    while (told.length < 2) {
+    const reported: unknown[] = [];
+    while (reported.length < 2) {
       const { value: event } = await watch.next();
-      if (event?.type !== "progress") told.push(event);
+      if (event?.type !== "progress") reported.push(event);
     }
-    expect(told).toMatchObject([
+    expect(reported).toMatchObject([
       { type: "expire", key: "{x}early" },
       { type: "expire", key: "{x}late" },
     ]);
@@ -182,10 +182,10 @@ describe("a failure", () => {
     ["applied", "unknown", "1"],
     ["unknown", "unknown", undefined],
     ["not-applied", "not-applied", undefined],
-  ] as const)("that is %s says %s, and leaves %s", async (outcome, told, left) => {
+  ] as const)("that is %s says %s, and leaves %s", async (outcome, reported, left) => {
     server.failNext({ method: "put", outcome });
     const failure = await failureOf(server.client(ONCE).put("k", "1"));
-    expect(failure).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: told });
+    expect(failure).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: reported });
     expect(await client.get("k")).toBe(left);
   });
 
@@ -288,10 +288,10 @@ describe("a server that is slow or gone", () => {
   test("does not interrupt a watch: it goes on where it was", async () => {
     await using watch = client.watch({ prefix: "{k}" });
     await watch.next();
-    const told: string[] = [];
+    const reported: string[] = [];
     const reading = (async () => {
       for await (const event of watch) {
-        if (event.type === "put" && told.push(event.value) === 3) return;
+        if (event.type === "put" && reported.push(event.value) === 3) return;
       }
     })();
     for (const value of ["1", "2", "3"]) {
@@ -300,7 +300,7 @@ describe("a server that is slow or gone", () => {
       server.start();
     }
     await reading;
-    expect(told).toEqual(["1", "2", "3"]);
+    expect(reported).toEqual(["1", "2", "3"]);
   });
 
   test("remembers changes within bounds, beyond which a watch is told to begin anew", async () => {
@@ -313,11 +313,11 @@ describe("a server that is slow or gone", () => {
     const oldest = JSON.parse(failure.metadata["oldest"] ?? "") as typeof positions;
     expect(oldest).toMatchObject([{ revision: 1 }]);
     await using again = of.watch({ from: oldest });
-    const told: unknown[] = [];
-    while (told.length < 3) {
+    const reported: unknown[] = [];
+    while (reported.length < 3) {
       const { value: event } = await again.next();
-      if (event?.type === "put") told.push(event.value);
+      if (event?.type === "put") reported.push(event.value);
     }
-    expect(told).toEqual(["1", "2", "3"]);
+    expect(reported).toEqual(["1", "2", "3"]);
   });
 });

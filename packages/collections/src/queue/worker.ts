@@ -2,7 +2,7 @@
 import { classifyError, type StoredEntry } from "@titan/kv-common";
 import { onAbort, unlessAborted, waitFor } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
-import { nextTurn } from "../records/context/context.js";
+import { yieldToEventLoop } from "../records/context/context.js";
 import type { JobContext, JobHandler, WorkOptions } from "./api.js";
 import { DueJobs } from "./due-jobs.js";
 import { describeFailure, isFatal, retryPauseMs } from "./failures.js";
@@ -89,7 +89,7 @@ export class Worker implements RunOwner {
       }
       if (this.#runs.size === concurrency) await this.#endOfRun();
       if (takes >= MAX_BUSY_TAKES || clock.monotonicMs() - yieldedMs > MAX_BUSY_MS) {
-        await nextTurn();
+        await yieldToEventLoop();
         takes = 0;
         yieldedMs = clock.monotonicMs();
       }

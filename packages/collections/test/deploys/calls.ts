@@ -21,38 +21,38 @@ export interface Call<Answer = unknown> extends Intent {
 export const IDS: readonly number[] = [0, 1, 2, 3, 4, 6, 7, 8];
 const EMAILS = 24;
 
-export function anyItem(world: World, release: Release, id = world.dice.pick(IDS)): Item {
-  const { dice } = world;
+export function anyItem(world: World, release: Release, id = world.random.pick(IDS)): Item {
+  const { random } = world;
   const item: Item = {
     id,
     stamp: world.nextNumber(),
-    email: `${dice.pick(["E", "E", "E", "e"])}${dice.nextInt(EMAILS)}`,
-    price: dice.pick([1, 2, 100]),
-    group: dice.nextInt(2),
-    ...(dice.oneIn(3) && { status: "done" }),
+    email: `${random.pick(["E", "E", "E", "e"])}${random.nextInt(EMAILS)}`,
+    price: random.pick([1, 2, 100]),
+    group: random.nextInt(2),
+    ...(random.oneIn(3) && { status: "done" }),
   };
   return shownTo(release, { version: 0, item });
 }
 
 export function anyWrite(world: World, release: Release): Call {
   const item = anyItem(world, release);
-  const field = world.dice.pick(["group", ...release.indexes]);
-  if (world.dice.oneIn(12)) return remove(item.id);
-  return world.dice.oneIn(3) ? update(release, item, field) : put(release, item);
+  const field = world.random.pick(["group", ...release.indexes]);
+  if (world.random.oneIn(12)) return remove(item.id);
+  return world.random.oneIn(3) ? update(release, item, field) : put(release, item);
 }
 
 export function anyQuery(world: World, release: Release): Call {
-  const { dice, now } = world;
+  const { random, now } = world;
   const newest = release.changes.at(-1)?.index ?? "id";
-  const index = dice.pick(["id", newest, newest, ...release.indexes]);
-  const sample = now.records.get(dice.pick(IDS));
+  const index = random.pick(["id", newest, newest, ...release.indexes]);
+  const sample = now.records.get(random.pick(IDS));
   const item = sample ? shownTo(release, sample) : anyItem(world, release);
   const one = { index, value: item[index] };
-  const some = dice.oneIn(3) ? { index, value: undefined } : one;
-  if (["id", ...UNIQUE].includes(index) && dice.oneIn(2)) return get(release, one);
-  if (dice.oneIn(6)) return deleteMany(world, release, one);
-  if (dice.oneIn(4)) return firstPage(release, some, 1 + dice.nextInt(4), dice.oneIn(2));
-  return dice.pick([list, count, iterate])(release, some);
+  const some = random.oneIn(3) ? { index, value: undefined } : one;
+  if (["id", ...UNIQUE].includes(index) && random.oneIn(2)) return get(release, one);
+  if (random.oneIn(6)) return deleteMany(world, release, one);
+  if (random.oneIn(4)) return firstPage(release, some, 1 + random.nextInt(4), random.oneIn(2));
+  return random.pick([list, count, iterate])(release, some);
 }
 
 export function put({ version }: Release, item: Item): Call {
@@ -155,7 +155,7 @@ function iterate(release: Release, selection: Selection): Call<Item[]> {
 function deleteMany(world: World, release: Release, selection: Selection): Call {
   const filter = ({ id }: Item): boolean => id !== PINNED_ID;
   // The pinned record has a price of its own, so a purge by price needs no filter to spare it.
-  const hasFilter = selection.index !== "price" || world.dice.oneIn(3);
+  const hasFilter = selection.index !== "price" || world.random.oneIn(3);
   const query = { ...queryOf(selection), ...(hasFilter && { filter }) };
   return {
     ...describe("deleteMany", selection),

@@ -25,20 +25,20 @@ async function createCollection(world: World, release: Release): Promise<Program
   const pinned = { id: PINNED_ID, stamp: 0, email: "pinned", price: 7, group: 0 };
   await program.call(put(release, pinned));
   // With few records, a check sees no change of some indexes that its migration can change.
-  for (const id of world.dice.oneIn(6) ? [] : IDS)
+  for (const id of world.random.oneIn(6) ? [] : IDS)
     await program.call(put(release, anyItem(world, release, id)));
   return program;
 }
 
 async function serve(world: World, program: Program): Promise<void> {
-  const { dice } = world;
-  const writesInFour = dice.pick([1, 2, 4]);
+  const { random } = world;
+  const writesInFour = random.pick([1, 2, 4]);
   for (let count = 0; count < CALLS_PER_ROUND && program.isAlive; count++) {
-    const call = (dice.nextInt(4) < writesInFour ? anyWrite : anyQuery)(world, program.release);
+    const call = (random.nextInt(4) < writesInFour ? anyWrite : anyQuery)(world, program.release);
     const isRead = call.writes === undefined && call.deletes === undefined;
-    const shared = isRead && dice.oneIn(2) ? "in a snapshot" : "in a transaction";
-    await program.call(call, dice.oneIn(3) ? shared : "alone");
-    if (dice.oneIn(30)) await program.build();
+    const shared = isRead && random.oneIn(2) ? "in a snapshot" : "in a transaction";
+    await program.call(call, random.oneIn(3) ? shared : "alone");
+    if (random.oneIn(30)) await program.build();
   }
 }
 
@@ -61,10 +61,10 @@ async function race(world: World, programs: readonly Program[]): Promise<void> {
 
 /** Starts a program, which may be killed at any step. Resolves to it if it keeps running. */
 async function deploy(world: World, release: Release): Promise<Program | undefined> {
-  const { dice } = world;
+  const { random } = world;
   const program = new Program(world, release);
-  if (dice.oneIn(4)) program.stepsLeft = dice.nextInt(dice.pick([20, 60, 150]));
-  if (!(await program.open(!dice.oneIn(3)))) return undefined;
+  if (random.oneIn(4)) program.stepsLeft = random.nextInt(random.pick([20, 60, 150]));
+  if (!(await program.open(!random.oneIn(3)))) return undefined;
   world.check("a faulty migration does not open", !release.changes.includes(FAULTY), program.name);
   await serve(world, program);
   return program.isAlive ? program : undefined;
@@ -91,19 +91,19 @@ async function failCheck(world: World, faulty: Release): Promise<void> {
 
 /** In each round, up to three programs keep serving while one or two others start. */
 async function playRounds(world: World, releases: readonly Release[]): Promise<void> {
-  const { dice } = world;
+  const { random } = world;
   let running = [await createCollection(world, releases[0] as Release)];
   let newest = 0;
   const nextRelease = (): Release => {
     const known = releases.slice(0, newest + 1);
-    if (dice.oneIn(4)) return dice.pick(known);
-    if (dice.oneIn(8)) return faultyAfter(releases);
-    newest = Math.min(newest + dice.pick([0, 1, 1, 2]), releases.length - 1);
+    if (random.oneIn(4)) return random.pick(known);
+    if (random.oneIn(8)) return faultyAfter(releases);
+    newest = Math.min(newest + random.pick([0, 1, 1, 2]), releases.length - 1);
     return releases[newest] as Release;
   };
   for (let round = 0; round < ROUNDS; round++) {
-    if (dice.oneIn(8)) await failCheck(world, faultyAfter(releases.slice(0, newest + 1)));
-    const starting = Array.from({ length: dice.pick([1, 1, 2]) }, nextRelease);
+    if (random.oneIn(8)) await failCheck(world, faultyAfter(releases.slice(0, newest + 1)));
+    const starting = Array.from({ length: random.pick([1, 1, 2]) }, nextRelease);
     const [started] = await Promise.all([
       Promise.all(starting.map((release) => deploy(world, release))),
       ...running.map((program) => serve(world, program)),
@@ -112,7 +112,7 @@ async function playRounds(world: World, releases: readonly Release[]): Promise<v
     for (const program of started) if (program) program.stepsLeft = Infinity;
     const alive = [...running, ...started].flatMap((program) => program ?? []);
     await race(world, alive);
-    running = dice.shuffled(alive).slice(0, dice.pick([2, 3]));
+    running = random.shuffled(alive).slice(0, random.pick([2, 3]));
   }
 }
 
@@ -152,7 +152,7 @@ test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
   "the rules of schema changes hold with seed %i",
   async (seed) => {
     const world = new World(seed);
-    const releases = planReleases(world.dice);
+    const releases = planReleases(world.random);
     await world.scheduler.run(playRounds(world, releases));
     await world.scheduler.run(checkRecovery(world, releases));
     if (world.failure !== undefined) throw world.failure;

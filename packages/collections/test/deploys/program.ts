@@ -39,8 +39,8 @@ export class Program implements Writer {
       keys: () => world.keys,
       commit: (writes) => world.commit(this, writes),
       pause: () => this.#pause(),
-      rowsPerCall: world.dice.pick([0, 0, 2, 1000]),
-      recordsPerStep: world.dice.pick([2, 4, Infinity]),
+      rowsPerCall: world.random.pick([0, 0, 2, 1000]),
+      recordsPerStep: world.random.pick([2, 4, Infinity]),
     });
   }
 

@@ -1,6 +1,6 @@
 /** The releases of an imaginary application. Each makes one change to the release before it. */
 import type { StandardSchema } from "../../src/index.js";
-import type { Dice } from "./scheduler.js";
+import type { TestRandom } from "./scheduler.js";
 
 export interface Item {
   readonly id: number;
@@ -120,15 +120,15 @@ export class Release {
  * The releases, oldest first. Of four seeds, one has only bare functions, and one names them later.
  * In one, two branches append different migrations, which only names can tell apart.
  */
-export function planReleases(dice: Dice): Release[] {
-  const kind = ["bare", "named later", "named", "branched"][dice.seed % 4];
-  const unused = dice
+export function planReleases(random: TestRandom): Release[] {
+  const kind = ["bare", "named later", "named", "branched"][random.seed % 4];
+  const unused = random
     .shuffled(CHANGES)
-    .map((change): Change => ({ ...change, olderVersions: dice.oneIn(5) ? "refuse" : "allow" }));
-  const changes = unused.splice(0, 2 + dice.nextInt(3));
+    .map((change): Change => ({ ...change, olderVersions: random.oneIn(5) ? "refuse" : "allow" }));
+  const changes = unused.splice(0, 2 + random.nextInt(3));
   const firstNamed = kind === "named later" ? 2 : 0;
   const rival = kind === "branched" ? unused.find(({ sets }) => sets) : undefined;
-  const contested = dice.shuffled(changes).find(({ sets }) => sets);
+  const contested = random.shuffled(changes).find(({ sets }) => sets);
   const releases = [new Release([], false)];
   for (const [at, change] of changes.entries()) {
     const isNamed = kind !== "bare" && at + 1 >= firstNamed;

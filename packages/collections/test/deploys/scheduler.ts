@@ -4,7 +4,7 @@ import { SeededRandom } from "@titan/platform/testing";
 
 const MAX_STEPS = 100_000;
 
-export class Dice extends SeededRandom {
+export class TestRandom extends SeededRandom {
   oneIn(count: number): boolean {
     return this.nextInt(count) === 0;
   }
@@ -20,11 +20,11 @@ export class Dice extends SeededRandom {
 }
 
 export class Scheduler {
-  readonly #dice: Dice;
+  readonly #random: TestRandom;
   readonly #paused: (() => void)[] = [];
 
-  constructor(dice: Dice) {
-    this.#dice = dice;
+  constructor(random: TestRandom) {
+    this.#random = random;
   }
 
   /** Lets other programs take any number of steps. */
@@ -36,12 +36,12 @@ export class Scheduler {
   async run(history: Promise<void>): Promise<void> {
     const outcome = Promise.allSettled([history]);
     // A program usually continues, so that whole calls fit between two steps of another.
-    const stepsPerTurn = this.#dice.pick([1, 2, 4, 12]);
+    const stepsPerTurn = this.#random.pick([1, 2, 4, 12]);
     for (let step = 0; step < MAX_STEPS; step++) {
       await untilIdle();
       const { length } = this.#paused;
       if (length === 0) return outcome.then(() => history);
-      const at = this.#dice.oneIn(stepsPerTurn) ? this.#dice.nextInt(length) : length - 1;
+      const at = this.#random.oneIn(stepsPerTurn) ? this.#random.nextInt(length) : length - 1;
       this.#paused.splice(at, 1)[0]?.();
     }
     throw new Error(`the history has not ended after ${MAX_STEPS} steps`);

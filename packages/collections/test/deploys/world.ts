@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Keys, type Writes, withWrites } from "./memory-store.js";
 import { type Instant, isBuilt, select, upgraded, type Versioned } from "./model.js";
 import { type Release, UNIQUE } from "./releases.js";
-import { Dice, Scheduler } from "./scheduler.js";
+import { Scheduler, TestRandom } from "./scheduler.js";
 
 export const NAME = "items";
 const LOG_LINES = process.env["TITAN_SEED"] === undefined ? 20 : Infinity;
@@ -31,7 +31,7 @@ function countMigrations(definition: Instant["definition"]): number {
 }
 
 export class World {
-  readonly dice: Dice;
+  readonly random: TestRandom;
   readonly scheduler: Scheduler;
   keys: Keys = new Map();
   readonly instants: Instant[] = [{ records: new Map(), definition: undefined }];
@@ -44,8 +44,8 @@ export class World {
   #lastNumber = 0;
 
   constructor(seed: number) {
-    this.dice = new Dice(seed);
-    this.scheduler = new Scheduler(this.dice);
+    this.random = new TestRandom(seed);
+    this.scheduler = new Scheduler(this.random);
   }
 
   get now(): Instant {

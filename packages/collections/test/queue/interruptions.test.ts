@@ -1,5 +1,5 @@
 /** Which jobs become dead letters when workers crash or are cut off, and with which error. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Bitcask } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { ORIGIN } from "@titan/kv-common";
@@ -68,7 +68,7 @@ async function setUp(backoffMs: number[]) {
   }
   async function advance(ms: number) {
     for (const _ of range(ms / 100)) {
-      for (const _ of range(8)) await nextTurn();
+      for (const _ of range(8)) await yieldToEventLoop();
       clock.advance(100);
     }
   }

@@ -1,5 +1,5 @@
 /** Workers, faults and a store with a manual clock, for the tests of queues. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Bitcask, type TitanStore } from "@titan/bitcask";
 import { ManualClock, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, onTestFinished } from "vitest";
@@ -79,7 +79,7 @@ export async function manualStore(options: object = {}) {
   const store = await Bitcask.open("/db", { ...options, values: "string", ports });
   onTestFinished(() => store.close());
   const settle = async () => {
-    for (const _ of range(40)) await nextTurn();
+    for (const _ of range(40)) await yieldToEventLoop();
   };
   const advance = async (ms: number, stepMs = ms) => {
     await settle();

@@ -57,7 +57,7 @@ export interface AdmissionOptions {
    * Yields to the event loop. A backend supplies it if its calls can finish without I/O, since a
    * long line would otherwise starve timers and sockets.
    */
-  readonly turnOfEventLoop?: (() => Promise<void>) | undefined;
+  readonly yieldToEventLoop?: (() => Promise<void>) | undefined;
 }
 
 /** What the lines for one kind of call have in common. */
@@ -300,10 +300,10 @@ export class Admission {
 
   /** Hands out the free slots. @param wave a higher limit, for this time only */
   #admit(nowMs: number, wave = 0): void {
-    const { turnOfEventLoop } = this.#options;
-    if (turnOfEventLoop !== undefined && nowMs > (this.#sliceEndMs ?? nowMs)) {
+    const { yieldToEventLoop } = this.#options;
+    if (yieldToEventLoop !== undefined && nowMs > (this.#sliceEndMs ?? nowMs)) {
       this.#sliceEndMs = undefined;
-      void turnOfEventLoop().then(this.#onTurn);
+      void yieldToEventLoop().then(this.#onTurn);
     }
     const isSliceOver = this.#sliceEndMs === undefined;
     const limit = isSliceOver ? 0 : Math.max(this.#limit, Math.min(wave, this.#share));

@@ -19,7 +19,7 @@ const FIRST_CALLS = { total: 64, leastPerLine: 8 };
 /** A call that finishes in this time cannot have queued for long in a pool. */
 const HARMLESS_MS = 500;
 /** The burst stands still if none of its calls finishes for twice the usual gap, within these bounds. */
-const STANDSTILL_MS = { least: 250, most: 1_000 };
+const STALL_MS = { least: 250, most: 1_000 };
 /** If the store answers nothing, this many more calls try their shards after each standstill. */
 const TRIAL_CALLS = 16;
 
@@ -41,8 +41,8 @@ export class BurstLimit {
   #lastArrivalMs = 0;
   /** The last call that has arrived, until it ends. */
   #latest: Ticket | undefined;
-  #standstillMs = 0;
-  #patienceMs = STANDSTILL_MS.least;
+  #stallMs = 0;
+  #maxWaitMs = STALL_MS.least;
 
   constructor(group: Group) {
     this.#group = group;
@@ -99,9 +99,9 @@ export class BurstLimit {
     if (!isInBurst || !wasSlow) return;
     const tookMs = nowMs - sinceMs;
     if (tookMs < HARMLESS_MS || nowMs - this.#lastArrivalMs < tookMs / 2) this.#gained += 1;
-    const patienceMs = Math.max(this.#patienceMs, 2 * this.#standstillMs);
-    this.#patienceMs = Math.min(patienceMs, STANDSTILL_MS.most);
-    this.#standstillMs = 0;
+    const maxWaitMs = Math.max(this.#maxWaitMs, 2 * this.#stallMs);
+    this.#maxWaitMs = Math.min(maxWaitMs, STALL_MS.most);
+    this.#stallMs = 0;
   }
 
   /**
@@ -110,13 +110,13 @@ export class BurstLimit {
    * @param quietMs how long ago any call of the line has succeeded
    */
   noteHolding(passedMs: number, quietMs: number): void {
-    this.#standstillMs += passedMs;
-    if (this.#standstillMs < this.#patienceMs) return;
+    this.#stallMs += passedMs;
+    if (this.#stallMs < this.#maxWaitMs) return;
     const isOutage =
-      quietMs >= this.#standstillMs &&
+      quietMs >= this.#stallMs &&
       this.#parked.values().every(({ applicant }) => applicant.waitsFor === "request");
     this.#gained += isOutage ? TRIAL_CALLS : this.#parked.size;
-    this.#standstillMs = 0;
+    this.#stallMs = 0;
   }
 
   /** A call that was never slow returns its token, so that quick calls alone do not make a burst. */
@@ -127,8 +127,8 @@ export class BurstLimit {
     if (!wasSlow) this.#refill(1);
     if (!isInBurst || --this.#size > 0) return;
     this.#gained = 0;
-    this.#standstillMs = 0;
-    this.#patienceMs = STANDSTILL_MS.least;
+    this.#stallMs = 0;
+    this.#maxWaitMs = STALL_MS.least;
   }
 
   get #firstCalls(): number {

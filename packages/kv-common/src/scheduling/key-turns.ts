@@ -173,12 +173,12 @@ export class Turn {
     this.renew();
   }
 
-  /** Gives up waiting once none of its queues has moved for `patienceMs`. */
-  limitWait(patienceMs: number): void {
+  /** Gives up waiting once none of its queues has moved for `maxWaitMs`. */
+  limitWait(maxWaitMs: number): void {
     if (this.#blockedKeys <= 0) return;
     const before = this.#progress();
-    this.#cancelTimer = this.#clock.schedule(patienceMs, () =>
-      this.#progress() === before ? this.end() : this.limitWait(patienceMs),
+    this.#cancelTimer = this.#clock.schedule(maxWaitMs, () =>
+      this.#progress() === before ? this.end() : this.limitWait(maxWaitMs),
     );
   }
 

@@ -19,7 +19,7 @@ import type {
   TransactionBackend,
   TransactionCall,
 } from "./backend.js";
-import { HotKeys, PATIENCE, type TurnOutcome } from "./hot-keys.js";
+import { HotKeys, MAX_WAIT_SHARE, type TurnOutcome } from "./hot-keys.js";
 import type { Priority } from "./priority.js";
 
 /**
@@ -141,7 +141,7 @@ export class Contention {
   /** @returns a promise if these writes have to wait for a transaction that has priority */
   beforeCommit(writes: readonly BufferedWrite[]): Promise<void> | undefined {
     const ended = this.#shared.priority.delay(this.#turn, this.#keyspace, writes);
-    return ended && this.#pause(this.#patienceMs(), ended).then(() => this.#call.resume());
+    return ended && this.#pause(this.#maxWaitMs(), ended).then(() => this.#call.resume());
   }
 
   /** Releases the transactions that are queued for keys which this one has read but not written. */
@@ -279,7 +279,7 @@ export class Contention {
 
   async #waitFor(turn: Turn): Promise<void> {
     this.#turn = turn;
-    turn.limitWait(this.#patienceMs());
+    turn.limitWait(this.#maxWaitMs());
     this.isWaiting = true;
     this.#call.beginWait();
     await turn.begun;
@@ -295,8 +295,8 @@ export class Contention {
     this.#call.check();
   }
 
-  #patienceMs(): number {
-    return Math.ceil(PATIENCE * this.#call.remainingMs()) + 1;
+  #maxWaitMs(): number {
+    return Math.ceil(MAX_WAIT_SHARE * this.#call.remainingMs()) + 1;
   }
 
   async #pause(delayMs: number, until?: Promise<void>): Promise<void> {

@@ -9,7 +9,7 @@ import type { AdmittedCall } from "./admitted-call.js";
 import type { CommitRequest, KeyRead, RemoteTurn } from "./backend.js";
 
 /** The share of its remaining time that a transaction waits in a queue that does not move. */
-export const PATIENCE = 0.25;
+export const MAX_WAIT_SHARE = 0.25;
 /** A call with a shorter deadline gets the difference as a head start in the leader's queue. */
 const USUAL_TIMEOUT_MS = 5_000;
 const MAX_COUNTED_KEYS = 1_024;
@@ -73,10 +73,10 @@ export class HotKeys {
     let movedMs = this.#clock.monotonicMs();
     this.#firstAskedMs ??= movedMs;
     const sinceMs = this.#firstAskedMs - Math.max(0, USUAL_TIMEOUT_MS - call.timeoutMs);
-    let patienceMs = PATIENCE * call.spareMs(attemptMs);
+    let maxWaitMs = MAX_WAIT_SHARE * call.spareMs(attemptMs);
     for (;;) {
       const askedMs = this.#clock.monotonicMs();
-      const waitMs = Math.min(Math.ceil(patienceMs), MAX_TURN_WAIT_MS);
+      const waitMs = Math.min(Math.ceil(maxWaitMs), MAX_TURN_WAIT_MS);
       const answer = await turn.ask({
         waitMs,
         holdMs: 1 + 2 * Math.ceil(attemptMs),
@@ -85,23 +85,23 @@ export class HotKeys {
       if (answer === undefined) return "unavailable";
       const nowMs = this.#clock.monotonicMs();
       // A slow answer does not show that the queue stands still, so only the wait at the leader counts.
-      patienceMs -= Math.min(waitMs, Math.max(1, nowMs - askedMs));
+      maxWaitMs -= Math.min(waitMs, Math.max(1, nowMs - askedMs));
       if (!this.#hasQueued && (answer.moved || !answer.granted)) {
         // When many clients start on a key together, all their first attempts run at once, and can
         // take most of a deadline. So the call gets the time of its lost attempt back, once.
         this.#hasQueued = true;
         const spareMs = call.spareMs(attemptMs);
         call.extend(attemptMs);
-        patienceMs += PATIENCE * (call.spareMs(attemptMs) - spareMs);
+        maxWaitMs += MAX_WAIT_SHARE * (call.spareMs(attemptMs) - spareMs);
       }
       if (answer.moved) {
         onMoved();
         call.countWait(nowMs - movedMs, answer.granted);
         movedMs = nowMs;
-        patienceMs = PATIENCE * call.spareMs(attemptMs);
+        maxWaitMs = MAX_WAIT_SHARE * call.spareMs(attemptMs);
       }
       if (answer.granted) return "granted";
-      if (patienceMs < 1) return "passed";
+      if (maxWaitMs < 1) return "passed";
     }
   }
 }

@@ -47,7 +47,7 @@ const MAX_RECORD_BYTES = 512 * 2 ** 20;
  * If a callback awaits `close()` and has not ended after this time, the two are taken to wait for
  * each other, and `close()` fails.
  */
-const CLOSE_PATIENCE_MS = 250;
+const CLOSE_TIMEOUT_MS = 250;
 
 /** Runs the transactions of one store or client, including those of its views. */
 export class TransactionRunner {
@@ -218,7 +218,7 @@ export class TransactionRunner {
     // A callback that awaits the closing is detected in `then`. `await` bypasses the `then` of a promise
     // whose constructor is `Promise`, so the constructor is hidden below.
     const then: Promise<void>["then"] = (...handlers) => {
-      if (isInsideCallback(owner)) void ended.then(clock.schedule(CLOSE_PATIENCE_MS, refuse, true));
+      if (isInsideCallback(owner)) void ended.then(clock.schedule(CLOSE_TIMEOUT_MS, refuse, true));
       return Promise.prototype.then.apply(closing, handlers) as never;
     };
     return Object.assign(closing, { constructor: undefined, then });

@@ -18,7 +18,7 @@ interface Contention {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly deadline: { race(wait: Promise<void>): Promise<void> };
   /** Yields to the event loop. The backend supplies it, because this file also runs in browsers. */
-  readonly turnOfEventLoop: () => Promise<unknown>;
+  readonly yieldToEventLoop: () => Promise<unknown>;
   /**
    * Whether conflicts are expected, so that even the first attempt takes a turn. This suits remote
    * calls, whose attempts always overlap.
@@ -39,7 +39,7 @@ export async function retryConflicts<T>(
   let tookMs = contention?.isExpected ? undefined : 0;
   for (let number = 1; ; number++) {
     // Repeated conflicts within a process must not keep timers and I/O from running.
-    if (contention && number > 2) await contention.turnOfEventLoop();
+    if (contention && number > 2) await contention.yieldToEventLoop();
     const isQueued = contention?.keys.some((key) => contention.turns.isContended(key));
     const needsTurn = isQueued || number > 1 || contention?.isExpected;
     const turn = needsTurn ? contention?.turns.join(contention.keys, tookMs) : undefined;

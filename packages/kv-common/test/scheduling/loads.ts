@@ -75,7 +75,7 @@ const LOADS: Record<string, Load> = {
 };
 
 /** One call in twenty is aborted, and another has a short deadline of its own. */
-function impatience(world: World): Partial<Plan> {
+function earlyAbort(world: World): Partial<Plan> {
   const ms = 1 + world.random.nextInt(500);
   const choice = world.random.nextInt(20);
   if (choice === 0) return { timeoutMs: ms, isHealthy: false };
@@ -91,7 +91,7 @@ export function scheduleLoads(world: World) {
   for (let left = 1 + random.nextInt(3); left > 0; left--) {
     const [load, prepare] = pick(world, Object.entries(LOADS));
     const planOf = prepare(world, `${load} ${left}`);
-    const make = (index: number) => world.call({ ...planOf(index), ...impatience(world), load });
+    const make = (index: number) => world.call({ ...planOf(index), ...earlyAbort(world), load });
     const indexes = [...Array(100 + random.nextInt(300)).keys()];
     if (random.nextInt(2) === 0) {
       // A probe in the same instant would be a part of the burst.
@@ -114,7 +114,7 @@ export function scheduleRivals(world: World) {
     const keys = pick(world, [["sale"], ["sale"], ["sale", "total"], ["total", "sale"]]);
     const plan = { ...TRANSACTIONS, load: "rivals", client, keys, isHealthy: true };
     clock.schedule(startMs + random.nextInt(100), () => {
-      const fate = client === clients - 1 ? { freezes, isHealthy: false } : impatience(world);
+      const fate = client === clients - 1 ? { freezes, isHealthy: false } : earlyAbort(world);
       world.call({ ...plan, ...fate });
     });
   }

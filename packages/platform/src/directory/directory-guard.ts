@@ -113,7 +113,7 @@ class MachineGuard implements DirectoryGuard {
     if (mark !== undefined && this.#hasOutlived(mark)) return "dead";
     if (mark !== undefined && this.#lacksBoot(mark))
       return this.#isLocalToBoth(mark) ? answer : "unknown";
-    return this.#judgeByNumber(holder, mark, answer);
+    return this.#livenessByPid(holder, mark, answer);
   }
 
   /** Also locks the directory by flock(2). @returns whether it is ours; `undefined`: there is no flock(1) */
@@ -162,7 +162,7 @@ class MachineGuard implements DirectoryGuard {
     return mark?.isShared !== true && isLocalDisk(this.#directory);
   }
 
-  #judgeByNumber(holder: DirectoryHolder, mark: Mark | undefined, answer: Liveness): Liveness {
+  #livenessByPid(holder: DirectoryHolder, mark: Mark | undefined, answer: Liveness): Liveness {
     const here = bootAndNamespace();
     if (here === undefined || holder.startToken === "") return this.#processes.isAlive(holder);
     const [boot] = holder.startToken.split("/");

@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import type { Liveness } from "../ports.js";
-import { turnOfEventLoop } from "../system/timers.js";
+import { yieldToEventLoop } from "../system/timers.js";
 
 /** Longer paths cannot name a socket (unix(7)); Node cuts them off. */
 const MAX_PATH_BYTES = 108;
@@ -24,7 +24,7 @@ export async function listen(path: string): Promise<(() => void) | string> {
   if (!server.listening) {
     // Node's error comes in the next tick. Under fake timers it never does; assume the safest one.
     // Some versions of Bun report success late too.
-    const likeliest = turnOfEventLoop().then(() => "EADDRINUSE");
+    const likeliest = yieldToEventLoop().then(() => "EADDRINUSE");
     const success = new Promise<undefined>((resolve) =>
       server.once("listening", () => resolve(undefined)),
     );

@@ -7,7 +7,7 @@ import type { WatchedFile } from "./watched-file.js";
 
 /** Writes look at a few files in turn, and only this often. */
 const TURN_MS = 50;
-const FILES_PER_TURN = 8;
+const FILES_PER_YIELD = 8;
 
 /** The least sizes of the files in one directory that match a pattern. */
 export class RequiredSizes {
@@ -55,7 +55,7 @@ export class RequiredSizes {
     if (!isAll && nowMs - this.#checkedAtMs < TURN_MS) return this.#truncated;
     this.#checkedAtMs = nowMs;
     this.#isAllDue = false;
-    let left = isAll ? this.#sizes.size : Math.min(this.#sizes.size, FILES_PER_TURN);
+    let left = isAll ? this.#sizes.size : Math.min(this.#sizes.size, FILES_PER_YIELD);
     for (const [path, known] of this.#sizes) {
       if (left-- === 0) break;
       this.#sizes.delete(path);

@@ -1,12 +1,12 @@
 import timers from "node:timers";
 import { afterEach, expect, test, vi } from "vitest";
-import { monotonicMs, pause, schedule, turnOfEventLoop } from "./timers.js";
+import { monotonicMs, pause, schedule, yieldToEventLoop } from "./timers.js";
 
 afterEach(() => vi.useRealTimers());
 
 test("what waits goes on while a test holds the timers", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "setImmediate", "performance"] });
-  await turnOfEventLoop();
+  await yieldToEventLoop();
   await pause(1);
   await new Promise<void>((resolve) => {
     schedule(1, resolve, true);
@@ -29,7 +29,7 @@ test("work in slices goes on when Node's own timers were replaced before it was 
   const replaced = vi.spyOn(timers, "setImmediate");
   vi.resetModules();
   const loaded = await import("./timers.js");
-  await loaded.turnOfEventLoop();
+  await loaded.yieldToEventLoop();
   expect(replaced).not.toHaveBeenCalled();
   replaced.mockRestore();
 });

@@ -12,7 +12,7 @@ export const nextTick: (run: () => void) => void = process.nextTick.bind(process
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** Lets timers and I/O run, as work in slices does between two of them. */
-export function turnOfEventLoop(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   // `node:test` and Sinon replace even the `setImmediate` of `node:timers`, perhaps before we load.
   return scheduler.yield();
 }

@@ -1,6 +1,6 @@
 /** Clocks whose time stands still until a test moves it. */
 import type { BasicClock, Clock, Uptime } from "../ports.js";
-import { turnOfEventLoop } from "../system/timers.js";
+import { yieldToEventLoop } from "../system/timers.js";
 import { EventQueue } from "./event-queue.js";
 
 /** A clock that moves only by `advance`. Its wall time starts on 1 January 2026. */
@@ -33,8 +33,8 @@ export class VirtualClock implements BasicClock {
   /** Like `advance`, but lets promises settle first and after each callback. */
   async advanceAsync(milliseconds: number): Promise<void> {
     const endMs = this.elapsedMs + milliseconds;
-    await turnOfEventLoop();
-    while (this.runNextBy(endMs)) await turnOfEventLoop();
+    await yieldToEventLoop();
+    while (this.runNextBy(endMs)) await yieldToEventLoop();
   }
 
   /** Moves time forward without running callbacks, as a blocked event loop does. */

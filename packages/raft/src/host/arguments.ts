@@ -17,7 +17,7 @@ import {
 } from "../core/arguments.js";
 import { TCP_OPTIONS } from "../transport/tcp-options.js";
 import { WAL_OPTIONS } from "../wal/options.js";
-import { isEmpty } from "./group/founding.js";
+import { isEmpty } from "./group/bootstrap.js";
 import type { GroupInit } from "./group/open-group.js";
 import { OBSERVER_METHODS } from "./guarded-observer.js";
 import type { OpenHostInit, OpenHostOptions } from "./open-host.js";

@@ -8,7 +8,7 @@ import { MemoryStorage } from "../core/memory-storage.js";
 import type { LogStorage } from "../core/storage.js";
 import { checkBatch } from "../wal/arguments.js";
 import type { GroupUpdate } from "../wal/group-update.js";
-import { isEmpty } from "./group/founding.js";
+import { isEmpty } from "./group/bootstrap.js";
 import type { GroupLogs } from "./ports.js";
 
 /**

@@ -10,7 +10,7 @@ import type { Transport } from "../transport/transport.js";
 import type { FileSystem } from "../wal/ports.js";
 import { checkGroupInit, checkHostStart } from "./arguments.js";
 import { onFiles, onLog, RaftHostError } from "./errors.js";
-import { removalOf } from "./group/founding.js";
+import { removalOf } from "./group/bootstrap.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import { type GroupInit, openGroup } from "./group/open-group.js";
 import { HostEngine } from "./host-engine.js";

@@ -202,8 +202,8 @@ export class SnapshotSender {
         this.#asking.delete(key);
         resolve(offset);
       };
-      const patienceMs = options.electionTicks * options.tickMs;
-      const cancel = ports.clock.schedule(patienceMs, () => settle(0));
+      const maxWaitMs = options.electionTicks * options.tickMs;
+      const cancel = ports.clock.schedule(maxWaitMs, () => settle(0));
       this.#asking.set(key, (answer) => {
         if (answer.name === name) settle(answer.offset);
       });

@@ -88,12 +88,12 @@ export class Calls {
    */
   async retry<Value>(call: Call, attempt: () => Promise<Value>): Promise<Value> {
     const { electionMs, host } = this.#settings;
-    let patienceMs = 2 * electionMs;
+    let maxWaitMs = 2 * electionMs;
     while (call.error === undefined) {
       try {
-        const answer = await this.#wait(call, patienceMs, attempt());
+        const answer = await this.#wait(call, maxWaitMs, attempt());
         if (answer !== undefined) return answer.value;
-        patienceMs = Math.min(2 * patienceMs, 16 * electionMs);
+        maxWaitMs = Math.min(2 * maxWaitMs, 16 * electionMs);
       } catch (error) {
         if (isRaftServiceError(error)) throw error;
         // The host's advice does not apply, because every call waits for a leader.

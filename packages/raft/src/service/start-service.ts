@@ -1,7 +1,7 @@
 /** Starts a member on injected ports: opens its log and host, and founds, joins or restarts. */
 
 import { guardListener, reasonOf } from "@titan/platform";
-import { isEmpty } from "../host/group/founding.js";
+import { isEmpty } from "../host/group/bootstrap.js";
 import { OBSERVER_METHODS } from "../host/guarded-observer.js";
 import type { HostObserver } from "../host/observer.js";
 import type { HostPorts } from "../host/ports.js";

@@ -13,7 +13,7 @@ const CALL_TIMEOUT_MS = 250;
 /**
  * After this a client counts a call as lost: the process that it called is gone, or stands still.
  */
-const PATIENCE_MS = 400;
+const ATTEMPT_TIMEOUT_MS = 400;
 const MAX_ATTEMPTS = 8;
 /** After these errors the session cannot be used any more. */
 const ENDS_SESSION = new Set(["RAFT_HOST_SESSION_EXPIRED", "RAFT_HOST_SESSION_FULL"]);
@@ -237,7 +237,7 @@ export class SimClient {
       missed("NO_PROCESS");
       return;
     }
-    loop.afterMs(PATIENCE_MS, () => once({ kind: "lost" }));
+    loop.afterMs(ATTEMPT_TIMEOUT_MS, () => once({ kind: "lost" }));
     node.process.after(0, () => {
       const group = node.host?.group(this.#group);
       if (group === undefined) {

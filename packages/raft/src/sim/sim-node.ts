@@ -157,7 +157,7 @@ export class SimNode extends BaseNode {
     const ports = this.ports();
     const observer = { onPoisoned: () => this.world.coverage.hit("log-poisoned") };
     const wal = await RaftWal.open(LOG_DIRECTORY, ports, { ...settings.wal, observer });
-    this.#judgeRecovery(wal);
+    this.#checkRecovery(wal);
     this.#finishRemovals(wal);
     const transport = new SimTransport(network, this.id, this.process);
     this.transport = transport;
@@ -202,7 +202,7 @@ export class SimNode extends BaseNode {
   }
 
   /** Checks a log that was opened against its model, and against the other members. */
-  #judgeRecovery(wal: RaftWal): void {
+  #checkRecovery(wal: RaftWal): void {
     const { checker, coverage, settings } = this.world;
     if (wal.recovery.tornBytes > 0) coverage.hit("torn-tail-cut");
     const difference = this.model.reopen(wal.groupIds(), (group) => wal.storage(group));

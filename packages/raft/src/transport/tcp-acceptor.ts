@@ -23,7 +23,7 @@ import { isAuthorized, type TcpContext } from "./tcp-options.js";
 
 export interface TcpAcceptorEvents {
   /** Whether the dialling node is known, and has room for what it wants. */
-  judge(hello: Hello): Verdict;
+  checkHello(hello: Hello): Verdict;
   onAgreed(purpose: Purpose, agreed: AgreedSocket): void;
 }
 
@@ -171,7 +171,7 @@ export class TcpAcceptor {
         return;
       }
       const hello = decoded.message;
-      const verdict = refusal === undefined ? this.#judge(hello, socket) : "unauthorized";
+      const verdict = refusal === undefined ? this.#checkHello(hello, socket) : "unauthorized";
       if (verdict !== "welcome") {
         this.#note(verdict, socket, refusal ?? `node ${hello.from} dialled node ${hello.to}`);
         this.#refuse(socket, handshake, verdict, hello.from);
@@ -186,11 +186,11 @@ export class TcpAcceptor {
     socket.on("data", onData).resume();
   }
 
-  #judge(hello: Hello, socket: Socket): Verdict {
+  #checkHello(hello: Hello, socket: Socket): Verdict {
     const { cluster, nodeId, tls } = this.#context;
     if (!cluster.equals(hello.cluster)) return "wrong-cluster";
     if (hello.to !== nodeId) return "wrong-node";
-    const verdict = this.#events.judge(hello);
+    const verdict = this.#events.checkHello(hello);
     if (verdict !== "welcome") return verdict;
     return isAuthorized(tls, toNodeId(hello.from), socket as TLSSocket)
       ? "welcome"

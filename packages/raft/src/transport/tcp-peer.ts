@@ -116,7 +116,7 @@ export class TcpPeer {
   }
 
   /** Whether there is room for what the peer has dialled for. */
-  judge({ purpose }: Hello): Verdict {
+  checkHello({ purpose }: Hello): Verdict {
     if (purpose === "frames") return "welcome";
     const { maxStreamsPerPeer } = this.#context.limits;
     if (this.#incomingStreams.size >= maxStreamsPerPeer) this.#dropAnswered();

@@ -56,7 +56,7 @@ export class TcpTransport implements Transport {
   constructor(deps: TcpTransportDeps, options: TcpTransportOptions = {}) {
     this.#context = toTcpContext(deps, options);
     this.#acceptor = new TcpAcceptor(this.#context, {
-      judge: (hello) => this.#judge(hello),
+      checkHello: (hello) => this.#checkHello(hello),
       onAgreed: (purpose, agreed) => this.#peer(agreed.peer).accept(purpose, agreed),
     });
     for (const [id, address] of Object.entries(options.peers ?? {})) {
@@ -176,12 +176,12 @@ export class TcpTransport implements Transport {
     return peer;
   }
 
-  #judge(hello: Hello): Verdict {
+  #checkHello(hello: Hello): Verdict {
     const { nodeId, limits } = this.#context;
     const id = toNodeId(hello.from);
     if (this.#state !== "running" || id === nodeId) return "unknown-peer";
     const known = this.#peers.get(id);
-    if (known !== undefined) return known.judge(hello);
+    if (known !== undefined) return known.checkHello(hello);
     const guests = [...this.#peers.values()].filter(({ isGuest }) => isGuest).length;
     return guests < limits.maxGuests ? "welcome" : "unknown-peer";
   }

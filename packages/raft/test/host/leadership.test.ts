@@ -69,10 +69,10 @@ test("closing ends a wait without a time limit", async () => {
 
 test("observers and listeners of all members follow the leader", async () => {
   world = new HostWorld();
-  const told = new Map<number, CoreEvent>();
+  const reported = new Map<number, CoreEvent>();
   for (const id of [1, 2, 3]) {
     const onGroupEvent = (_: number, event: CoreEvent) =>
-      void (event.type === "became" && told.set(id, event));
+      void (event.type === "became" && reported.set(id, event));
     await world.start(id, undefined, { observer: { onGroupEvent } });
   }
   const groups = await world.startGroup(3, journal);
@@ -87,10 +87,10 @@ test("observers and listeners of all members follow the leader", async () => {
   const { id } = first.status();
   const next = (id % 3) + 1;
   await world.run(10);
-  for (const event of told.values()) expect(event).toMatchObject({ leader: id });
+  for (const event of reported.values()) expect(event).toMatchObject({ leader: id });
   first.transferLeadership(next);
   await world.run(50);
-  for (const event of told.values()) expect(event).toMatchObject({ leader: next });
+  for (const event of reported.values()) expect(event).toMatchObject({ leader: next });
   await world.close();
   for (const leaders of heard) {
     expect(leaders.filter((leader) => leader !== undefined)).toEqual([id, next]);

@@ -35,7 +35,7 @@ describe("a host's observer is told", () => {
 
   test("of proposals by the turn, with the time from there to their being applied", async () => {
     const applied: [number, number, number][] = [];
-    const leader = await observed({ onApplied: (...told) => applied.push(told) });
+    const leader = await observed({ onApplied: (...reported) => applied.push(reported) });
     applied.length = 0;
     const first = [1, 2, 3].map((at) => leader.propose(bytes(`${at}`)));
     await world.flush();
@@ -54,14 +54,17 @@ describe("a host's observer is told", () => {
     const commands: [number, number, number][] = [];
     const machine = new JournalMachine();
     machine.isSlow = true;
-    const leader = await observed({ onCommands: (...told) => commands.push(told) }, machine);
+    const leader = await observed(
+      { onCommands: (...reported) => commands.push(reported) },
+      machine,
+    );
     await world.settled(Promise.all([leader.propose(bytes("a")), leader.propose(bytes("b"))]));
     expect(commands.map(([group, count]) => [group, count])).toEqual([[1, 2]]);
   });
 
   test("of reads by the round", async () => {
     const reads: [number, number, number][] = [];
-    const leader = await observed({ onReads: (...told) => reads.push(told) });
+    const leader = await observed({ onReads: (...reported) => reads.push(reported) });
     await world.settled(Promise.all([leader.readIndex(), leader.readIndex()]));
     expect(reads.map(([group, count]) => [group, count])).toEqual([[1, 2]]);
     expect(reads[0]![2]).toBeGreaterThanOrEqual(2);

@@ -131,10 +131,10 @@ class Chaos {
   #proposeAgain(): void {
     const line = `s${this.#proposals}`;
     this.#proposals += 1;
-    this.#waiting.push(this.#insist(line));
+    this.#waiting.push(this.#retryUntilOk(line));
   }
 
-  async #insist(line: string): Promise<void> {
+  async #retryUntilOk(line: string): Promise<void> {
     let client: number | undefined;
     for (let attempt = 0; attempt < 6; attempt += 1) {
       const group = this.#leaderOrAny();

@@ -312,9 +312,9 @@ describe("what goes wrong", () => {
   });
 
   test("a log without file descriptors is not called full, and goes on when it has one", async () => {
-    const told: string[] = [];
-    const onSpace = (isShort: boolean) => told.push(`space ${isShort}`);
-    const onDescriptors = (isShort: boolean) => told.push(`descriptors ${isShort}`);
+    const reported: string[] = [];
+    const onSpace = (isShort: boolean) => reported.push(`space ${isShort}`);
+    const onDescriptors = (isShort: boolean) => reported.push(`descriptors ${isShort}`);
     await rig.start(1, { observer: { onSpace, onDescriptors } });
     await rig.lead();
     const log = rig.logs.get(1)!;
@@ -330,7 +330,7 @@ describe("what goes wrong", () => {
     await expect(rig.group(1).propose(bytes("second"))).rejects.toMatchObject(refusal);
     log.isOpen = true;
     await rig.run(200);
-    expect(told).toEqual(["descriptors true", "descriptors false"]);
+    expect(reported).toEqual(["descriptors true", "descriptors false"]);
     await first;
   });
 

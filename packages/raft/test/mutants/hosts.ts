@@ -92,7 +92,7 @@ export const HOSTS: readonly Mutant[] = [
     id: "founded-again-after-a-vote",
     pitfall: 17,
     rig: "host",
-    file: "host/group/founding.ts",
+    file: "host/group/bootstrap.ts",
     before:
       "  return isBlank && storage.lastIndex() === 0 && (storage.snapshot()?.meta.index ?? 0) === 0;",
     after: "  return isBlank || storage.lastIndex() <= 1;",

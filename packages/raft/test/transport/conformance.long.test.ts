@@ -4,7 +4,7 @@ import { transportConformance } from "../../src/testing/index.js";
 import { LossyTransport, MemoryNetwork, TcpTransport } from "../../src/transport/index.js";
 import { nodePorts } from "../../src/wal/node-ports.js";
 
-const nextTurn = async (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const yieldToEventLoop = async (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("MemoryNetwork conforms to the Transport port", () => {
   transportConformance({
@@ -14,7 +14,7 @@ describe("MemoryNetwork conforms to the Transport port", () => {
       return {
         create: (id) => network.transport(id),
         addressOf: () => "",
-        pass: nextTurn,
+        pass: yieldToEventLoop,
         close: async () => undefined,
       };
     },
@@ -33,7 +33,7 @@ describe("LossyTransport without faults, over a network of virtual time, conform
         addressOf: () => "",
         pass: async () => {
           clock.advance(1);
-          await nextTurn();
+          await yieldToEventLoop();
         },
         close: async () => undefined,
       };

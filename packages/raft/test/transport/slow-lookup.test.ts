@@ -5,7 +5,7 @@ import { callbackify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TcpNode } from "./support/tcp-node.js";
 
-const PATIENCE = { timeout: 120_000 };
+const LONG_TIMEOUT = { timeout: 120_000 };
 
 async function dialByName(host: string, answer: () => Promise<unknown>) {
   const [a, b] = await Promise.all([TcpNode.start({}, 1), TcpNode.start({}, 2)]);
@@ -20,7 +20,7 @@ async function dialByName(host: string, answer: () => Promise<unknown>) {
 
 test(
   "a lookup that outlasts the handshake timeout only delays the connection",
-  PATIENCE,
+  LONG_TIMEOUT,
   async () => {
     let answer = (): void => {};
     const answered = new Promise((resolve) => {
@@ -29,15 +29,15 @@ test(
     const { a, lookup } = await dialByName("slow.test", () => answered);
     await a.clock.advanceAsync(20_000);
     answer();
-    await expect.poll(() => a.states, PATIENCE).toEqual(["2:up"]);
+    await expect.poll(() => a.states, LONG_TIMEOUT).toEqual(["2:up"]);
     expect(a.faults).toEqual([]);
     expect(lookup).toHaveBeenCalledTimes(1);
   },
 );
 
-test("a failed lookup is given as the reason why a peer is down", PATIENCE, async () => {
+test("a failed lookup is given as the reason why a peer is down", LONG_TIMEOUT, async () => {
   const { a } = await dialByName("gone.test", () => Promise.reject(new Error("EAI_AGAIN")));
   await expect
-    .poll(() => a.transport.whyDown(2), PATIENCE)
+    .poll(() => a.transport.whyDown(2), LONG_TIMEOUT)
     .toMatch(/DNS lookup of gone.test failed/);
 });

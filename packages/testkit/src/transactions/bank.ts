@@ -47,7 +47,7 @@ export class Bank implements Workload {
   }
 
   step(caller: Caller): Promise<void> {
-    const share = caller.dice.nextInt(10);
+    const share = caller.random.nextInt(10);
     if (share < 2) return this.#readTotal(caller);
     if (share < 3) return this.#assertTotal(caller);
     if (share < 4 && !this.#isBackingUp) return this.#backUp(caller);
@@ -56,7 +56,9 @@ export class Bank implements Workload {
 
   async verify(caller: Caller): Promise<void> {
     const { prefix } = this.#env;
-    const found = await caller.insist("read the bank", (db) => collect(db.entries({ prefix })));
+    const found = await caller.retryUntilOk("read the bank", (db) =>
+      collect(db.entries({ prefix })),
+    );
     this.#audit(caller, "the final state", found, this.#receipts.acknowledged());
     // Faults may have failed every backup so far.
     for (let attempt = 0; !this.#hasAuditedBackup; attempt += 1) {
@@ -67,7 +69,7 @@ export class Bank implements Workload {
   }
 
   async #transfer(caller: Caller): Promise<void> {
-    const [from = "", to = ""] = sample(caller.dice, this.#accounts, 2);
+    const [from = "", to = ""] = sample(caller.random, this.#accounts, 2);
     const receipt = `${this.#env.prefix}receipt/${caller.unique()}`;
     const result = await caller.call(`transfer ${from} ${to} ${receipt}`, (db, options) =>
       db.transaction(async (tx) => {
@@ -85,7 +87,7 @@ export class Bank implements Workload {
   }
 
   async #readTotal(caller: Caller): Promise<void> {
-    const [how, read] = caller.dice.pick(CONSISTENT_READS);
+    const [how, read] = caller.random.pick(CONSISTENT_READS);
     const result = await caller.call(`total by ${how}`, (db, options) =>
       read(db, this.#accounts, options),
     );

@@ -37,7 +37,7 @@ export class ExpiringGuards implements Workload {
 
   async verify(caller: Caller): Promise<void> {
     const scan = (name: string) =>
-      caller.insist(`scan ${name}`, (db) =>
+      caller.retryUntilOk(`scan ${name}`, (db) =>
         collect(db.entries({ prefix: this.#env.prefix + name })),
       );
     const endMs = caller.nowMs + EXPIRE_WITHIN_MS;
@@ -59,10 +59,10 @@ export class ExpiringGuards implements Workload {
   async #create(caller: Caller): Promise<Guard | undefined> {
     const { prefix, tags } = this.#env;
     const value = caller.unique();
-    const [first, second] = sample(caller.dice, tags, 2);
+    const [first, second] = sample(caller.random, tags, 2);
     const key = `${prefix}guard/${value}${first}`;
     const guarded = `${prefix}value/${value}${second}`;
-    const ttlMs = caller.dice.pick(TTLS_MS);
+    const ttlMs = caller.random.pick(TTLS_MS);
     const untilMs = caller.nowMs + ttlMs;
     const writes: Write[] = [
       { type: "put", key, value, ttlMs },
@@ -80,7 +80,7 @@ export class ExpiringGuards implements Workload {
   async #write(caller: Caller, guard: Guard): Promise<void> {
     const { key, guarded, ttlMs } = guard;
     const value = caller.unique();
-    const renews = caller.dice.chance(0.4);
+    const renews = caller.random.chance(0.4);
     const untilMs = caller.nowMs + ttlMs;
     const writes: Write[] = [{ type: "put", key: guarded, value }];
     if (renews) writes.push({ type: "put", key, value, ttlMs });

@@ -45,9 +45,9 @@ export class ListAppend implements Workload {
   }
 
   async step(caller: Caller): Promise<void> {
-    const { dice } = caller;
-    const keys = sample(dice, this.#keys, dice.pick([2, 2, 3]));
-    const share = dice.nextInt(10);
+    const { random } = caller;
+    const keys = sample(random, this.#keys, random.pick([2, 2, 3]));
+    const share = random.nextInt(10);
     if (share < 3) await this.#transaction(caller, keys);
     else if (share < 6) await this.#txn(caller, keys);
     else if (share < 7) await this.#cas(caller, keys[0]!);
@@ -59,7 +59,7 @@ export class ListAppend implements Workload {
 
   async verify(caller: Caller): Promise<void> {
     const attempt = this.#begin(caller, "final read");
-    const answer = await caller.insist(attempt.name, (db) =>
+    const answer = await caller.retryUntilOk(attempt.name, (db) =>
       db.getMany(this.#keys, { consistent: true }),
     );
     this.#endRead(attempt, this.#keys, { outcome: "ok", answer });
@@ -70,8 +70,8 @@ export class ListAppend implements Workload {
 
   /** Each run of the callback has its own elements, so a commit of any but the last is a G1a. */
   async #transaction(caller: Caller, keys: readonly string[]): Promise<void> {
-    const { dice } = caller;
-    const plan = [...keys, dice.pick(keys)].map((key) => ({ key, writes: dice.chance(0.55) }));
+    const { random } = caller;
+    const plan = [...keys, random.pick(keys)].map((key) => ({ key, writes: random.chance(0.55) }));
     let latest = this.#begin(caller, "transaction");
     const { name, invokedAt } = latest;
     let runs = 0;
@@ -98,7 +98,7 @@ export class ListAppend implements Workload {
 
   async #txn(caller: Caller, keys: readonly string[]): Promise<void> {
     const attempt = this.#begin(caller, "txn");
-    const written = keys.slice(0, 1 + caller.dice.nextInt(keys.length));
+    const written = keys.slice(0, 1 + caller.random.nextInt(keys.length));
     const conditions = written.map((key) => equals(key, this.#likely.get(key)));
     const puts = written.map((key) => {
       const value = append(caller, attempt, key, this.#likely.get(key));
@@ -129,7 +129,7 @@ export class ListAppend implements Workload {
   }
 
   async #readTogether(caller: Caller, keys: readonly string[]): Promise<void> {
-    const [how, read] = caller.dice.pick(CONSISTENT_READS);
+    const [how, read] = caller.random.pick(CONSISTENT_READS);
     const attempt = this.#begin(caller, how);
     const result = await caller.call(`${attempt.name} ${keys.join(" ")}`, (db, options) =>
       read(db, keys, options),
@@ -138,7 +138,7 @@ export class ListAppend implements Workload {
   }
 
   async #readAlone(caller: Caller, key: string): Promise<void> {
-    const how = caller.dice.pick(["get", "get", "scan"]);
+    const how = caller.random.pick(["get", "get", "scan"]);
     const attempt = this.#begin(caller, how);
     const result = await caller.call(`${attempt.name} ${key}`, async (db, options) => {
       if (how === "get") return [await db.get(key, options)];

@@ -45,7 +45,7 @@ export class WatchedBatches implements Workload {
 
   async step(caller: Caller): Promise<void> {
     if (this.#state === "starting") return caller.sleep(50);
-    const keys = sample(caller.dice, this.#keys, caller.dice.pick([1, 2, 2, 3]));
+    const keys = sample(caller.random, this.#keys, caller.random.pick([1, 2, 2, 3]));
     await this.#write(caller, keys);
     // The lowest shard applies its part after the decision, and its other key has no lock to wait for.
     const tag = this.#env.tags.find((one) => keys.some((key) => key.endsWith(one)));
@@ -61,7 +61,7 @@ export class WatchedBatches implements Workload {
       invokedAt: this.#time++,
     };
     this.#batches.set(name, { ...batch, outcome: "unknown", returnedAt: Infinity });
-    const how = keys.length > 1 ? caller.dice.pick(["batch", "transaction"]) : "batch";
+    const how = keys.length > 1 ? caller.random.pick(["batch", "transaction"]) : "batch";
     const { outcome } = await caller.call(`${how} ${keys.join(" ")} = ${name}`, (db, options) =>
       how === "batch"
         ? db.batch(puts(keys, name), options)
@@ -76,7 +76,7 @@ export class WatchedBatches implements Workload {
     for (let waitMs = 100; this.#state !== "ended"; waitMs *= 2) {
       if (caller.nowMs > endMs)
         return caller.fail("watches complete", "the watch did not catch up");
-      await caller.insist("mark the end", (db) => db.batch(puts(this.#keys, END), {}));
+      await caller.retryUntilOk("mark the end", (db) => db.batch(puts(this.#keys, END), {}));
       await caller.sleep(waitMs);
     }
     const isComplete = this.#complete.size === this.#keys.length;

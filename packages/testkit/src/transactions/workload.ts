@@ -1,5 +1,5 @@
 /** What a workload needs from the simulator or from a cluster of real processes. */
-import type { Dice } from "../world/dice.js";
+import type { TestRandom } from "../world/test-random.js";
 import type { CallOptions, Database } from "./database.js";
 
 export type Result<Answer> =
@@ -8,7 +8,7 @@ export type Result<Answer> =
 
 export interface Caller {
   readonly name: string;
-  readonly dice: Dice;
+  readonly random: TestRandom;
   /** The true time, which is the same for all callers. */
   readonly nowMs: number;
   /** A string without spaces that no caller has had before. */
@@ -20,7 +20,7 @@ export interface Caller {
     call: (db: Database, options: CallOptions) => Promise<Answer>,
   ): Promise<Result<Answer>>;
   /** Repeats a call to a healthy cluster until it succeeds. */
-  insist<Answer>(what: string, call: (db: Database) => Promise<Answer>): Promise<Answer>;
+  retryUntilOk<Answer>(what: string, call: (db: Database) => Promise<Answer>): Promise<Answer>;
   fail(check: string, message: string): void;
 }
 
@@ -60,9 +60,9 @@ export function spreadKeys({ prefix, tags }: Environment, name: string, length: 
 }
 
 /** Distinct items in random order. */
-export function sample<Item>(dice: Dice, items: readonly Item[], length: number): Item[] {
+export function sample<Item>(random: TestRandom, items: readonly Item[], length: number): Item[] {
   const rest = [...items];
-  return Array.from({ length }, () => rest.splice(dice.nextInt(rest.length), 1)).flat();
+  return Array.from({ length }, () => rest.splice(random.nextInt(rest.length), 1)).flat();
 }
 
 /** Counts an acknowledged write if the keys that it used are on several shards. */

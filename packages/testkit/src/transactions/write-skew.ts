@@ -23,14 +23,14 @@ export class WriteSkew implements Workload {
   }
 
   step(caller: Caller): Promise<void> {
-    const share = caller.dice.nextInt(10);
+    const share = caller.random.nextInt(10);
     if (share < 5) return this.#drawTicket(caller);
     return share < 9 ? this.#toggleBooking(caller) : this.#takeBooking(caller);
   }
 
   async verify(caller: Caller): Promise<void> {
     const scan = (prefix: string) =>
-      caller.insist(`scan ${prefix}`, (db) => collect(db.entries({ prefix })));
+      caller.retryUntilOk(`scan ${prefix}`, (db) => collect(db.entries({ prefix })));
     const tickets = await scan(this.#tickets);
     const keys = [...tickets.keys()];
     const at = keys.findIndex((key, index) => this.#numberOf(key) !== index + 1);

@@ -1,6 +1,6 @@
 /** A machine's disk: the store's file system in memory, with latency, that outlives processes. */
 import { MemoryDisk, MemoryFileSystem, type Operation } from "@titan/bitcask/testing";
-import type { Dice } from "./dice.js";
+import type { TestRandom } from "./test-random.js";
 
 const SIZE_BYTES = 1e12;
 
@@ -15,12 +15,12 @@ export class Disk {
   syncMs = 2;
   /** Called before each operation of a process. */
   onOperation: ((operation: Operation) => void) | undefined;
-  readonly #dice: Dice;
+  readonly #random: TestRandom;
   #files: MemoryFileSystem = new Mount();
   #mounted = new MemoryDisk();
 
-  constructor(dice: Dice) {
-    this.#dice = dice;
+  constructor(random: TestRandom) {
+    this.#random = random;
   }
 
   /** The files as the latest process sees them. Faults planted here end with that process. */
@@ -32,7 +32,7 @@ export class Disk {
   mount(after: (delayMs: number, run: () => void) => void): MemoryFileSystem {
     const defer = ({ kind }: Operation): Promise<void> => {
       const maxMs = kind === "sync" || kind === "sync-directory" ? this.syncMs : 0.2;
-      return new Promise((resolve) => after(this.#dice.between(0.02, maxMs), resolve));
+      return new Promise((resolve) => after(this.#random.between(0.02, maxMs), resolve));
     };
     const { capacityBytes } = this.#files;
     this.#mounted = this.#files.snapshot();
@@ -48,15 +48,15 @@ export class Disk {
 
   /** Each unsynced name, size and sector is lost, kept, or left at a state in between. */
   cutPower(): void {
-    const dice = this.#dice;
-    const [lost, kept] = dice.pick([
+    const random = this.#random;
+    const [lost, kept] = random.pick([
       [1, 0],
       [0, 0],
       [0, 0.9],
     ]);
     const choice = this.#files.crashDecisions().map(({ options }) => {
-      if (dice.chance(lost)) return 0;
-      return dice.chance(kept) ? options - 1 : dice.nextInt(options);
+      if (random.chance(lost)) return 0;
+      return random.chance(kept) ? options - 1 : random.nextInt(options);
     });
     this.#files = this.#files.crash(choice, { capacityBytes: this.#files.capacityBytes });
   }

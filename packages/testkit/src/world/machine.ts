@@ -1,8 +1,8 @@
 /** A computer with its clocks and its disk, and the one process that it runs at a time. */
 import type { BitcaskPorts, Clock } from "@titan/bitcask";
-import type { Dice } from "./dice.js";
 import { Disk } from "./disk.js";
 import type { Endpoint } from "./network.js";
+import type { TestRandom } from "./test-random.js";
 import type { World } from "./world.js";
 
 /** What a correct wall clock shows when a run begins: 2030-01-01. */
@@ -16,7 +16,7 @@ const ROUNDING_MS = 0.001;
 export class Machine {
   readonly world: World;
   readonly name: string;
-  readonly dice: Dice;
+  readonly random: TestRandom;
   disk: Disk;
   process: Process | undefined;
   /** How far the wall clock is ahead of the true time. */
@@ -33,8 +33,8 @@ export class Machine {
   constructor(world: World, name: string) {
     this.world = world;
     this.name = name;
-    this.dice = world.dice.fork();
-    this.disk = new Disk(this.dice.fork());
+    this.random = world.random.fork();
+    this.disk = new Disk(this.random.fork());
     this.#sinceMs = world.nowMs;
   }
 
@@ -144,7 +144,7 @@ export class Process {
       schedule: (delayMs, callback) => this.schedule(delayMs, callback),
     };
     const fileSystem = machine.disk.mount((delayMs, run) => this.post(run, delayMs));
-    this.ports = { clock, fileSystem, processes, random: machine.dice.fork() };
+    this.ports = { clock, fileSystem, processes, random: machine.random.fork() };
   }
 
   /** Gives the rest of the current event to this process, as soon as it can run. */
@@ -161,7 +161,7 @@ export class Process {
   /** As `enter`, for a message. After a pause, Node reads its sockets in no particular order. */
   receive(deliver: () => void): void {
     if (this.#deferred === undefined) return this.enter(deliver);
-    const delayMs = this.#socketDelays.get(deliver) ?? this.machine.dice.between(0.01, 2);
+    const delayMs = this.#socketDelays.get(deliver) ?? this.machine.random.between(0.01, 2);
     this.#socketDelays.set(deliver, delayMs);
     this.#deferred.push(() => this.post(deliver, delayMs));
   }

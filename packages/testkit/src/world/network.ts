@@ -3,8 +3,9 @@
  * meets a broken link, or a machine that is off or asleep, waits and is sent again later. A machine
  * that no longer knows a connection answers with a reset.
  */
-import type { Dice } from "./dice.js";
+
 import type { Machine, Process } from "./machine.js";
+import type { TestRandom } from "./test-random.js";
 import type { World } from "./world.js";
 
 /** One direction between two machines. */
@@ -13,7 +14,7 @@ export interface Link {
   cuts: number;
   /** The longest delay beyond the usual latency. */
   delayMs: number;
-  readonly dice: Dice;
+  readonly random: TestRandom;
 }
 
 const CLOSE = Symbol("close");
@@ -39,7 +40,7 @@ export class Network {
 
   link(from: Machine, to: Machine): Link {
     const name = `${from.name}>${to.name}`;
-    const link = this.#links.get(name) ?? { cuts: 0, delayMs: 0, dice: from.dice.fork() };
+    const link = this.#links.get(name) ?? { cuts: 0, delayMs: 0, random: from.random.fork() };
     this.#links.set(name, link);
     return link;
   }
@@ -51,7 +52,10 @@ export class Network {
 
   /** Calls `arrive` once a packet has got through. */
   carry(link: Link, to: Machine, arrive: () => void, extraMs = 0): void {
-    const delayMs = link.dice.between(this.latencyMs / 4, this.latencyMs + link.delayMs + extraMs);
+    const delayMs = link.random.between(
+      this.latencyMs / 4,
+      this.latencyMs + link.delayMs + extraMs,
+    );
     this.#world.after(delayMs, () => {
       if (link.cuts === 0 && to.state === "on") arrive();
       else this.#stalled.push(() => this.carry(link, to, arrive, RETRANSMIT_MS));

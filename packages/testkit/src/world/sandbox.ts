@@ -50,7 +50,8 @@ const timers = {
   setImmediate: (callback: () => void) => currentProcess().post(callback),
 };
 
-const nextTurn = (): Promise<void> => new Promise((resolve) => timers.setImmediate(resolve));
+const yieldToEventLoop = (): Promise<void> =>
+  new Promise((resolve) => timers.setImmediate(resolve));
 const ignore = (): undefined => undefined;
 
 /** The real functions answer from the thread pool, at a time that the seed does not decide. */
@@ -63,8 +64,8 @@ const STAND_INS: Readonly<Record<string, object>> = {
   net,
   timers,
   "timers/promises": {
-    scheduler: { yield: nextTurn },
-    setImmediate: nextTurn,
+    scheduler: { yield: yieldToEventLoop },
+    setImmediate: yieldToEventLoop,
     setTimeout: (delayMs: number) => currentProcess().sleep(delayMs),
   },
   os: { hostname: () => currentProcess().machine.name, totalmem: () => MEMORY_BYTES },
@@ -76,7 +77,7 @@ const STAND_INS: Readonly<Record<string, object>> = {
   },
   crypto: {
     randomBytes: (length: number) =>
-      Buffer.from(Array.from({ length }, () => currentProcess().machine.dice.nextInt(256))),
+      Buffer.from(Array.from({ length }, () => currentProcess().machine.random.nextInt(256))),
   },
   zlib: {
     brotliCompress: withCallback(brotliCompressSync),

@@ -7,13 +7,13 @@
  */
 import { inspect } from "node:util";
 import { EventQueue } from "@titan/platform/testing";
-import { Dice } from "./dice.js";
 import type { Process } from "./machine.js";
 import { Network } from "./network.js";
+import { TestRandom } from "./test-random.js";
 
 export interface Violation {
   /** The name of the rule that was broken. */
-  readonly judge: string;
+  readonly checker: string;
   readonly message: string;
   readonly atMs: number;
 }
@@ -27,7 +27,7 @@ export interface Note {
 }
 
 /** Node drains promises between immediates. Many in one turn save a system call for each. */
-const EVENTS_PER_TURN = 512;
+const EVENTS_PER_YIELD = 512;
 const FNV_PRIME = 0x0100_0193;
 
 let running: World | undefined;
@@ -43,7 +43,7 @@ export function currentProcess(): Process {
 }
 
 export class World {
-  readonly dice: Dice;
+  readonly random: TestRandom;
   readonly network: Network = new Network(this);
   readonly history: Note[] = [];
   /** The true time since the run began, which no machine can read. */
@@ -63,7 +63,7 @@ export class World {
   #checkedMs = 0;
 
   constructor(seed: number) {
-    this.dice = new Dice(seed);
+    this.random = new TestRandom(seed);
   }
 
   /** A hash of the time of every event and the bytes of every message so far. */
@@ -93,8 +93,8 @@ export class World {
     this.history.push({ atMs: this.nowMs, who, text, details });
   }
 
-  fail(judge: string, message: string): void {
-    this.violation ??= { judge, message, atMs: this.nowMs };
+  fail(checker: string, message: string): void {
+    this.violation ??= { checker, message, atMs: this.nowMs };
     this.#isOver = true;
   }
 
@@ -111,7 +111,7 @@ export class World {
       script().then(() => (this.#isOver = true), crash);
     });
     while (!this.#isOver) {
-      for (let count = 0; count < EVENTS_PER_TURN; count++) setImmediate(this.#step);
+      for (let count = 0; count < EVENTS_PER_YIELD; count++) setImmediate(this.#step);
       await new Promise((resolve) => setImmediate(resolve));
     }
     process.off("uncaughtException", crash).off("unhandledRejection", crash);

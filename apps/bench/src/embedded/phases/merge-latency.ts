@@ -1,5 +1,5 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { Engine } from "../engines/engine.js";
 import { RANKS } from "../job.js";
 import { createValues } from "../key-space.js";
@@ -69,7 +69,7 @@ async function measure(
   };
   await Promise.all(Array.from({ length: CALLERS }, caller));
   const ms = performance.now() - begunAt;
-  await nextTurn();
+  await yieldToEventLoop();
   return { put, get, ms };
 }
 

@@ -1,5 +1,5 @@
 /** What the phases have in common. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { Engine, EngineSettings } from "../engines/engine.js";
 import type { Job, Metrics, Phase, ValueCache } from "../job.js";
 import { KEY_BYTES, type KeySpace, type Random } from "../key-space.js";
@@ -63,7 +63,7 @@ export async function chunkRate<Item>(
       const items = nextChunk();
       elapsedMs += await durationMs(() => work(items));
       count += items.length;
-      await nextTurn();
+      await yieldToEventLoop();
     }
     return (count / elapsedMs) * 1000;
   };

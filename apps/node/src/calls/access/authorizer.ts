@@ -152,10 +152,10 @@ export class Authorizer {
     throw new KvError({ code: "NOT_SERVING", message });
   }
 
-  /** Calls `judge` whenever a stream may have lost its permission. @returns what ends that */
-  supervise(judge: () => void): () => void {
-    this.#streams.add(judge);
-    return () => this.#streams.delete(judge);
+  /** Calls `recheck` whenever a stream may have lost its permission. @returns what ends that */
+  supervise(recheck: () => void): () => void {
+    this.#streams.add(recheck);
+    return () => this.#streams.delete(recheck);
   }
 
   #tick(): void {
@@ -164,7 +164,7 @@ export class Authorizer {
     const delayMs = Math.min(TICK_MS, this.#maxStalenessMs / 4);
     this.#cancelTick = this.#clock.schedule(delayMs, () => this.#tick());
     void this.#lease?.renew();
-    for (const judge of this.#streams) judge();
+    for (const recheck of this.#streams) recheck();
   }
 }
 

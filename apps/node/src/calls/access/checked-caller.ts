@@ -93,7 +93,7 @@ export class CheckedCaller implements Caller {
     if (rule.callers !== "users" && rule.callers !== "anybody")
       return this.#authorizeNode(method, rules, request);
     if (rule.callers === "users" && this.#authorizer.mode !== "off") {
-      const denial = this.#judge(method, rule, request);
+      const denial = this.#evaluate(method, rule, request);
       if (this.#authorizer.mode === "permissive") this.#conclude(method, denial);
       else if (denial !== undefined || !this.#trustsRules(rule, request)) {
         return this.#reconsider(method, rule, request, denial);
@@ -109,14 +109,14 @@ export class CheckedCaller implements Caller {
     request: unknown,
     onDenied: (error: unknown) => void,
   ): () => void {
-    let isJudging = false;
-    const judge = async (): Promise<void> => {
-      isJudging = true;
+    let isRechecking = false;
+    const evaluate = async (): Promise<void> => {
+      isRechecking = true;
       await this.authorize(method, rules, request);
-      isJudging = false;
+      isRechecking = false;
     };
     return this.#authorizer.supervise(() => {
-      if (!isJudging) judge().catch(onDenied);
+      if (!isRechecking) evaluate().catch(onDenied);
     });
   }
 
@@ -158,10 +158,10 @@ export class CheckedCaller implements Caller {
     else if (denial !== NO_CREDENTIALS && !authorizer.isCrowded)
       await authorizer.confirm("catchUp");
     else return this.#conclude(method, denial);
-    this.#conclude(method, this.#judge(method, rule, request));
+    this.#conclude(method, this.#evaluate(method, rule, request));
   }
 
-  #judge(method: MethodName, rule: UserRule<unknown>, request: unknown): Denial | undefined {
+  #evaluate(method: MethodName, rule: UserRule<unknown>, request: unknown): Denial | undefined {
     const identity = this.authenticate();
     if (identity === undefined) return this.#whyUnknown();
     if (rule.allows(identity.rights(), request)) return undefined;

@@ -6,7 +6,7 @@ import type { Reservation, Stallable } from "../../model/memory-budget.js";
 import type { StreamOutlet } from "./calls.js";
 
 /** How many checks of the budget, at four per second, a message may stay unread. */
-const PATIENCE = { silent: 8, stream: 16, unary: 80 };
+const MAX_UNREAD_CHECKS = { silent: 8, stream: 16, unary: 80 };
 /** A connection that sends less between two checks carries only pings and small answers. */
 export const MOVING_BYTES = 16 * 1024;
 
@@ -23,7 +23,7 @@ export abstract class AnswerOutlet<Stream extends Closable = Closable>
   protected readonly stream: Stream;
   #memory: Reservation | undefined;
   /** How long a message may take on a connection that is busy with others. */
-  #patience = PATIENCE.unary;
+  #maxUnreadChecks = MAX_UNREAD_CHECKS.unary;
   #checks = 0;
   #silentChecks = 0;
   /** The checks at which the connection could have carried more. */
@@ -49,7 +49,7 @@ export abstract class AnswerOutlet<Stream extends Closable = Closable>
   }
 
   beginStream(memory: Reservation): void {
-    this.#patience = PATIENCE.stream;
+    this.#maxUnreadChecks = MAX_UNREAD_CHECKS.stream;
     if (this.#attach(memory)) this.#unsentMemory = memory.part();
   }
 
@@ -85,14 +85,14 @@ export abstract class AnswerOutlet<Stream extends Closable = Closable>
     this.#silentChecks = isMoving ? 0 : this.#silentChecks + 1;
     this.#checks += 1;
     if (!this.isSaturated()) this.#ignoredChecks += 1;
-    const isSilent = this.#silentChecks >= PATIENCE.silent;
+    const isSilent = this.#silentChecks >= MAX_UNREAD_CHECKS.silent;
     this.isSlow = !isSilent && 2 * this.#ignoredChecks < this.#checks;
-    return (isSilent || this.#checks >= this.#patience) && (this.#memory?.bytes ?? 0) > 0;
+    return (isSilent || this.#checks >= this.#maxUnreadChecks) && (this.#memory?.bytes ?? 0) > 0;
   }
 
   evict(): void {
     this.#evictedAt ??= this.#checks;
-    this.cutOff(this.#checks - this.#evictedAt >= PATIENCE.silent / 2);
+    this.cutOff(this.#checks - this.#evictedAt >= MAX_UNREAD_CHECKS.silent / 2);
   }
 
   /** How much the connection has carried. */

@@ -1,7 +1,7 @@
 /** Turns the events of a watch into frames, and encodes a frame once for all its receivers. */
 
 import { fromEntry } from "@titan/kv-common";
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { ChangeKind, type ShardRevision, type WatchRequest, WatchResponse } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { Reservation } from "../../model/memory-budget.js";
@@ -49,7 +49,7 @@ export class WatchFrames implements Polled<WatchFrame> {
   #isStopped = false;
   /** Holds the memory of an event until the poll after its last frame. */
   readonly #taken: Reservation | undefined;
-  #told: ReadonlyMap<number, number> = new Map();
+  #reported: ReadonlyMap<number, number> = new Map();
   /** An event that takes several frames, and the first change that is left of it. */
   #rest: { readonly event: Changes; readonly from: number } | undefined;
 
@@ -89,11 +89,11 @@ export class WatchFrames implements Polled<WatchFrame> {
     if (event === undefined) return undefined;
     const keyspaceNumber = this.#keyspaceNumber;
     if (this.#router.keyspace(this.#request.keyspace).number !== keyspaceNumber) {
-      return this.#compactedTo(this.#told);
+      return this.#compactedTo(this.#reported);
     }
     switch (event.type) {
       case "progress": {
-        this.#told = event.progress;
+        this.#reported = event.progress;
         const { clusterId } = this.#router;
         const progress = toRevisions(event.progress);
         return { changes: [], progress, compacted: undefined, keyspaceNumber, clusterId };
@@ -115,7 +115,7 @@ export class WatchFrames implements Polled<WatchFrame> {
     if (this.#isStopped) return;
     const { range, progressIntervalMs, keysOnly } = this.#request;
     const from = toPositions("from", this.#request.from, this.#router);
-    this.#told = from;
+    this.#reported = from;
     const wanted = { keyspace, ...toBounds(range), from, progressIntervalMs, keysOnly, memory };
     this.#watch = this.#router.polledWatch(wanted);
     this.#watch.onNews = () => this.onNews();
@@ -177,7 +177,7 @@ export class FrameEncoder {
   encode(frame: WatchFrame): Uint8Array {
     const bytes = WatchResponse.encode(toResponse(frame, this.#nowMs())).finish();
     if (!("shard" in frame)) return bytes;
-    if (this.#known.size === 0) void turnOfEventLoop().then(() => this.#known.clear());
+    if (this.#known.size === 0) void yieldToEventLoop().then(() => this.#known.clear());
     const first = frame.changes[0] as ShardChange;
     const variants = this.#known.get(first) ?? [];
     if (variants.length < MAX_VARIANTS) this.#known.set(first, [...variants, [frame, bytes]]);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ClusterParts } from "./cluster.js";
-import { requireFeatureLevel, whileFounding } from "./raise-feature-level.js";
+import { requireFeatureLevel, whileBootstrapping } from "./raise-feature-level.js";
 
 test.each([
   [700, 700],
@@ -14,7 +14,7 @@ test.each([
   };
   const map = { current: { epoch: 1 } };
   const raise = async () => void (nowMs >= possibleMs && map.current.epoch++);
-  await whileFounding(raise, map, { monotonicMs: () => nowMs, wallMs: () => 0, schedule })();
+  await whileBootstrapping(raise, map, { monotonicMs: () => nowMs, wallMs: () => 0, schedule })();
   expect(nowMs).toBe(triedMs);
 });
 

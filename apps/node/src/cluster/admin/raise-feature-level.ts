@@ -37,7 +37,7 @@ export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): P
  * or the last founder is connected, and a first call must not be refused for that.
  * @returns `raise`, repeated during the first seconds until the map has changed
  */
-export function whileFounding(
+export function whileBootstrapping(
   raise: () => Promise<void>,
   map: { readonly current: { readonly epoch: number } },
   clock: Clock,

@@ -166,8 +166,8 @@ export class Balancer {
     this.#copies = this.#copies.filter(({ atMs }) => this.#port.monotonicMs() - atMs < MEASURED_MS);
     const facts = { ...(await this.#port.look()), recentCopies: this.#copies };
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
-    const stalls = this.#stalledMoves.judge(facts, this.#port.monotonicMs());
-    const splits = this.#splits.judge(facts, this.#port.monotonicMs());
+    const stalls = this.#stalledMoves.assess(facts, this.#port.monotonicMs());
+    const splits = this.#splits.assess(facts, this.#port.monotonicMs());
     const stalled = new Set([...(stalls.stalled ?? []), ...splits.stalled.keys()]);
     const { splitBackoff } = splits;
     const observed = { ...facts, ...stalls, stalled, splitBackoff, settling: this.#settling() };
@@ -176,11 +176,11 @@ export class Balancer {
       this.#options,
       this.#port.monotonicMs(),
     );
-    const judged = { ...observed, defersRemoval };
-    this.#stalls = [...this.#describeStalls(judged), ...splits.stalled.values()];
-    this.#blocked = blockedWork(judged, this.#options);
-    this.#outage = facts.map.isBalancerPaused ? NO_OUTAGE : outageOf(judged, this.#options);
-    const plan = this.#decide(judged);
+    const assessed = { ...observed, defersRemoval };
+    this.#stalls = [...this.#describeStalls(assessed), ...splits.stalled.values()];
+    this.#blocked = blockedWork(assessed, this.#options);
+    this.#outage = facts.map.isBalancerPaused ? NO_OUTAGE : outageOf(assessed, this.#options);
+    const plan = this.#decide(assessed);
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
     if (plan.type === "even") return idleMs;

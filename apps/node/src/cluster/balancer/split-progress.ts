@@ -9,7 +9,7 @@ const STALLED_MS = 30_000;
 /** Each attempt pauses the shard, so the delay doubles with every cancelled one. */
 const RETRY_MS = { first: 2_000, most: 300_000 };
 
-interface Judgement {
+interface SplitAssessment {
   /** What each stalled split is waiting for, by shard. */
   readonly stalled: ReadonlyMap<number, string>;
   readonly splitBackoff: string | undefined;
@@ -35,7 +35,7 @@ export class SplitProgress {
   }
 
   /** Takes the facts of each look. */
-  judge(facts: Omit<ClusterFacts, "settling">, nowMs: number): Judgement {
+  assess(facts: Omit<ClusterFacts, "settling">, nowMs: number): SplitAssessment {
     const before = this.#since;
     const stalled = new Map<number, string>();
     this.#since = new Map();

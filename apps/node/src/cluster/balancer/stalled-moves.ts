@@ -29,7 +29,7 @@ export class StalledMoves {
   readonly #moves = new Map<number, Progress>();
 
   /** Takes the facts of each look. */
-  judge(facts: Facts, nowMs: number): Pick<ClusterFacts, "stalled" | "postponed"> {
+  assess(facts: Facts, nowMs: number): Pick<ClusterFacts, "stalled" | "postponed"> {
     const stalled = new Set<number>();
     const postponed = new Map<number, string>();
     for (const { shard, move } of facts.map.shards) {

@@ -71,7 +71,7 @@ const node = (id: string) => ({
   raftAddr: `${id}:7421`,
 });
 
-async function foundedMeta() {
+async function bootstrappedMeta() {
   const { meta, machine } = leadingMeta();
   const shape = { shards: 1, replicationFactor: 1, virtualNodes: 1 };
   const map = genesisMap("c".repeat(32), shape, [node("ada")]);
@@ -80,7 +80,7 @@ async function foundedMeta() {
 }
 
 test("a node of a release without feature levels is refused, and the group goes on", async () => {
-  const { meta, machine } = await foundedMeta();
+  const { meta, machine } = await bootstrappedMeta();
   await meta.change({ type: "raise-feature-level", level: 1, ifEpoch: 1 }, LIMITS);
   // Such a node does not say its level, which then reads as 0.
   const join = meta.change({ type: "add-node", ...node("bob"), featureLevel: 0 }, LIMITS);
@@ -93,7 +93,7 @@ test("a node of a release without feature levels is refused, and the group goes 
 });
 
 test("what no member could read does not get into the log, also from this node", async () => {
-  const { meta, machine } = await foundedMeta();
+  const { meta, machine } = await bootstrappedMeta();
   const before = machine.map;
   const change = meta.change({ type: "add-node", ...node("bob"), weight: -1 }, LIMITS);
   await expect(change).rejects.toMatchObject({ code: "FIELD_INVALID" });

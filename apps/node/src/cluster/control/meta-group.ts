@@ -99,10 +99,10 @@ export class MetaGroup {
   }
 
   /** See `MapSource.catchUp`. */
-  async catchUp(patienceMs: number): Promise<boolean> {
+  async catchUp(maxWaitMs: number): Promise<boolean> {
     const { group } = this.#deps;
     try {
-      if (patienceMs > 0) await group.waitForLeader({ timeoutMs: patienceMs });
+      if (maxWaitMs > 0) await group.waitForLeader({ timeoutMs: maxWaitMs });
       if (group.leader === undefined) return false;
       await group.readIndex(CATCH_UP);
       return true;

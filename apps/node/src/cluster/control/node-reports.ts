@@ -91,7 +91,7 @@ export class NodeReports {
     deps.calls.serve(NODE_STATUS, ({ kind, asker }, _scope, from) => {
       if (asker !== undefined) this.#notePressure(from, asker);
       // The balancer asks as soon as the map has changed.
-      this.#tellIfLarge();
+      this.#reportIfLarge();
       return this.#own(kind, from);
     });
   }
@@ -155,15 +155,15 @@ export class NodeReports {
     });
   }
 
-  #tellIfLarge(): void {
+  #reportIfLarge(): void {
     const isDue = this.#cancelTelling === undefined && !this.#stopping.signal.aborted;
-    if (isDue && this.#isLarge) this.#tellSoon();
+    if (isDue && this.#isLarge) this.#notifySoon();
   }
 
   /** Tells all peers once a second while this node is under pressure, and once more after it. */
-  #tellSoon(): void {
+  #notifySoon(): void {
     this.#cancelTelling = this.#deps.clock.schedule(ROUND_MS.often, () => {
-      this.#tellSoon();
+      this.#notifySoon();
       const { isMemoryFull, isDiskLow, writeRate } = this.#pressure();
       const isUnderPressure = isMemoryFull || isDiskLow === true || writeRate !== undefined;
       const hasNews = this.#isLarge && (isUnderPressure || this.#wasUnderPressure);
@@ -283,7 +283,7 @@ export class NodeReports {
     const wasAgreed = clusterClock.isAgreed;
     const peers = this.#others();
     wallClocks.keepOnly(new Set(peers));
-    this.#tellIfLarge();
+    this.#reportIfLarge();
     const asked = this.#peersOfRound(peers);
     const reports = await Promise.all(asked.map((peer) => this.ask(peer, "clock")));
     if (this.#stopping.signal.aborted) return;

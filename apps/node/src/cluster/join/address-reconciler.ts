@@ -81,8 +81,8 @@ export class AddressReconciler {
     if (this.#stopping.signal.aborted) return true;
     await finder.look();
     if (this.#stopping.signal.aborted) return true;
-    const told = await Promise.all(finder.candidates.map((address) => this.#tell(address)));
-    return told.includes(true);
+    const reported = await Promise.all(finder.candidates.map((address) => this.#tell(address)));
+    return reported.includes(true);
   }
 
   async #tell(address: string): Promise<boolean> {

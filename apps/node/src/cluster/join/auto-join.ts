@@ -10,8 +10,8 @@ import { decodeMap } from "../../model/map/map-schema.js";
 import type { Settings } from "../../model/settings/settings.js";
 import { DialFailure, digestOfPeers } from "./cluster-dialer.js";
 import {
+  bootstrapMap,
   describeMissing,
-  foundingMap,
   greet,
   isUnexpected,
   joinCluster,
@@ -49,7 +49,7 @@ export async function autoJoin(
     const answers = [...greetings.map(({ answer }) => answer), ...seeds];
     const members = answers.flatMap((answer) => (answer?.clusterId ? answer : []));
     const areAllUp = greetings.every(({ answer }) => answer !== undefined);
-    deps.setFounding(isListed && areAllUp && members.length === 0);
+    deps.setBootstrapping(isListed && areAllUp && members.length === 0);
     const admitted = members.find(({ map }) => map.length > 0);
     if (admitted !== undefined) return decodeMap(admitted.map);
     if (members.length > 0) {
@@ -63,7 +63,7 @@ export async function autoJoin(
     } else if (hasLeft) {
       reportWaiting([HAS_LEFT]);
     } else if (isUnclaimed) {
-      return foundingMap(greetings, deps);
+      return bootstrapMap(greetings, deps);
     } else {
       // Listening takes seconds, so another round of greetings follows it.
       isUnclaimed = await isUnexpected(deps, reportWaiting);

@@ -80,8 +80,8 @@ export async function enterCluster(
       const own = map.nodes.find(({ number }) => number === member.number);
       if (own?.state === "left") throw hasLeft(identity.nodeId, member.clusterId);
       directory.assertMemberOf(map, identity);
-      if (!settings.autoJoin) tellOfUnknownPeers(map, settings, deps);
-      tellOfMissingSeeds(map, settings, deps);
+      if (!settings.autoJoin) reportUnknownPeers(map, settings, deps);
+      reportMissingSeeds(map, settings, deps);
       const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
       const holding = await confirmSoleHolder(directory, map, seeds, deps, settings.peers);
       return { member, map, holding };
@@ -111,7 +111,7 @@ async function recordDeparture(directory: NodeDirectory, map: ClusterMap, self: 
 }
 
 /** Warns that `--peers` has no effect on an existing cluster. `PeerFinder` checks `--join`. */
-function tellOfUnknownPeers(
+function reportUnknownPeers(
   { clusterId, nodes }: ClusterMap,
   { peers }: Settings,
   { logger }: MembershipDeps,
@@ -131,7 +131,7 @@ function tellOfUnknownPeers(
   else logger.warn(fields, message);
 }
 
-function tellOfMissingSeeds(
+function reportMissingSeeds(
   map: ClusterMap,
   { peers, join }: Settings,
   { logger }: MembershipDeps,

@@ -12,8 +12,8 @@ import type { Logger } from "../../model/logger.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVEL, FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import {
+  type BootstrapShape,
   DEFAULT_SHARDS,
-  type FoundingShape,
   genesisMap,
   type Self,
 } from "../../model/map/genesis.js";
@@ -31,7 +31,7 @@ import {
 
 export interface MembershipDeps {
   readonly self: Self;
-  readonly shape: FoundingShape;
+  readonly shape: BootstrapShape;
   readonly dialer: ClusterDialer;
   readonly clock: Clock;
   readonly random: Random;
@@ -41,7 +41,7 @@ export interface MembershipDeps {
   /** The address of a node that takes this one for a member of its cluster, if any calls. */
   readonly formerCaller: () => Promise<string | undefined>;
   /** Sets whether this node tells its peers that it is ready to create a cluster with them. */
-  readonly setFounding: (isFounding: boolean) => void;
+  readonly setBootstrapping: (isFounding: boolean) => void;
   /** Is called after each attempt that has to be repeated because of other nodes. */
   readonly onWaitingForPeers?: (() => void) | undefined;
 }
@@ -96,7 +96,7 @@ export async function foundWithPeers(
     if (missing.length > 0 || !isFirst) {
       reportWaiting(missing.map(describeMissing));
     } else if (isUnclaimed) {
-      return foundingMap(answers, deps);
+      return bootstrapMap(answers, deps);
     } else {
       // Listening takes seconds, so another round of greetings follows it.
       isUnclaimed = await isUnexpected(deps, reportWaiting);
@@ -121,7 +121,7 @@ export async function isUnexpected(
   return false;
 }
 
-export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
+export function bootstrapMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
   const founders = others.map(({ peer, answer }) => toFounder(peer, answer));
   const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
   const older = others.find(({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.splits);

@@ -208,14 +208,14 @@ export class Quotas {
     for (const place of shards) {
       const { own, index, generation, isAhead } = this.#ownCount(limited, place);
       const sample = limited.samples.get(place.shard);
-      const told = (sample?.generation ?? 0) === generation ? sample : undefined;
+      const reported = (sample?.generation ?? 0) === generation ? sample : undefined;
       hasSplit ||= isAhead || (sample?.generation ?? 0) > generation;
       const isComplete = own !== undefined && own.cursor === undefined;
-      const isCurrent = isComplete && index >= (told?.index ?? 0);
-      const best = isCurrent ? own : (told ?? own);
+      const isCurrent = isComplete && index >= (reported?.index ?? 0);
+      const best = isCurrent ? own : (reported ?? own);
       total.keys += best?.keys ?? 0;
       total.bytes += best?.bytes ?? 0;
-      total.isCounted &&= isComplete || told !== undefined;
+      total.isCounted &&= isComplete || reported !== undefined;
     }
     const { keys, bytes, isCounted } = total;
     if (isCounted) limited.lastCounted = { keys, bytes, shards: shards.length };

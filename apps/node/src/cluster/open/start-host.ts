@@ -35,7 +35,7 @@ export async function startHost(
     onFreeBytes(bytes);
     return bytes;
   };
-  const told = {
+  const handlers = {
     onLogFailed: (error: unknown) => failure.fail(error),
     onGroupFailed: (group: number, error: unknown) => {
       const isNewFork = forks.noteFailure(group, error);
@@ -62,7 +62,7 @@ export async function startHost(
         minorityAppendDelayMs: MINORITY_APPEND_DELAY_MS,
         leaderLease: settings.leaderLease,
         minFreeBytes: settings.minFreeBytes,
-        observer: hostObserver(loggerOf(logger, "raft"), told, monitoring?.raft),
+        observer: hostObserver(loggerOf(logger, "raft"), handlers, monitoring?.raft),
       },
     );
   } catch (error) {
@@ -76,7 +76,7 @@ export async function startHost(
 /** Logs the events of Raft. */
 function hostObserver(
   logger: Logger,
-  told: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed">>,
+  handlers: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed">>,
   metrics: HostObserver = {},
 ): HostObserver {
   return {
@@ -86,13 +86,13 @@ function hostObserver(
       logger.debug({ ...nameOf(group), event }, "Raft event");
     },
     onCompacted: (group, index) => logger.debug({ ...nameOf(group), index }, "log compacted"),
-    onLogFailed: (error) => told.onLogFailed(error),
+    onLogFailed: (error) => handlers.onLogFailed(error),
     onGroupFailed: (group, error) => {
       logger.error(
         { ...nameOf(group), error },
         "a replica has stopped on this node, and the others continue without it; see docs/raft/operations.md",
       );
-      told.onGroupFailed(group, error);
+      handlers.onGroupFailed(group, error);
     },
     onSpace: (isShort) => {
       if (isShort)

@@ -34,7 +34,7 @@ export interface Browser {
 }
 
 /** For how many checks of the budget, at four per second, a response may keep memory from others. */
-const PATIENCE = 8;
+const MAX_UNREAD_CHECKS = 8;
 
 type StreamName = "scan" | "watch";
 export type UnaryName = Exclude<MethodName, StreamName>;
@@ -125,7 +125,7 @@ export class Gateway {
 function keepMemoryFor(browser: Browser, memory: Reservation): void {
   if (browser.signal.aborted) return memory.release();
   let checks = 0;
-  const isStalled = () => (checks += 1) >= PATIENCE;
+  const isStalled = () => (checks += 1) >= MAX_UNREAD_CHECKS;
   const holder = { owner: memory.owner, isStalled, evict: () => browser.disconnect() };
   // The values become base64, JSON and bytes again.
   memory.resize(3 * memory.bytes);

@@ -12,7 +12,7 @@ import { requestBounds } from "./request-bounds.js";
 type Ending = { code: unknown; message: string; details: string };
 
 const MIB = 1024 * 1024;
-const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+const yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve));
 
 function frame(bytes: Buffer, isCompressed = false): Buffer {
   const prefix = Buffer.of(Number(isCompressed), 0, 0, 0, 0);
@@ -144,7 +144,7 @@ test.each([
   onTestFinished(() => void vi.useRealTimers());
   const slow = () => new Promise((resolve) => setTimeout(resolve, 2_000));
   const ended = (await open(slow, { "grpc-timeout": timeout })).request();
-  await nextTurn();
+  await yieldToEventLoop();
   await vi.advanceTimersByTimeAsync(2_000);
   expect(await ended).toMatchObject({ code });
 });
@@ -154,7 +154,7 @@ test.each([0, 1])("a pipeline that stalls after %i whole frames", async (frames)
   if (frames > 0) send(frame(Buffer.alloc(MIB)));
   send(frame(Buffer.alloc(MIB)).subarray(0, 6));
   for (let check = 0; check < 4; check += 1) timers.shift()?.();
-  await nextTurn();
+  await yieldToEventLoop();
   expect(stream.close).toHaveBeenCalled();
   expect(base).toHaveProperty("decoder.readPartialMessage", []);
   if (frames > 0) expect(Reflect.get(stream, "respond")).not.toHaveBeenCalled();

@@ -3,7 +3,7 @@
  * is passed over. Unsent changes stay with their watches, so the stream itself queues no frames.
  */
 
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import type { WatchEnd, WatchManyRequest, WatchManyResponse, WatchStart } from "@titan/proto";
 import { PUBLIC_CALL } from "../../calls/rpc/call-definition.js";
 import {
@@ -169,7 +169,7 @@ class WatchStream implements WatchCarrier {
     yield { frames, deliveries, ends };
     await this.#outlet?.drained(RESPONSE_BYTES);
     // Watches that always have more must not keep the node from other work.
-    if (this.#queue.length > 0) await turnOfEventLoop();
+    if (this.#queue.length > 0) await yieldToEventLoop();
   }
 
   #takeFrames() {
@@ -211,7 +211,7 @@ class WatchStream implements WatchCarrier {
       this.#wake = resolve;
     });
     this.#wake = () => undefined;
-    await turnOfEventLoop();
+    await yieldToEventLoop();
   }
 
   #close(error: unknown): void {

@@ -29,7 +29,7 @@ export class ApiOrigins {
   }
 
   /** Gives an allowed request from a page its CORS headers. @returns why it is refused */
-  judge(exchange: Exchange, connection: ApiConnection): string | undefined {
+  refusalOf(exchange: Exchange, connection: ApiConnection): string | undefined {
     // Browsers always send a host. Health checks over HTTP/1.0 do not.
     const { host = "localhost", origin } = exchange.request.headers;
     if (host !== connection.allowedHost) {

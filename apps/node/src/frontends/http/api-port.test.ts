@@ -5,7 +5,7 @@ import { connect as connectHttp2, constants, type OutgoingHttpHeaders } from "no
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { ManualClock } from "@titan/platform/testing";
 import { TestAuthority } from "@titan/testkit";
@@ -81,7 +81,7 @@ async function echoLength(exchange: Exchange): Promise<void> {
 }
 
 async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await nextTurn();
+  while (!condition()) await yieldToEventLoop();
 }
 
 function put(length: number, more = ""): string {

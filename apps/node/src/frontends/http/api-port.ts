@@ -7,7 +7,7 @@
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer as createHttp2Server, type Http2Server } from "node:http2";
 import { createServer as createListener, type Server, type Socket } from "node:net";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "@titan/platform";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
@@ -147,7 +147,7 @@ export class ApiPort {
     let quietTurns = 0;
     this.#listener.server.on("connection", () => (quietTurns = 0));
     for (let turn = 0; turn < BACKLOG && quietTurns < 2; turn += 1, quietTurns += 1)
-      await nextTurn();
+      await yieldToEventLoop();
     const closed = new Promise((resolve) => this.#listener.server.close(resolve));
     // Clients that were sent away earlier would reconnect just as the listener closes.
     this.#drainConnections();
@@ -270,7 +270,7 @@ export class ApiPort {
 
   #checkClient(exchange: Exchange, connection: ApiConnection): void {
     const { refusal, peer } = connection;
-    const message = this.#origins.judge(exchange, connection);
+    const message = this.#origins.refusalOf(exchange, connection);
     if (refusal !== undefined) {
       connection.drain();
       // Browsers send no client certificate with a preflight request.

@@ -17,7 +17,7 @@ export interface ClusterShape {
 }
 
 /** With `auto`, a cluster begins with one shard and splits it as needed. */
-export interface FoundingShape extends Omit<ClusterShape, "shards"> {
+export interface BootstrapShape extends Omit<ClusterShape, "shards"> {
   readonly shards: number | "auto";
   readonly standby?: boolean | undefined;
 }
@@ -34,7 +34,7 @@ export interface Self extends NodeFacts {
  */
 export function genesisMap(
   clusterId: string,
-  founding: FoundingShape,
+  founding: BootstrapShape,
   founders: readonly Self[],
   featureLevel: number = 0,
 ): ClusterMap {

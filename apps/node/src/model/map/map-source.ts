@@ -48,9 +48,9 @@ export class MapSource implements MapView {
   isForked = false;
   /**
    * Applies all that the meta group has committed. Never rejects.
-   * @returns false if that is not possible, or there is no leader within `patienceMs`
+   * @returns false if that is not possible, or there is no leader within `maxWaitMs`
    */
-  catchUp: ((patienceMs: number) => Promise<boolean>) | undefined;
+  catchUp: ((maxWaitMs: number) => Promise<boolean>) | undefined;
   /** The latest map from this node's log. `current` may be a peer's, and so of another history. */
   applied: ClusterMap;
   #current: ClusterMap;
@@ -81,8 +81,8 @@ export class MapSource implements MapView {
   }
 
   /** Takes a peer's map only if the log cannot be read, since that peer's history may have forked. */
-  async adopt(map: ClusterMap, patienceMs = 0): Promise<void> {
-    if (map.epoch <= this.#current.epoch || (await this.catchUp?.(patienceMs)) === true) return;
+  async adopt(map: ClusterMap, maxWaitMs = 0): Promise<void> {
+    if (map.epoch <= this.#current.epoch || (await this.catchUp?.(maxWaitMs)) === true) return;
     if (canFollow(map, this.#current)) this.#advance(map);
   }
 

@@ -62,7 +62,7 @@ class Machine {
 }
 
 const PEERS = new Set([2, 3]);
-const told = (nowMs: number, isAgreed = true) => ({ nowMs, isAgreed });
+const reported = (nowMs: number, isAgreed = true) => ({ nowMs, isAgreed });
 
 test.each([YEAR, -YEAR])("a wall clock that jumps by %i ms does not move it", (jumpMs) => {
   const machine = new Machine();
@@ -125,8 +125,8 @@ test("a node that only guesses waits for a majority, and goes by the middle", as
   const guess = clock.nowMs();
   clock.agree(PEERS);
   expect(clock.isAgreed).toBe(false);
-  clock.observe(2, told(guess - HOUR, false), clock.steadyMs());
-  clock.observe(3, told(guess - HOUR + 1, false), clock.steadyMs());
+  clock.observe(2, reported(guess - HOUR, false), clock.steadyMs());
+  clock.observe(3, reported(guess - HOUR + 1, false), clock.steadyMs());
   clock.agree(PEERS);
   await clock.agreed;
   expect(clock.nowMs()).toBe(guess - HOUR + 1);
@@ -136,8 +136,8 @@ test("a node that only guesses goes by one that knows", () => {
   const machine = new Machine();
   const clock = machine.start();
   const guess = clock.nowMs();
-  clock.observe(2, told(guess + HOUR), clock.steadyMs());
-  clock.observe(3, told(guess, false), clock.steadyMs());
+  clock.observe(2, reported(guess + HOUR), clock.steadyMs());
+  clock.observe(3, reported(guess, false), clock.steadyMs());
   clock.agree(PEERS);
   expect(clock.nowMs()).toBe(guess + HOUR);
 });
@@ -146,8 +146,8 @@ test("a node that knows the time is not swayed by guesses, nor by one that is of
   const machine = new Machine();
   const clock = machine.startAlone();
   const before = clock.nowMs();
-  clock.observe(2, told(before + YEAR, false), clock.steadyMs());
-  clock.observe(3, told(before + YEAR), clock.steadyMs());
+  clock.observe(2, reported(before + YEAR, false), clock.steadyMs());
+  clock.observe(3, reported(before + YEAR), clock.steadyMs());
   clock.agree(PEERS);
   expect(clock.nowMs()).toBe(before);
 });
@@ -170,7 +170,7 @@ test("a node that goes by its own time for want of answers is corrected by the o
   expect(clock).toMatchObject({ isAgreed: true, isGuess: true });
   expect(machine.kept).toBeUndefined();
   const right = clock.nowMs() - HOUR;
-  for (const peer of PEERS) clock.observe(peer, told(right, false), clock.steadyMs());
+  for (const peer of PEERS) clock.observe(peer, reported(right, false), clock.steadyMs());
   clock.agree(PEERS);
   expect(clock.isGuess).toBe(false);
   expect(clock.nowMs()).toBe(right);
@@ -183,7 +183,7 @@ test("answers that took long do not count", () => {
   const askedMs = clock.steadyMs();
   const guess = clock.nowMs();
   machine.pass(2_000);
-  clock.observe(2, told(guess - HOUR), askedMs);
+  clock.observe(2, reported(guess - HOUR), askedMs);
   clock.agree(PEERS);
   expect(clock.isAgreed).toBe(false);
 });
@@ -230,8 +230,8 @@ test("a reported expiry outlasts reboots with a clock that is set back, here and
 test("a majority of guesses does not go back behind a time that one node has reached", () => {
   const clock = new Machine().start();
   const reachedMs = clock.nowMs() + HOUR;
-  clock.observe(2, { ...told(reachedMs, false), reachedMs }, clock.steadyMs());
-  clock.observe(3, told(clock.nowMs(), false), clock.steadyMs());
+  clock.observe(2, { ...reported(reachedMs, false), reachedMs }, clock.steadyMs());
+  clock.observe(3, reported(clock.nowMs(), false), clock.steadyMs());
   clock.agree(PEERS);
   expect(clock.nowMs()).toBe(reachedMs);
 });

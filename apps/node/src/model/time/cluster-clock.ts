@@ -72,7 +72,7 @@ const LEAP_MS = 50;
 /** A kept reading that is off by more is replaced. */
 const KEPT_EXACT_MS = 500;
 /** This long after its start, a node settles for the peers that have answered. */
-const PATIENCE_MS = 5_000;
+const MAX_WAIT_MS = 5_000;
 
 export class ClusterClock implements ClusterTime {
   readonly agreed: Promise<void>;
@@ -80,7 +80,7 @@ export class ClusterClock implements ClusterTime {
   driftMs = 0;
   readonly #deps: ClusterClockDeps;
   readonly #startedMs: number;
-  #tellAgreed: () => void = () => undefined;
+  #notifyAgreed: () => void = () => undefined;
   readonly #samples = new Map<number, Sample>();
   #baseMs: number;
   #isAgreed: boolean;
@@ -106,7 +106,7 @@ export class ClusterClock implements ClusterTime {
     this.agreed = isSameBoot
       ? Promise.resolve()
       : new Promise((resolve) => {
-          this.#tellAgreed = resolve;
+          this.#notifyAgreed = resolve;
         });
     this.#startedMs = clock.monotonicMs();
     const savedMs = Math.max(kept?.clusterMs ?? 0, kept?.reachedMs ?? 0);
@@ -146,16 +146,16 @@ export class ClusterClock implements ClusterTime {
   }
 
   /** Takes in what a peer said. @param askedMs steady time when it was asked */
-  observe(peer: number, told: ToldTime, askedMs: number): void {
+  observe(peer: number, reported: ToldTime, askedMs: number): void {
     this.noticeSleep();
     const atMs = this.steadyMs();
     const roundTripMs = atMs - askedMs;
     const { maxRoundTripMs = MAX_ROUND_TRIP_MS } = this.#deps;
-    if (roundTripMs > maxRoundTripMs || !Number.isFinite(told.nowMs)) return;
+    if (roundTripMs > maxRoundTripMs || !Number.isFinite(reported.nowMs)) return;
     const errorMs = roundTripMs / 2 + 1;
-    const baseMs = told.nowMs - (askedMs + roundTripMs / 2);
-    const leastBaseMs = (told.reachedMs ?? -Infinity) - atMs;
-    this.#samples.set(peer, { baseMs, errorMs, leastBaseMs, isAgreed: told.isAgreed, atMs });
+    const baseMs = reported.nowMs - (askedMs + roundTripMs / 2);
+    const leastBaseMs = (reported.reachedMs ?? -Infinity) - atMs;
+    this.#samples.set(peer, { baseMs, errorMs, leastBaseMs, isAgreed: reported.isAgreed, atMs });
   }
 
   /** Follows the median of this node's time and the samples of all `peers`. */
@@ -170,7 +170,7 @@ export class ClusterClock implements ClusterTime {
       if (!wasGuess && Math.abs(stepMs) <= MAX_DRIFT_STEP_MS) this.driftMs += stepMs;
       this.#baseMs = baseMs;
       this.#isAgreed = true;
-      this.#tellAgreed();
+      this.#notifyAgreed();
     }
     this.#keep();
   }
@@ -186,7 +186,7 @@ export class ClusterClock implements ClusterTime {
     this.#isGuess = agreed.length === 0 && !isEnough;
     // A time that went on by durations tells more than any number of guesses.
     if (agreed.length > 0) return agreed;
-    const isPatient = this.#deps.clock.monotonicMs() - this.#startedMs < PATIENCE_MS;
+    const isPatient = this.#deps.clock.monotonicMs() - this.#startedMs < MAX_WAIT_MS;
     if (isPatient && !isEnough) return [];
     // Wall clocks that were set back must not undo an expiry that some node has reported.
     const leastMs = Math.max(ownLeastMs, ...fresh.map(({ leastBaseMs }) => leastBaseMs));

@@ -15,18 +15,18 @@ test.each([
 });
 
 test("a machine whose clock is off from two others is named once, and one beside it is not", () => {
-  const told: string[] = [];
+  const reported: string[] = [];
   const note = (_fields: object, message: string): void => {
-    told.push(message);
+    reported.push(message);
   };
   const logger: Logger = { debug: note, info: note, warn: note, error: note };
   const clocks = new WallClocks(logger);
   clocks.take(2, HOUR);
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   clocks.take(3, HOUR);
   clocks.take(3, HOUR + 1);
-  expect(told).toEqual([expect.stringContaining("clock differs")]);
+  expect(reported).toEqual([expect.stringContaining("clock differs")]);
   expect(clocks.offsetOf(2)).toBe(HOUR);
   clocks.keepOnly(new Set([2]));
-  expect(told[1]).toContain("in sync");
+  expect(reported[1]).toContain("in sync");
 });

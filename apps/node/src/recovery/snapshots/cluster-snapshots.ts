@@ -122,7 +122,7 @@ export class ClusterSnapshots {
   async renew(id: Uint8Array): Promise<void> {
     const { view } = this.#deps;
     const renewAll = () =>
-      Promise.any(this.#tellHolders(id, RENEW_SNAPSHOT)).catch(({ errors }: AggregateError) => {
+      Promise.any(this.#notifyHolders(id, RENEW_SNAPSHOT)).catch(({ errors }: AggregateError) => {
         throw errors.find((error) => !isSnapshotLost(error)) ?? errors[0];
       });
     await renewAll().catch(async (error: unknown) => {
@@ -134,7 +134,7 @@ export class ClusterSnapshots {
 
   /** A node that misses it releases the snapshot when the lease ends. */
   async release(id: Uint8Array): Promise<void> {
-    const releases = this.#tellHolders(id, RELEASE_SNAPSHOT);
+    const releases = this.#notifyHolders(id, RELEASE_SNAPSHOT);
     await waitFor(this.#deps.clock, RELEASE_WAIT_MS, undefined, (wake) => {
       void Promise.allSettled(releases).then(wake);
     });
@@ -265,7 +265,7 @@ export class ClusterSnapshots {
     });
   }
 
-  #tellHolders(id: Uint8Array, call: PeerCall<Uint8Array, void>): Promise<void>[] {
+  #notifyHolders(id: Uint8Array, call: PeerCall<Uint8Array, void>): Promise<void>[] {
     const shards = this.#deps.view.map.shards.slice(0, scopeOf(id).shardCount);
     const nodes = [...this.#holders(shards).keys()];
     return nodes.map((node) =>

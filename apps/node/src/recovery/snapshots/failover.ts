@@ -43,11 +43,11 @@ export async function withFailover<Result>(
     failures.get(node)?.find((error) => affects(error, shard));
   const blamed = new Set<unknown>();
   // A silent peer is left soon, unless all have been tried.
-  let patienceMs = Math.max(view.electionMs ?? 0, FIRST_READ_MS);
+  let maxWaitMs = Math.max(view.electionMs ?? 0, FIRST_READ_MS);
   let hasSyncedMap = false;
   const onNode: OnNode = async (node, work) => {
     try {
-      return await work(deadline.scope(node === view.nodeNumber ? Infinity : patienceMs));
+      return await work(deadline.scope(node === view.nodeNumber ? Infinity : maxWaitMs));
     } catch (error) {
       const known = toKvError(error);
       if (known && (isSnapshotLost(known) || TRANSIENT.has(known.code) || BROKEN.has(known.code))) {
@@ -80,7 +80,7 @@ export async function withFailover<Result>(
       throw error ?? snapshotLost(`the cluster has no shard ${plan}`);
     }
     if (!(await deadline.pause(PAUSE_MS))) throw transient;
-    patienceMs *= 2;
+    maxWaitMs *= 2;
     for (const [node, all] of failures) {
       const lasting = all.filter(({ code }) => !TRANSIENT.has(code));
       failures.set(node, lasting);

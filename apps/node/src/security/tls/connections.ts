@@ -41,7 +41,7 @@ const INVALID: Readonly<Record<string, string>> = {
 };
 
 /** Decides whether a connection is served, as a client's or as a node's. */
-export function judgeConnection(socket: Socket, settings: TlsSettings): ConnectionVerdict {
+export function checkConnection(socket: Socket, settings: TlsSettings): ConnectionVerdict {
   const { tlsMode = "require", tlsCaFile, tlsNodeNames } = settings;
   if (!(socket instanceof TLSSocket)) {
     const refusal = tlsMode === "require" ? PLAINTEXT : undefined;

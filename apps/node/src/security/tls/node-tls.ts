@@ -20,8 +20,8 @@ import {
 } from "./certificates.js";
 import {
   type ConnectionVerdict,
+  checkConnection,
   Handshakes,
-  judgeConnection,
   NewConnections,
   VerifiedConnections,
 } from "./connections.js";
@@ -121,7 +121,7 @@ export class NodeTls {
 
   /** Why a request to a server of {@link NodeTls.secureHttp} must be refused. Counts it. */
   refusalOf(socket: Socket): string | undefined {
-    const { refusal } = judgeConnection(socket, this.#settings);
+    const { refusal } = checkConnection(socket, this.#settings);
     if (refusal !== undefined) this.noteRefusal(refusal, socket.remoteAddress);
     return refusal;
   }
@@ -158,7 +158,7 @@ export class NodeTls {
       explain: ({ message }) => explainDial(message),
       accept: (raw, onReady) =>
         handshakes.accept(raw, (socket) => {
-          const { nodeRefusal } = judgeConnection(socket, this.#settings);
+          const { nodeRefusal } = checkConnection(socket, this.#settings);
           if (nodeRefusal !== undefined) this.#refusedConnections += 1;
           onReady(socket, nodeRefusal);
         }),
@@ -199,7 +199,7 @@ export class NodeTls {
       connections.add(raw);
       const { generation } = this.#verified;
       handshakes.accept(raw, (socket) => {
-        const verdict = judgeConnection(socket, this.#settings);
+        const verdict = checkConnection(socket, this.#settings);
         if (verdict.refusal === undefined) connections.accept(raw, socket);
         const drain = serve(socket, verdict);
         if (drain === undefined || !(socket instanceof TLSSocket)) return;

@@ -28,16 +28,16 @@ import {
 import { readStoreKey } from "./fields.js";
 import { footprintOf } from "./footprints.js";
 import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
+import { MAINTENANCE_COMMANDS, RESERVE_ID } from "./maintenance-commands.js";
 import { passesLocks, RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
 import { SPLIT_COMMANDS } from "./split-commands.js";
 import { isAbortedResult, TRANSACTION_COMMANDS } from "./transaction-commands.js";
-import { RESERVE_ID, UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
 const STORE_COMMANDS = {
   ...RANGE_COMMANDS,
   ...TRANSACTION_COMMANDS,
-  ...UPKEEP_COMMANDS,
+  ...MAINTENANCE_COMMANDS,
   ...SPLIT_COMMANDS,
 };
 const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAKE];

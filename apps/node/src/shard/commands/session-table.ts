@@ -5,7 +5,7 @@
  *
  * Terms:
  * - A **session** is a client's series of numbered writes. Each shard has its own copy, which
- *   `routing/sessions.ts` opens and `routing/session-upkeep.ts` renews.
+ *   `routing/sessions.ts` opens and `routing/session-maintenance.ts` renews.
  * - A **write ID** has the session's ID, the write's **sequence** number, and
  *   **acknowledgedBelow**: the client will not send any write with a lower number again.
  * - An **answer** is the encoded result of a write, which may be a refusal. It is stored in

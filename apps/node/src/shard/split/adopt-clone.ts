@@ -12,7 +12,7 @@ import { TransactionRecords } from "../state/transaction-records.js";
 import type { ShardStore, StoreChange } from "../store/shard-store.js";
 
 /** A group's founding snapshot stands at this index. */
-const FOUNDING_INDEX = 1;
+const BOOTSTRAP_INDEX = 1;
 
 /**
  * Does nothing unless the store is sealed for `shard` as its child. Clones may have been taken at
@@ -32,7 +32,7 @@ export async function adoptClone(db: ShardStore, shard: number | undefined): Pro
   };
   for (const key of db.keysSync({ prefix: TRANSACTION_PREFIX })) removeRecord(key);
   new TransactionRecords(db, { putRecord, removeRecord }).keepForChild(revision);
-  const head = { index: FOUNDING_INDEX, revisionOffset: revision - FOUNDING_INDEX, nowMs };
+  const head = { index: BOOTSTRAP_INDEX, revisionOffset: revision - BOOTSTRAP_INDEX, nowMs };
   putRecord(HEAD_KEY, encodeHead({ ...readShardHead(db), ...head }));
   const layout = {
     generation: 0,

@@ -108,7 +108,7 @@ async function run(
   io.onSignal(stop);
   io.onParentGone(stop);
   io.onReload(() => cluster.reload());
-  io.tellParent({ type: "starting" });
+  io.sendToParent({ type: "starting" });
   void cluster.start().then(() => {
     screen.say(welcome(nodes, cluster.pids(), dataDir, titanCommand(io.bin, process.cwd())));
     if (tls !== undefined) screen.say("TLS is enabled: add --tls-ca-file to these commands.\n\n");

@@ -13,7 +13,7 @@ import {
   retryConflicts,
   type UpdateCoding,
 } from "@titan/kv-common";
-import { Deadline, turnOfEventLoop } from "@titan/platform";
+import { Deadline, yieldToEventLoop } from "@titan/platform";
 import { toExpiry, toSyncMode } from "../../engine/call-arguments.js";
 import { valueBytes } from "../../model/bytes.js";
 import type { Coding } from "../../model/coding.js";
@@ -74,7 +74,7 @@ export class Update<V, W> {
     const { clock } = this.#state.store.options;
     const keys = [this.#keyText];
     const deadline = this.#deadline;
-    const contention = { turns, keys, clock, deadline, turnOfEventLoop, isExpected: false };
+    const contention = { turns, keys, clock, deadline, yieldToEventLoop, isExpected: false };
     const finished = await retryConflicts(() => this.#attempt(), contention);
     await (finished.stored ?? this.#state.pause());
     return finished.answer();

@@ -2,7 +2,7 @@
  * The files that make up a store at one moment, for copying: they stay on disk until released, and
  * the bytes within the sizes given never change.
  */
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import type { Store } from "../../engine/store.js";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileSet } from "../../files/file-set.js";
@@ -54,7 +54,7 @@ export function freezeFiles(store: Store, options: FreezeOptions = {}): Promise<
     const isInUse = () =>
       manifest.current.files.every(({ id }) => files.has(id)) &&
       keydir.persistent?.matches(manifest.current) !== false;
-    while (!isInUse()) await turnOfEventLoop();
+    while (!isInUse()) await yieldToEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
     const runs = options.keepsRuns ? keydir.persistent?.pinRuns() : undefined;
     options.onFrozen?.();

@@ -4,7 +4,7 @@
  */
 
 import { isThenable, toLatin1 } from "@titan/kv-common";
-import { type Clock, turnOfEventLoop } from "@titan/platform";
+import { type Clock, yieldToEventLoop } from "@titan/platform";
 import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { expiryChange } from "../watch-feed.js";
@@ -132,7 +132,7 @@ export class ExpirySweep {
       const step = steps.next();
       if (step.done === true) return step.value;
       if (isThenable(step.value)) await step.value;
-      else if (flusher === undefined) await turnOfEventLoop();
+      else if (flusher === undefined) await yieldToEventLoop();
       else await (flusher.isFull() ? flusher.flush() : slices.pause());
     }
     return Number.POSITIVE_INFINITY;

@@ -38,9 +38,9 @@ async function restOf({ clock, pace }: ReturnType<typeof paceOf>, bytes: number,
 }
 
 test("bytes are rationed once the first burst is used up", async () => {
-  const bench = paceOf();
-  expect(await restOf(bench, BURST)).toBe(0);
-  expect(await restOf(bench, MIB / 2)).toBe(500);
+  const fixture = paceOf();
+  expect(await restOf(fixture, BURST)).toBe(0);
+  expect(await restOf(fixture, MIB / 2)).toBe(500);
 });
 
 test("a merge leaves more room while writes go on or wait", async () => {
@@ -98,12 +98,12 @@ test("a merge is not rationed once somebody waits for it", async () => {
 });
 
 test("the ration is back for the next merge in the background", async () => {
-  const bench = paceOf();
-  bench.pace.liftRateLimit();
-  await bench.pace.pause(100 * MIB);
-  bench.pace.limitRate();
-  await restOf(bench, BURST);
-  expect(await restOf(bench, MIB / 2)).toBe(500);
+  const fixture = paceOf();
+  fixture.pace.liftRateLimit();
+  await fixture.pace.pause(100 * MIB);
+  fixture.pace.limitRate();
+  await restOf(fixture, BURST);
+  expect(await restOf(fixture, MIB / 2)).toBe(500);
 });
 
 test("the stores of a group share the rate while any of them was written to lately", async () => {

@@ -5,7 +5,7 @@
  *
  * Evenly loaded stores become due at the same moment, so those of a group share the lower rate.
  */
-import { type Clock, turnOfEventLoop, waitFor } from "@titan/platform";
+import { type Clock, waitFor, yieldToEventLoop } from "@titan/platform";
 import type { ScanPauses } from "../../files/record-scanner.js";
 
 /** 16 KiB are about a hundred small records, a tenth of a millisecond. */
@@ -83,7 +83,7 @@ export class MergePace implements ScanPauses {
 
   /** Lets the event loop turn after `bytes` were processed, and sleeps if the rate requires it. */
   async pause(bytes: number): Promise<void> {
-    await turnOfEventLoop();
+    await yieldToEventLoop();
     this.#wasBusy = this.#isBusy();
     if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
     const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_RATE_SHARE : 1);

@@ -17,7 +17,7 @@
  */
 
 import { toLatin1 } from "@titan/kv-common";
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import {
   createHintEntry,
@@ -282,7 +282,7 @@ export class MergeStep implements ScanPauses {
           key.set(chunk, entry.keyStart, entry.keySize);
           this.#moveKey(key, created, entry.sequence, entry.position, hintedRecordSize(entry));
         }
-        if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
+        if (++count % MOVE_SLICE === 0) await yieldToEventLoop();
       }
     }
   }
@@ -351,7 +351,7 @@ export class MergeStep implements ScanPauses {
     let count = 0;
     for (const { key, sequence } of this.#expired) {
       this.#forget(key, sequence);
-      if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
+      if (++count % MOVE_SLICE === 0) await yieldToEventLoop();
     }
   }
 }

@@ -216,7 +216,7 @@ export async function findLeftovers(
   const foreign: string[] = [];
   let highestId = 0;
   for (const name of [...names].sort()) {
-    const verdict = await judge(context, manifest, listed, name);
+    const verdict = await classifyFile(context, manifest, listed, name);
     if (verdict === "foreign") foreign.push(name);
     if (verdict === "leftover") removed.push(name);
     highestId = Math.max(highestId, dataFileId(name) ?? 0);
@@ -246,7 +246,7 @@ export async function removeLeftovers(
   }
 }
 
-async function judge(
+async function classifyFile(
   context: DirectoryContext,
   manifest: Manifest,
   listed: ReadonlySet<number>,

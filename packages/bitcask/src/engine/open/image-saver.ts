@@ -9,7 +9,7 @@
  * So a crash at any point leaves a valid image, and no image refers to records that can be lost.
  */
 
-import { type FileHandle, sleep, turnOfEventLoop } from "@titan/platform";
+import { type FileHandle, sleep, yieldToEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { ImageHeader } from "../../files/format/image-format.js";
@@ -156,7 +156,7 @@ export class ImageSaver {
   shrinkIndex(): Promise<void> | undefined {
     const { keydir } = this.#parts;
     if (keydir.image?.freeVersions() === true)
-      return turnOfEventLoop().then(() => (this.#mayChange ? this.shrinkIndex() : undefined));
+      return yieldToEventLoop().then(() => (this.#mayChange ? this.shrinkIndex() : undefined));
     const savedBytes = keydir.image?.savedBytes() ?? 0;
     const vacantBytes = savedBytes - keydir.usedBytes;
     this.#owesShrink = vacantBytes >= Math.max(SHRINK.bytes, SHRINK.share * savedBytes);
@@ -171,7 +171,7 @@ export class ImageSaver {
   async #shrink(index: ImagedIndex): Promise<void> {
     await this.#parts.image.readAll();
     const steps = index.sweep();
-    while (this.#mayChange && steps.next().done !== true) await turnOfEventLoop();
+    while (this.#mayChange && steps.next().done !== true) await yieldToEventLoop();
     if (this.#mayChange) this.#owesShrink = !index.shrink();
   }
 

@@ -7,8 +7,8 @@
 import {
   type FileHandle,
   type FileSystem,
-  turnOfEventLoop,
   unlinkIfPresent,
+  yieldToEventLoop,
 } from "@titan/platform";
 import { IMAGE_NAME, type ImageHeader } from "../../files/format/image-format.js";
 import type { KeyIndex } from "../../index/key-index.js";
@@ -208,5 +208,5 @@ export class IndexImageFile {
 
 /** Takes steps with a turn of the event loop after each. */
 async function inTurns(steps: Iterator<void>, isEnough = () => false): Promise<void> {
-  while (!isEnough() && steps.next().done !== true) await turnOfEventLoop();
+  while (!isEnough() && steps.next().done !== true) await yieldToEventLoop();
 }

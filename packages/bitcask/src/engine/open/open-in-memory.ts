@@ -1,5 +1,5 @@
 /** Opens ":memory:": an ordinary store on a file system of its own, which is loaded on demand. */
-import { type FileSystem, turnOfEventLoop } from "@titan/platform";
+import { type FileSystem, yieldToEventLoop } from "@titan/platform";
 import type { BitcaskOptions, ResolvedOptions } from "../../model/options.js";
 import type { Store } from "../store.js";
 import { openStore } from "./open-store.js";
@@ -19,7 +19,7 @@ export async function openInMemory(
   options: ResolvedOptions,
 ): Promise<[Store, Memory]> {
   const { createMemoryPorts } = await import("@titan/platform/memory-ports");
-  const { clear, ...ports } = createMemoryPorts(turnOfEventLoop);
+  const { clear, ...ports } = createMemoryPorts(yieldToEventLoop);
   const store = await openStore("/:memory:", {
     ...options,
     ...ports,

@@ -1,6 +1,6 @@
 /** Opens a store, for writing under its lock, or for reading beside a process that writes. */
 
-import { type Clock, type FileSystem, readSmallFile, turnOfEventLoop } from "@titan/platform";
+import { type Clock, type FileSystem, readSmallFile, yieldToEventLoop } from "@titan/platform";
 import { Descriptors } from "../../files/descriptors.js";
 import { KeyRing } from "../../files/encryption/key-ring.js";
 import { FileSet } from "../../files/file-set.js";
@@ -202,7 +202,7 @@ async function recoverTime(clock: Clock, found: Manifest, state: RecoveredState)
     record === undefined ? correctionOfFrozen(floor, wallMs, beforeSequence) : undefined;
   const time = new StoreTime(clock, { floor, record, isEmpty: keydir.size === 0 });
   if (correction === undefined) return { time, expiryCorrections, hasCorrected: false };
-  for (const _ of keydir.expiries.correct(correction, () => undefined)) await turnOfEventLoop();
+  for (const _ of keydir.expiries.correct(correction, () => undefined)) await yieldToEventLoop();
   const all = withCorrection(expiryCorrections, correction);
   return { time, expiryCorrections: all, hasCorrected: true };
 }

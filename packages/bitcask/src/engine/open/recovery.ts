@@ -97,7 +97,7 @@ export class Recovery {
     const loaded: Loaded =
       disk ?? (await this.#loadImage(files)) ?? (await this.#loadBounded(files));
     const { scan, highestSequence, timeFloorMs, recordsScanned, hintEntriesLoaded } = loaded.sink;
-    const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
+    const mended = active && scan ? await this.#repairTail(active, scan) : undefined;
     return {
       keydir: loaded.keydir,
       disk,
@@ -287,7 +287,7 @@ export class Recovery {
     return hint.coveredBytes;
   }
 
-  async #mendTail(file: DataFile, scan: FileScan): Promise<Partial<OpenReport>> {
+  async #repairTail(file: DataFile, scan: FileScan): Promise<Partial<OpenReport>> {
     const handle = this.#files.handleOf(file);
     const before = file.size;
     if (this.#options.readOnly) {

@@ -3,7 +3,7 @@
  * if one of them asks for it, makes them visible, and answers them.
  */
 
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../../files/format/record-format.js";
 import type { WriteGate } from "../../index/persistent-index.js";
 import { isBitcaskError, notApplied, type WriteOutcome } from "../../model/errors.js";
@@ -82,7 +82,7 @@ export class GroupCommitter {
       return this.#commitAfterRotation(segment, next.bytes);
     }
     if (this.pace.isTurnDue(this.isMerging()))
-      return turnOfEventLoop().then(() => this.pace.yielded());
+      return yieldToEventLoop().then(() => this.pace.yielded());
     const group = this.#take(segment);
     const mustWait = group.mustSync && this.#log.isSyncing;
     if (mustWait || !this.pace.mayBlock(group.calls, group.to - group.from, group.mustSync)) {
@@ -115,7 +115,7 @@ export class GroupCommitter {
 
   async #refusePuts(segment: WriteSegment): Promise<void> {
     // Without this turn, a caller that retries at once would starve the deletion.
-    await turnOfEventLoop();
+    await yieldToEventLoop();
     const message =
       "the disk is full, and a range is being deleted to make room; try again after it";
     const refusal = notApplied("BITCASK_DISK_FULL", message);
@@ -176,7 +176,7 @@ export class GroupCommitter {
     const isPooled = bytes > MAX_BLOCKING_WRITE_BYTES;
     const isSynced = group.mustSync && (bytes > 0 || this.#log.hasUnsynced);
     // Without this turn, a caller that never pauses would starve timers and I/O.
-    if (!isPooled && !isSynced) await turnOfEventLoop();
+    if (!isPooled && !isSynced) await yieldToEventLoop();
     // A merge may have stopped the store in that turn, or during a rotation.
     if (this.#health.isPoisoned) throw this.#health.refusal("not-applied");
     // Into the page cache, a small write takes less time than its way through the thread pool.

@@ -9,7 +9,7 @@
  * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
  */
 
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import type { KeyIndex } from "../../index/key-index.js";
 import type { WriteGate } from "../../index/persistent-index.js";
 import {
@@ -232,7 +232,7 @@ export class WriteQueue {
     if (hasRemoteMembers) this.#committer.pace.noteLoop();
     if (this.#isPumping) return;
     this.#isPumping = true;
-    void turnOfEventLoop().then(this.#begin);
+    void yieldToEventLoop().then(this.#begin);
   }
 
   /** Resolves when everything submitted before is durable, except waiting calls if it overtakes. */

@@ -4,7 +4,7 @@
  * the bound, the more. What the latest slice merged beyond that counts for the next writes. A merge
  * that cannot run delays no writes.
  */
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 
 /** The pressure above which writers wait. From 1 on, the merge's rate is not limited. */
 const MIN_PRESSURE = 1.1;
@@ -70,7 +70,7 @@ export class WriteThrottle {
     if (excess <= 0) return undefined;
     const isNear = excess < 1;
     if (this.#phase === "waiting" || (this.#phase === "finishing" && isNear))
-      return turnOfEventLoop();
+      return yieldToEventLoop();
     this.#owed += bytes * MAX_OWED_PER_BYTE * Math.min(1, excess);
     if (this.#owed <= 0) return undefined;
     this.#onWait();

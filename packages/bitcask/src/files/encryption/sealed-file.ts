@@ -18,7 +18,7 @@
  * The salt is drawn anew for every writing, so no key encrypts two contents.
  */
 import type { KeyObject } from "node:crypto";
-import { type FileHandle, seal, turnOfEventLoop, unseal } from "@titan/platform";
+import { type FileHandle, seal, unseal, yieldToEventLoop } from "@titan/platform";
 import { fileHeaderFault, sealHeader } from "../format/file-header.js";
 import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
 import type { FileCipher } from "./file-cipher.js";
@@ -144,7 +144,7 @@ class SealedFile implements ReadableFile {
 
   /** This thread does the work, so each read waits for a turn of the event loop of its own. */
   async read(into: Uint8Array, position: number): Promise<number> {
-    this.#lastTurn = this.#lastTurn.then(turnOfEventLoop);
+    this.#lastTurn = this.#lastTurn.then(yieldToEventLoop);
     await this.#lastTurn;
     return this.readSync(into, position);
   }

@@ -111,7 +111,7 @@ export function salvageTime(stored: Buffer): ManifestTime | undefined {
 function timeIn(bytes: Buffer): ManifestTime | undefined {
   const bodyAt = `TITAN-BITCASK ${MANIFEST_VERSIONS.newest} 00000000\n`.length;
   const body = Buffer.from(bytes.subarray(bodyAt));
-  mendOneByte(body, Number.parseInt(bytes.toString("latin1", bodyAt - 9, bodyAt), 16));
+  repairOneByte(body, Number.parseInt(bytes.toString("latin1", bodyAt - 9, bodyAt), 16));
   try {
     const manifest: unknown = JSON.parse(body.toString());
     if (!isManifest(manifest)) return undefined;
@@ -123,7 +123,7 @@ function timeIn(bytes: Buffer): ManifestTime | undefined {
 }
 
 /** A CRC is linear: run backwards, the difference of two checksums shrinks to the bad byte. */
-function mendOneByte(body: Buffer, checksum: number): void {
+function repairOneByte(body: Buffer, checksum: number): void {
   let difference = crc32(body) ^ checksum;
   for (let at = body.length - 1; at >= 0; at--) {
     for (let bit = 0; bit < 8; bit++) {

@@ -4,7 +4,7 @@
  * the key count and the live bytes. Until then both are too high, so flushes, merges and `stats()`
  * let it finish first. Reads and writes need not wait.
  */
-import { turnOfEventLoop } from "@titan/platform";
+import { yieldToEventLoop } from "@titan/platform";
 import type { ResolvedOptions } from "../../model/options.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../model/work-slices.js";
 import { createLocation, type Location } from "../key-index.js";
@@ -77,7 +77,7 @@ export class DeferredCounts implements PendingCounts {
   }
 
   start(): Promise<void> {
-    this.#pass ??= turnOfEventLoop()
+    this.#pass ??= yieldToEventLoop()
       .then(() => this.finish())
       .catch(() => undefined)
       .finally(() => {

@@ -1,5 +1,5 @@
 /** Prepares a disk index for each group of writes, and holds writers back while it falls behind. */
-import { type Clock, turnOfEventLoop } from "@titan/platform";
+import { type Clock, yieldToEventLoop } from "@titan/platform";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../../files/format/record-format.js";
 import { asNotApplied, rejection } from "../../model/errors.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../model/work-slices.js";
@@ -117,7 +117,7 @@ export class IndexGate implements WriteGate {
 
   readonly #yieldToCompaction = async (): Promise<void> => {
     const turns = 1 + MAX_EXTRA_TURNS * Math.min(1, this.#index.tree.pressure);
-    for (let turn = 0; turn < turns; turn++) await turnOfEventLoop();
+    for (let turn = 0; turn < turns; turn++) await yieldToEventLoop();
   };
 }
 

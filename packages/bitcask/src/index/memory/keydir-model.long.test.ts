@@ -201,16 +201,16 @@ class Run {
   }
 
   step(): void {
-    const dice = this.random.nextInt(100);
-    if (dice < 45) this.set();
-    else if (dice < 65) this.delete();
-    else if (dice < 85) this.get();
-    else if (dice < 88) this.relocate();
-    else if (dice < 90) this.forget();
-    else if (dice < 93) this.openView();
-    else if (dice < 96) this.closeView();
-    else if (dice < 97) this.keydir.tables.versions.trim(this.random.nextInt(20));
-    else if (dice < 98) this.shrink();
+    const roll = this.random.nextInt(100);
+    if (roll < 45) this.set();
+    else if (roll < 65) this.delete();
+    else if (roll < 85) this.get();
+    else if (roll < 88) this.relocate();
+    else if (roll < 90) this.forget();
+    else if (roll < 93) this.openView();
+    else if (roll < 96) this.closeView();
+    else if (roll < 97) this.keydir.tables.versions.trim(this.random.nextInt(20));
+    else if (roll < 98) this.shrink();
     else if (this.random.nextInt(7) === 0) this.scan();
     assert.equal(this.keydir.size, this.model.size);
   }

@@ -54,8 +54,8 @@ export class StoreTime {
   #nextComparisonMs = 0;
   /** Whether the wall clock was unset on opening a store without a record of time. */
   #isWallUnset: boolean;
-  /** Latest expiry judged as passed. Invariant: recordedFloor <= judgedFloor <= certain time. */
-  #judgedFloor: number;
+  /** Latest expiry judged as passed. Invariant: recordedFloor <= observedFloor <= certain time. */
+  #observedFloor: number;
   #recordedFloor: number;
   /** Called when a floor wants to be recorded and was not wanted before. */
   onFloorWanted: (() => void) | undefined;
@@ -82,7 +82,7 @@ export class StoreTime {
     this.#settledAtMs = monotonic + SETTLED_MS - heldMs;
     this.#wallOffset = wall - monotonic;
     this.#uptimeOffset = (uptime?.ms ?? 0) - monotonic;
-    this.#judgedFloor = floor;
+    this.#observedFloor = floor;
     this.#recordedFloor = floor;
   }
 
@@ -130,24 +130,24 @@ export class StoreTime {
 
   /** Notes that keys with expiries up to this one were treated as absent. */
   noteExpired(expiresAt: number): void {
-    if (expiresAt > this.#judgedFloor) this.judge(Math.min(expiresAt, this.certainNow()));
+    if (expiresAt > this.#observedFloor) this.judge(Math.min(expiresAt, this.certainNow()));
   }
 
   /** Raises the floor to an expiry that has certainly passed and was acted on. */
   judge(expiresAt: number): void {
-    if (expiresAt <= this.#judgedFloor) return;
+    if (expiresAt <= this.#observedFloor) return;
     const wasWanted = this.wantsFloor;
-    this.#judgedFloor = expiresAt;
+    this.#observedFloor = expiresAt;
     if (!wasWanted) this.onFloorWanted?.();
   }
 
   /** The time below which expiry decisions may not fall after a crash. */
   get floor(): number {
-    return this.#judgedFloor;
+    return this.#observedFloor;
   }
 
   get wantsFloor(): boolean {
-    return this.#judgedFloor > this.#recordedFloor;
+    return this.#observedFloor > this.#recordedFloor;
   }
 
   /** Notes that the floor has been handed to the log. */

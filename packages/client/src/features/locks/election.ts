@@ -106,7 +106,7 @@ async function* observe(
     timeoutMs = undefined;
   }
   // `null` means that nothing has been yielded yet, and `undefined` that nobody leads.
-  let told: string | undefined | null = null;
+  let reported: string | undefined | null = null;
   for (;;) {
     let readRevision: number | undefined;
     try {
@@ -123,8 +123,8 @@ async function* observe(
           value = event.type === "put" ? event.value : undefined;
         }
         // A lease that is renewed is a change of the key, but not of the leader.
-        if (value === told) continue;
-        told = value;
+        if (value === reported) continue;
+        reported = value;
         yield leaderIn(value);
       }
       return;

@@ -10,7 +10,13 @@ import { Attempts } from "../../call/attempts.js";
 import type { Caller } from "../../call/caller.js";
 import { CLEANUP, Cleanup, type HeldLease } from "../../call/cleanup.js";
 import { READ } from "../../call/retry-policies.js";
-import { type CallScope, mostPatient, nothing, ScopeEnd, wholeMs } from "../../model/call-scope.js";
+import {
+  type CallScope,
+  latestDeadlineScope,
+  nothing,
+  ScopeEnd,
+  wholeMs,
+} from "../../model/call-scope.js";
 import { notApplied } from "../../model/errors.js";
 import type { CallOptions } from "../../model/requests.js";
 import { explainUnsupported } from "../../model/transaction-refusals.js";
@@ -148,7 +154,7 @@ function newCleanup(caller: Caller): Cleanup<OpenSnapshotResponse> {
 
 /** A shared request lasts as long as the most patient of its callers. */
 function boundsFor(waiters: readonly Waiter[]): PartOptions {
-  const patient = mostPatient(waiters);
+  const patient = latestDeadlineScope(waiters);
   const whole: WholeCall = {
     statedTimeoutMs: patient.statedTimeoutMs,
     onThrottled: () => waiters.forEach(({ scope }) => scope.onThrottled()),

@@ -21,7 +21,7 @@ import type { Read } from "./reads.js";
 /** With fewer requests in flight, a commit waits for no other, which may be stuck on a failed shard. */
 const BUSY_REQUESTS = 4;
 /** The share of its remaining time that a commit waits for another that writes its keys. */
-const PATIENCE = 0.25;
+const MAX_WAIT_SHARE = 0.25;
 const MARGIN_MS = 10;
 
 export interface CommitSender {
@@ -63,8 +63,8 @@ export class CommitQueue {
         () => false,
       );
       ended ??= endOf(call);
-      const patienceMs = Math.ceil(PATIENCE * call.remainingMs());
-      const isChanged = await within(this.#clock, patienceMs, Promise.race([ended, hasWritten]));
+      const maxWaitMs = Math.ceil(MAX_WAIT_SHARE * call.remainingMs());
+      const isChanged = await within(this.#clock, maxWaitMs, Promise.race([ended, hasWritten]));
       if (isChanged === true) return { committed: false, keys: [read.key] };
       if (isChanged === undefined) break;
     }

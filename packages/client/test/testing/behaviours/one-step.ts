@@ -146,12 +146,13 @@ export const ONE_STEP: readonly Behaviour[] = [
       await client.take({ prefix });
       await client.expire(`${prefix}c`, HOUR);
       await client.deleteRange({ prefix });
-      const told: string[] = [];
+      const reported: string[] = [];
       for await (const event of watch) {
-        if (event.type !== "progress") told.push(`${event.type} ${event.key.slice(prefix.length)}`);
-        if (told.length === 4) break;
+        if (event.type !== "progress")
+          reported.push(`${event.type} ${event.key.slice(prefix.length)}`);
+        if (reported.length === 4) break;
       }
-      return told;
+      return reported;
     },
     gives: ["delete b", "put c", "delete a", "delete c"],
   },

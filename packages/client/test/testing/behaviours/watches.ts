@@ -64,14 +64,14 @@ export const WATCHES: readonly Behaviour[] = [
         then: [put("b", "1"), put("c", "1"), put("b", "2"), put("d", "1"), remove("d")],
       });
       const revisions = new Set<number>();
-      const told: string[] = [];
-      while (told.length < 5) {
+      const reported: string[] = [];
+      while (reported.length < 5) {
         const { value: event } = await watch.next();
         if (event === undefined || event.type === "progress") continue;
         revisions.add(event.revision);
-        told.push(`${event.type} ${event.key.slice(x.length)}`);
+        reported.push(`${event.type} ${event.key.slice(x.length)}`);
       }
-      return [told, revisions.size];
+      return [reported, revisions.size];
     },
     gives: [["put a", "put a", "delete a", "put b", "put c"], 2],
   },
@@ -98,17 +98,17 @@ export const WATCHES: readonly Behaviour[] = [
       const first = client.watch({ prefix: x });
       await begun(first);
       await client.put(`${x}a`, "1");
-      const told = await take(first, 1, x);
+      const reported = await take(first, 1, x);
       const next = nextOf(first, x);
       await client.put(`${x}b`, "2");
-      told.push(await next);
+      reported.push(await next);
       const { position } = first;
       await first.return?.();
       await client.delete(`${x}a`);
       await client.put(`${x}c`, "3");
       const kept = JSON.parse(JSON.stringify(position)) as typeof position;
       await using second = client.watch({ prefix: x, from: kept });
-      return [told, position.length, await take(second, 2, x)];
+      return [reported, position.length, await take(second, 2, x)];
     },
     gives: [["put a=1", "put b=2"], 16, ["delete a", "put c=3"]],
   },
@@ -220,11 +220,11 @@ export const WATCHES: readonly Behaviour[] = [
       const put = (name: string) => ({ type: "put", key: `${x}${name}`, value: "1" }) as const;
       await client.batch([put("a"), put("b"), put("a"), put("c")]);
       await client.put(`${x}d`, "2");
-      const told = await take(first, 3, x);
+      const reported = await take(first, 3, x);
       const kept = JSON.parse(JSON.stringify(first.position)) as typeof first.position;
       await first.return?.();
       await using second = client.watch({ prefix: x, from: kept });
-      return [told, await take(second, 2, x)];
+      return [reported, await take(second, 2, x)];
     },
     gives: [
       ["put a=1", "put b=1", "put a=1"],
@@ -238,8 +238,8 @@ export const WATCHES: readonly Behaviour[] = [
       await begun(watch);
       const values = ["1", "2", "3", "4", "5", "6"].map((text) => text.padEnd(1_000_000, "."));
       for (const value of values) await client.put(key, value);
-      const told = await take(watch, values.length, key);
-      return told.map((one, at) => one === `put =${values[at]}`);
+      const reported = await take(watch, values.length, key);
+      return reported.map((one, at) => one === `put =${values[at]}`);
     },
     gives: [true, true, true, true, true, true],
   },
@@ -265,9 +265,9 @@ export const WATCHES: readonly Behaviour[] = [
       await client.put("k", "outside");
       await b.put("k", "other");
       await a.put("k", "inside");
-      const told = await take(watch, 1, "");
+      const reported = await take(watch, 1, "");
       await client.delete("k");
-      return [told, await a.get("k"), await b.get("k")];
+      return [reported, await a.get("k"), await b.get("k")];
     },
     gives: [["put k=inside"], "inside", "other"],
   },
@@ -313,12 +313,12 @@ export const WATCHES: readonly Behaviour[] = [
       await using watch = client.watch({ prefix: x });
       await begun(watch);
       await client.put(`${x}a`, "1", { ttlMs: 60 });
-      const told = await take(watch, 1, x);
+      const reported = await take(watch, 1, x);
       const next = nextOf(watch, x);
       await passTime(60);
-      told.push(await next);
+      reported.push(await next);
       return [
-        told,
+        reported,
         await client.get(`${x}a`),
         await client.delete(`${x}a`),
         (await client.cas(`${x}a`, { expected: "absent", value: "2" })).applied,

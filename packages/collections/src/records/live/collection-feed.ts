@@ -5,7 +5,7 @@
 import { attempt, COLLECTION, type KeyWatchEvent, type Watch } from "@titan/kv-common";
 import { SEPARATOR } from "../../format/key-values.js";
 import { WITHOUT_RESUMING } from "../../model/store-failures.js";
-import { type Context, host, nextTurn } from "../context/context.js";
+import { type Context, host, yieldToEventLoop } from "../context/context.js";
 import { identityOf, timersOf } from "../context/origin.js";
 import { type Dependent, ReadSets } from "./read-sets.js";
 import { Rests } from "./rests.js";
@@ -47,7 +47,7 @@ export class CollectionFeed {
   /** The queries that wait to read, the oldest first. */
   readonly #line = new Set<Subscriber>();
   readonly #rests: Rests<Subscriber>;
-  /** Each write needs a turn, and Node's scheduler is much cheaper than the channel of `nextTurn`. */
+  /** Each write needs a turn, and Node's scheduler is much cheaper than the channel of `yieldToEventLoop`. */
   readonly #scheduler = attempt(() => host?.getBuiltinModule?.("timers/promises").scheduler);
   #following: Promise<void> | undefined;
   #isWatching = false;
@@ -154,7 +154,7 @@ export class CollectionFeed {
   #schedule(): void {
     if (this.#isScheduled || this.#line.size === 0 || !this.#canRead) return;
     this.#isScheduled = true;
-    const turn = attempt(() => this.#scheduler?.yield()) ?? nextTurn();
+    const turn = attempt(() => this.#scheduler?.yield()) ?? yieldToEventLoop();
     void turn.then(() => this.#startReads());
   }
 

@@ -10,10 +10,10 @@ import {
 import {
   type Context,
   learnVersions,
-  nextTurn,
   readDefinition,
   type TextTransaction,
   textOf,
+  yieldToEventLoop,
 } from "../context/context.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import { coerced } from "../guesses/coerced-keys.js";
@@ -199,7 +199,7 @@ async function* iterate(
     }
     if (last === undefined) return;
     after = last;
-    if (size === LARGEST_PAGE) await nextTurn();
+    if (size === LARGEST_PAGE) await yieldToEventLoop();
   }
 }
 
@@ -278,7 +278,7 @@ async function readPage(reading: Reading, limit: number): Promise<Rows> {
     if (rows.length > limit) return { rows: rows.slice(0, limit), last: rows[limit - 1]?.position };
     after = part.last;
     if (after === undefined || (!mayRepeat && rows.length === limit)) return { rows, last: after };
-    if (size >= LARGEST_PAGE) await nextTurn();
+    if (size >= LARGEST_PAGE) await yieldToEventLoop();
     size = mayRepeat ? Math.min(4 * size, LARGEST_PAGE) : limit - rows.length;
   }
   const advice = "give a lower limit, or use iterate()";
@@ -322,7 +322,7 @@ async function countKeys(reading: Reading): Promise<Counted> {
   const counted = await countInStore(reading, tx);
   if (counted !== undefined) {
     // The test server answers without I/O, so a loop of large counts would starve other work.
-    if (counted.count >= LARGEST_PAGE) await nextTurn();
+    if (counted.count >= LARGEST_PAGE) await yieldToEventLoop();
     return { ...counted, errors: [] };
   }
   const { after, limit = Number.POSITIVE_INFINITY } = plan;
@@ -331,7 +331,7 @@ async function countKeys(reading: Reading): Promise<Counted> {
   let count = 0;
   for await (const { key } of entriesWith(reading.pending, tx.view({ values: "bytes" }), range)) {
     ends[Math.min(count, 1)] = key;
-    if (++count % LARGEST_PAGE === 0) await nextTurn();
+    if (++count % LARGEST_PAGE === 0) await yieldToEventLoop();
   }
   return { count, ends: ends.map((key) => textOf(key).slice(start.length)), errors: [] };
 }
@@ -340,7 +340,7 @@ async function countRecords(reading: Reading): Promise<Counted> {
   const { context, plan } = reading;
   const { limit = Number.POSITIVE_INFINITY } = plan;
   const counted: Counted = { count: 0, ends: [], errors: [] };
-  for (let { after } = plan; ; await nextTurn()) {
+  for (let { after } = plan; ; await yieldToEventLoop()) {
     const size = isSelective(plan) ? LARGEST_PAGE : Math.min(LARGEST_PAGE, limit + FIRST_PAGE);
     const { rows, last } = await readPart(reading, after, size, READ_BYTES);
     for (const row of rows) {

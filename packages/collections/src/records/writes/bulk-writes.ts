@@ -13,7 +13,7 @@ import {
   RECORD_OVERHEAD,
   STEP_BYTES,
 } from "../context/bounded-reads.js";
-import { host, nextTurn } from "../context/context.js";
+import { host, yieldToEventLoop } from "../context/context.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import type { RecordWriter, Release, Transact } from "./record-writer.js";
 
@@ -130,7 +130,7 @@ class Load {
     this.#bytes = this.#batch[0]?.text.length ?? 0;
     // An embedded store without syncs may never yield to the event loop, and neither may the
     // source.
-    if (!isLast) await nextTurn();
+    if (!isLast) await yieldToEventLoop();
   }
 
   async #writeBatch(transact: Transact, release: Release, isLast: boolean): Promise<void> {

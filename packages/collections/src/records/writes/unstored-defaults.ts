@@ -12,7 +12,7 @@ import { dataOf, type StoredIndex } from "../../format/layout.js";
 import { entryOf } from "../../format/migration-states.js";
 import { versionOf } from "../codec/migrating-codec.js";
 import { LARGEST_STEP } from "../context/bounded-reads.js";
-import { type Context, nextTurn, textOf } from "../context/context.js";
+import { type Context, textOf, yieldToEventLoop } from "../context/context.js";
 import { fillDefaults } from "./writes.js";
 
 /** Whether an index still waits for a default that opening has not stored. */
@@ -73,7 +73,7 @@ export async function* recordTexts(
 ): AsyncGenerator<string> {
   const range = { ...options, prefix: layout.recordPrefix + SEPARATOR };
   let gt: string | undefined;
-  for (let count = 0; ; await nextTurn()) {
+  for (let count = 0; ; await yieldToEventLoop()) {
     const end = Math.min(count + LARGEST_STEP, limit);
     const part = store.view({ values: "bytes" }).entries({ ...range, gt, limit: end - count });
     for await (const { key, value } of part) {

@@ -23,7 +23,7 @@ import {
 import { SessionTable } from "../session/session-table.js";
 import { snapshotFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
-import { type Founders, foundIfNew } from "./founding.js";
+import { type Founders, foundIfNew } from "./bootstrap.js";
 import type { GroupHost } from "./group-host.js";
 import { openState } from "./group-state.js";
 import { HostedGroup } from "./hosted-group.js";

@@ -8,11 +8,11 @@
  * stops if
  * - so many of its voters are foreign that no quorum is left; or
  * - it is claimed by a leader with at least as many voters; or
- * - it is claimed by any leader, and has had none of its own for `PATIENCE` election timeouts.
+ * - it is claimed by any leader, and has had none of its own for `GRACE_ROUNDS` election timeouts.
  *
  * A leader that this member cannot answer, for want of its address, never claims it. But a leader
  * without a quorum steps down within two election timeouts, so heartbeats of one term in more than
- * `PATIENCE` rounds count as the claim of a sole voter.
+ * `GRACE_ROUNDS` rounds count as the claim of a sole voter.
  */
 
 import type { NodeId } from "../../core/ids.js";
@@ -21,7 +21,7 @@ import { jointVote, type VoteResult } from "../../core/quorum.js";
 import type { HistoryQuery, WireMessage } from "../wire/host-message.js";
 import type { CheckedGroup } from "./checked-group.js";
 
-const PATIENCE = 3;
+const GRACE_ROUNDS = 3;
 
 export class Conflict {
   readonly #group: CheckedGroup;
@@ -74,7 +74,7 @@ export class Conflict {
     const { host, config } = this.#group;
     const from = host.nodeId;
     // After a long pause, this is a new conflict.
-    if (nowMs - this.#roundStartMs > PATIENCE * this.#electionMs)
+    if (nowMs - this.#roundStartMs > GRACE_ROUNDS * this.#electionMs)
       this.#leaderlessSinceMs = undefined;
     this.#round += 1;
     this.#roundStartMs = nowMs;
@@ -101,7 +101,7 @@ export class Conflict {
     if (this.#leader?.id !== id || this.#leader.term !== term) {
       this.#leader = { id, term, round: this.#round };
     }
-    return this.#round - this.#leader.round > PATIENCE ? 1 : undefined;
+    return this.#round - this.#leader.round > GRACE_ROUNDS ? 1 : undefined;
   }
 
   #yieldsTo(voters: number, nowMs: number): boolean {
@@ -109,7 +109,7 @@ export class Conflict {
     if (voters >= config.voters.length) return true;
     this.#leaderlessSinceMs =
       core.leader === undefined ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
-    return nowMs - (this.#leaderlessSinceMs ?? nowMs) >= PATIENCE * this.#electionMs;
+    return nowMs - (this.#leaderlessSinceMs ?? nowMs) >= GRACE_ROUNDS * this.#electionMs;
   }
 
   #claim(): void {

@@ -33,7 +33,7 @@ import {
 import type { CheckedGroup } from "./checked-group.js";
 import { Conflict } from "./conflict.js";
 import { compareLineages, type Fork, findFork } from "./fork.js";
-import { haveOtherFounders, judge } from "./relation.js";
+import { compareHistories, haveOtherFounders } from "./relation.js";
 import { TermStarts } from "./term-starts.js";
 
 const NO_HISTORY: History = {
@@ -125,7 +125,7 @@ export class GroupIdentity {
     const shared = this.#terms.hear(message.from, theirs?.lineage);
     if (theirs === undefined) return this.#unlessForked(message);
     const { core } = this.#group;
-    const verdict = judge(this.own, theirs, message, core);
+    const verdict = compareHistories(this.own, theirs, message, core);
     if (message.type === "history-request") this.#answer(message, message.round);
     if (verdict === "accept") {
       return this.#fits(message, theirs, shared) ? this.#unlessForked(message) : undefined;

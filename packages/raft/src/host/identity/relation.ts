@@ -18,9 +18,14 @@ export type Verdict =
 
 type Log = Pick<RaftCore, "termAt" | "commitIndex">;
 
-export function judge(own: History, theirs: History, message: WireMessage, log: Log): Verdict {
+export function compareHistories(
+  own: History,
+  theirs: History,
+  message: WireMessage,
+  log: Log,
+): Verdict {
   if (haveOtherFounders(own, theirs)) {
-    if (own.id === 0) return judgeWithoutEntries(theirs, message);
+    if (own.id === 0) return compareWithoutEntries(theirs, message);
     return theirs.id === 0 ? acceptOnlyResponse(message) : "foreign";
   }
   if (theirs.id === 0 || theirs.id === own.id) return "accept";
@@ -40,7 +45,7 @@ export function haveOtherFounders(own: History, theirs: History): boolean {
 }
 
 /** A new member is often given `founders` that include itself. It joins as if it had none. */
-function judgeWithoutEntries(theirs: History, message: WireMessage): Verdict {
+function compareWithoutEntries(theirs: History, message: WireMessage): Verdict {
   const { type } = message;
   if (!theirs.isCommitted) {
     // Only a campaign shows that the sender counts this member among its founders.

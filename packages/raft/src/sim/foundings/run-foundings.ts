@@ -4,8 +4,8 @@ import { SeededRandom } from "../../testing/seeded-random.js";
 import type { SimOptions, SimResult } from "../run-seed.js";
 import { drawSettings } from "../settings.js";
 import { SimWorld } from "../sim-world.js";
-import type { FoundingNode } from "./founding-node.js";
-import { FoundingWorld } from "./founding-world.js";
+import type { BootstrapNode } from "./bootstrap-node.js";
+import { BootstrapWorld } from "./bootstrap-world.js";
 
 export interface FoundingsResult
   extends Pick<SimResult, "seed" | "traceHash" | "violation" | "steps"> {
@@ -13,7 +13,7 @@ export interface FoundingsResult
   readonly scenario: string;
 }
 
-type Scenario = (world: FoundingWorld) => Promise<void>;
+type Scenario = (world: BootstrapWorld) => Promise<void>;
 
 const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   ["majority-emptied", (world) => foundAgain(world, false)],
@@ -38,14 +38,14 @@ export async function runFoundings(
   if (chosen === undefined) throw new RangeError(`seed must be an integer of at least 0: ${seed}`);
   const [scenario, run] = chosen;
   const base = new SimWorld(seed, drawSettings(new SeededRandom(seed, 2)), options);
-  await run(new FoundingWorld(base));
+  await run(new BootstrapWorld(base));
   const { violation } = base.checker;
   const { steps } = base.loop;
   return { seed, scenario, traceHash: base.trace.hash, steps, ...(violation && { violation }) };
 }
 
 /** A majority or all are emptied and found the group again. Then the old disks of the rest return. */
-async function foundAgain(world: FoundingWorld, areAllEmptied: boolean): Promise<void> {
+async function foundAgain(world: BootstrapWorld, areAllEmptied: boolean): Promise<void> {
   const voters = world.random.isChance(70) ? [1, 2, 3] : [1, 2, 3, 4, 5];
   const majority = voters.slice(0, Math.ceil(voters.length / 2));
   const strays = world.nodes(voters.slice(majority.length));
@@ -66,7 +66,7 @@ async function foundAgain(world: FoundingWorld, areAllEmptied: boolean): Promise
 }
 
 /** Either history may win, or neither. They must only not mix. */
-async function foundBesideSurvivor(world: FoundingWorld): Promise<void> {
+async function foundBesideSurvivor(world: BootstrapWorld): Promise<void> {
   const nodes = world.nodes([1, 2, 3]);
   await world.found([1, 2, 3]);
   await empty(world, nodes.slice(0, 2));
@@ -78,7 +78,7 @@ async function foundBesideSurvivor(world: FoundingWorld): Promise<void> {
 }
 
 /** The node that a group grew from loses its disk, and starts with its original settings. */
-async function foundAloneAgain(world: FoundingWorld): Promise<void> {
+async function foundAloneAgain(world: BootstrapWorld): Promise<void> {
   const first = world.node(1);
   const others = world.nodes([2, 3]);
   await world.found([1]);
@@ -94,7 +94,7 @@ async function foundAloneAgain(world: FoundingWorld): Promise<void> {
   await meet(world, [first], others);
 }
 
-async function addForeignMember(world: FoundingWorld): Promise<void> {
+async function addForeignMember(world: BootstrapWorld): Promise<void> {
   const [adding, other] = world.random.pick([
     [[1], [4]],
     [[1, 2, 3], [4]],
@@ -110,7 +110,7 @@ async function addForeignMember(world: FoundingWorld): Promise<void> {
   await meet(world, [world.node(4)], world.nodes([...adding, ...other.slice(1)]));
 }
 
-async function addToSmallerGroup(world: FoundingWorld): Promise<void> {
+async function addToSmallerGroup(world: BootstrapWorld): Promise<void> {
   await world.found([1, 2, 3]);
   await world.found([4]);
   world.mayStop = new Set();
@@ -119,7 +119,7 @@ async function addToSmallerGroup(world: FoundingWorld): Promise<void> {
 }
 
 /** Nodes are upgraded and rolled back at random. Once all are upgraded, they share an ID. */
-async function mixReleases(world: FoundingWorld): Promise<void> {
+async function mixReleases(world: BootstrapWorld): Promise<void> {
   const nodes = world.nodes([1, 2, 3]);
   world.onRestart = (node) => {
     node.isEarlierRelease = world.random.isChance(40);
@@ -139,7 +139,7 @@ async function mixReleases(world: FoundingWorld): Promise<void> {
   );
 }
 
-async function empty(world: FoundingWorld, nodes: readonly FoundingNode[]): Promise<void> {
+async function empty(world: BootstrapWorld, nodes: readonly BootstrapNode[]): Promise<void> {
   for (const node of nodes) {
     node.crash(false);
     node.disk = node.emptyDisk();
@@ -150,9 +150,9 @@ async function empty(world: FoundingWorld, nodes: readonly FoundingNode[]): Prom
 
 /** Brings both sides together on a bad network. The strays must stop, and the others continue. */
 async function meet(
-  world: FoundingWorld,
-  strays: readonly FoundingNode[],
-  others: readonly FoundingNode[],
+  world: BootstrapWorld,
+  strays: readonly BootstrapNode[],
+  others: readonly BootstrapNode[],
 ): Promise<void> {
   const { network } = world.base;
   world.mayStop = new Set(strays);

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../model/logger.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
-import { foundAlone, foundingMap } from "./membership.js";
+import { bootstrapMap, foundAlone } from "./membership.js";
 
 const nodeOf = (id: string) => {
   return { id, joinToken: id, zone: "", weight: 1, grpcAddr: `${id}:1`, raftAddr: `${id}:2` };
@@ -14,7 +14,7 @@ test.each([
   const shape = { shards: "auto", replicationFactor: 3, virtualNodes: 4 };
   const greeting = { peer: nodeOf("b"), answer: { joinToken: "b", featureLevel }, problem: "" };
   const deps = { self: nodeOf("a"), shape, random: { nextInt: () => 0 }, logger: silentLogger };
-  const map = foundingMap([greeting as never], deps as never);
+  const map = bootstrapMap([greeting as never], deps as never);
   expect([map.shards.length, map.isAutoSplit]).toEqual([count, isAutoSplit]);
 });
 
@@ -31,7 +31,7 @@ test.each([
     formerCaller: async () => undefined,
   };
   await foundAlone(deps as never);
-  foundingMap([], deps as never);
+  bootstrapMap([], deps as never);
   expect(warn.mock.calls.filter(([, text]) => text.includes("locate()"))).toHaveLength(count);
 });
 
@@ -51,7 +51,7 @@ test.each([
     }));
     const shape = { shards: 16, replicationFactor: 3, virtualNodes: 4 };
     const deps = { self, shape, random: { nextInt: () => 0 }, logger: silentLogger };
-    const { featureLevel, shards, nodes } = foundingMap(greetings as never, deps as never);
+    const { featureLevel, shards, nodes } = bootstrapMap(greetings as never, deps as never);
     const hosts = shards.map(
       ({ replicas }) => new Set(replicas.map((one) => nodes[one - 1]?.id[0])),
     );

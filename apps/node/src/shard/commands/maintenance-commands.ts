@@ -160,7 +160,7 @@ const RAISE_REVISION = storeCommand({
   },
 });
 
-export const UPKEEP_COMMANDS = {
+export const MAINTENANCE_COMMANDS = {
   expire: EXPIRE,
   "drop-keyspace": DROP_KEYSPACE,
   "open-session": OPEN_SESSION,
@@ -173,7 +173,7 @@ export const UPKEEP_COMMANDS = {
   "restore-fence": RESTORE_FENCE,
 };
 
-export type ShardUpkeep = BodyIn<typeof UPKEEP_COMMANDS>;
+export type ShardMaintenance = BodyIn<typeof MAINTENANCE_COMMANDS>;
 
 /** Removes expired keys in the order of their expiry. @returns whether there are more */
 function expireKeys(db: StoreReader, state: ShardState): boolean {

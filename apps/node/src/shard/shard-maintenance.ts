@@ -6,9 +6,9 @@
 import type { Clock } from "@titan/platform";
 import { BackgroundLoop } from "../model/waiting.js";
 import { decodeResult, encodeCommand } from "./commands/command-codec.js";
-import type { ShardUpkeep } from "./commands/upkeep-commands.js";
+import type { ShardMaintenance } from "./commands/maintenance-commands.js";
 
-interface UpkeepDeps {
+interface MaintenanceDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;
   readonly now: () => number;
   readonly isLeader: () => boolean;
@@ -32,13 +32,13 @@ const RETRY_MS = 1_000;
 /** The minimum time between polls. What falls due within it goes into one command. */
 const MIN_POLL_MS = 20;
 
-export class ShardUpkeeper {
-  readonly #deps: UpkeepDeps;
+export class ShardMaintainer {
+  readonly #deps: MaintenanceDeps;
   readonly #loop: BackgroundLoop<number>;
   /** The next poll finds whatever is due by this monotonic time. */
   #coveredMs = Infinity;
 
-  constructor(deps: UpkeepDeps) {
+  constructor(deps: MaintenanceDeps) {
     this.#deps = deps;
     const poll = () => this.#poll();
     this.#loop = new BackgroundLoop(deps.clock, poll, (minMs) => this.#planPoll(minMs));
@@ -67,13 +67,13 @@ export class ShardUpkeeper {
   /** @param minMs the least time until the next poll, whatever is due @returns that poll's delay */
   #planPoll(minMs = MIN_POLL_MS): number | undefined {
     if (this.#loop.isStopped) return undefined;
-    const patienceMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
+    const maxWaitMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
     const leftMs = Math.max(minMs, this.#dueMs() - this.#deps.now());
     const nowMs = this.#deps.clock.monotonicMs();
     // The next multiple of POLL_MS after `minMs`, since a timer may fire just before a multiple.
     const commonMs = POLL_MS - ((nowMs + minMs) % POLL_MS) + minMs;
-    const delayMs = Math.min(commonMs, leftMs + patienceMs);
-    this.#coveredMs = nowMs + delayMs - patienceMs;
+    const delayMs = Math.min(commonMs, leftMs + maxWaitMs);
+    this.#coveredMs = nowMs + delayMs - maxWaitMs;
     return delayMs;
   }
 
@@ -100,7 +100,7 @@ export class ShardUpkeeper {
     return keyspace === undefined ? isTrimDue : this.#propose({ type: "drop-keyspace", keyspace });
   }
 
-  async #propose(body: ShardUpkeep | { readonly type: "trim" }): Promise<boolean> {
+  async #propose(body: ShardMaintenance | { readonly type: "trim" }): Promise<boolean> {
     const command = encodeCommand({ body, atMs: 0, writeId: undefined });
     const result = decodeResult(await this.#deps.propose(command));
     return result.type === "drop-keyspace" || (result.type === "expire" && result.isMore);

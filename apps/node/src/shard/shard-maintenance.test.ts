@@ -1,6 +1,6 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { ShardUpkeeper } from "./shard-upkeep.js";
+import { ShardMaintainer } from "./shard-maintenance.js";
 
 test.each([0, 1])(
   "idle shards look at the same moments, with timers %d ms early",
@@ -23,9 +23,9 @@ test.each([0, 1])(
         behindMs = 0;
       }
     };
-    const upkeepers = [];
+    const maintainers = [];
     for (let shard = 0; shard < 4; shard++) {
-      const upkeeper = new ShardUpkeeper({
+      const maintainer = new ShardMaintainer({
         clock,
         now: () => clock.wallMs(),
         isLeader: () => true,
@@ -36,12 +36,12 @@ test.each([0, 1])(
         },
         propose: () => Promise.reject(new Error("nothing is due")),
       });
-      upkeepers.push(upkeeper);
+      maintainers.push(maintainer);
       await pass(700);
     }
     looks.length = 0;
     await pass(15_000);
-    for (const upkeeper of upkeepers) upkeeper.stop();
+    for (const maintainer of maintainers) maintainer.stop();
     expect(looks).toHaveLength(4 * 3);
     expect(new Set(looks).size).toBe(3);
   },

@@ -10,17 +10,17 @@ test("a key expires at all replicas at the same place of the log, told as a chan
   await world.run(400);
   for (const replica of replicas) expect(await world.get(replica, "a")).toBe("1");
   await world.run(1500);
-  const told = new Set<string>();
+  const reported = new Set<string>();
   for (const replica of replicas) {
     expect(await world.get(replica, "a")).toBeUndefined();
     expect(await world.get(replica, "b")).toBe("2");
     const history = await world.settled(replica.changes(revision + 1, 0, LIMITS));
     if (history.type !== "changes") throw new Error("not compacted");
     expect(history.changes.map(({ kind }) => kind)).toEqual(["expire"]);
-    told.add(JSON.stringify(history.changes));
+    reported.add(JSON.stringify(history.changes));
     expect(replica.status().keys).toBe(1);
   }
-  expect(told.size).toBe(1);
+  expect(reported.size).toBe(1);
 });
 
 test("more keys than one command removes expire one after the other", async () => {

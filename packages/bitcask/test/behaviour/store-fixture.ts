@@ -12,7 +12,7 @@ import {
 
 export const DIRECTORY = "/data/store";
 
-export class Bench {
+export class StoreFixture {
   readonly clock = new ManualClock();
   readonly machine = new FakeMachine();
   fileSystem: MemoryFileSystem;

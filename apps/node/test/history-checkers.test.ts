@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import {
   type Append,
-  judgeMirror,
-  judgeQueue,
-  judgeUpdates,
+  checkMirror,
+  checkQueue,
+  checkUpdates,
   type MirrorHistory,
   type QueueHistory,
   type Take,
-} from "./histories/judges.js";
+} from "./histories/checkers.js";
 
 test.each([
   [[1], []],
@@ -22,7 +22,7 @@ test.each([
     { id: 2, outcome: "unknown" },
     { id: 3, outcome: "not-applied" },
   ];
-  expect(judgeUpdates(appends, stored)).toEqual(findings);
+  expect(checkUpdates(appends, stored)).toEqual(findings);
 });
 
 function take(startMs: number, ...keys: string[]): Take {
@@ -56,11 +56,11 @@ test.each<[string[], QueueHistory, Take[]]>([
   [["b was never put"], ONE_JOB, [take(0, "a"), take(0, "b")]],
   [["a take exceeded its limit of 1"], TWO_JOBS, [take(0, "a", "b")]],
 ])("queue history %# is judged %j", (findings, history, takes) => {
-  expect(judgeQueue({ ...history, takes }, [])).toEqual(findings);
+  expect(checkQueue({ ...history, takes }, [])).toEqual(findings);
 });
 
 test("a job that stays in a drained queue is found", () => {
-  expect(judgeQueue(ONE_JOB, ["a"])).toEqual(["a is stored but cannot be taken"]);
+  expect(checkQueue(ONE_JOB, ["a"])).toEqual(["a is stored but cannot be taken"]);
 });
 
 const STORED = new Map([["a", "1"]]);
@@ -75,5 +75,5 @@ test.each<[string[], Partial<MirrorHistory>]>([
   [["sync() missed an acknowledged write"], { reads: [{ acknowledged: 2, length: 1 }] }],
   [["it went back in time"], { reads: [2, 1].map((length) => ({ acknowledged: 0, length })) }],
 ])("mirror history %# is judged %j", (findings, history) => {
-  expect(judgeMirror({ ...holding(STORED), reads: [], ...history }, STORED)).toEqual(findings);
+  expect(checkMirror({ ...holding(STORED), reads: [], ...history }, STORED)).toEqual(findings);
 });

@@ -4,7 +4,7 @@ import type { RaftGroup } from "../../host/raft-group.js";
 import { SeededRandom } from "../../testing/seeded-random.js";
 import type { Invariant } from "../checker.js";
 import type { SimWorld } from "../sim-world.js";
-import { FoundingNode } from "./founding-node.js";
+import { BootstrapNode } from "./bootstrap-node.js";
 
 const STORM_MS = 900;
 const CALL_TIMEOUT_MS = 300;
@@ -13,18 +13,18 @@ const CALM_MS = 800;
 /** Far more than a run sends. Mixed logs can reject each other's entries without end. */
 const MAX_FRAME_BYTES = 2_000_000;
 
-export class FoundingWorld {
+export class BootstrapWorld {
   readonly base: SimWorld;
   readonly random: SeededRandom;
   /** Nodes that may stop. While it is undefined, no two histories are in contact. */
-  mayStop: ReadonlySet<FoundingNode> | undefined;
+  mayStop: ReadonlySet<BootstrapNode> | undefined;
   /** Both histories began in contact, where emptied disks can stop a member in other ways too. */
   allowsAnyFailure = false;
   /** Bytes that all nodes have received. */
   frameBytes = 0;
   /** Called before a node starts again during a storm. */
-  onRestart: (node: FoundingNode) => void = () => undefined;
-  readonly #nodes = new Map<number, FoundingNode>();
+  onRestart: (node: BootstrapNode) => void = () => undefined;
+  readonly #nodes = new Map<number, BootstrapNode>();
   /** For each command, the one that was applied before it. */
   readonly #predecessors = new Map<number, number>();
   /** The first command of the state on each disk that has been calm. */
@@ -42,12 +42,12 @@ export class FoundingWorld {
     this.base.trace.log(() => line);
   }
 
-  nodes(ids: readonly number[]): FoundingNode[] {
+  nodes(ids: readonly number[]): BootstrapNode[] {
     return ids.map((id) => this.node(id));
   }
 
-  node(id: number): FoundingNode {
-    const node = this.#nodes.get(id) ?? new FoundingNode(this, id);
+  node(id: number): BootstrapNode {
+    const node = this.#nodes.get(id) ?? new BootstrapNode(this, id);
     this.#nodes.set(id, node);
     return node;
   }
@@ -64,7 +64,7 @@ export class FoundingWorld {
   }
 
   /** Frames are lost, nodes crash, and most new leaders are cut off or crash at once. */
-  async storm(nodes: readonly FoundingNode[]): Promise<void> {
+  async storm(nodes: readonly BootstrapNode[]): Promise<void> {
     const { loop, network } = this.base;
     const { random } = this;
     this.#stormEndMs = loop.nowMs + STORM_MS;
@@ -93,7 +93,7 @@ export class FoundingWorld {
   }
 
   /** All of `nodes` must apply a command that is yet to be proposed. */
-  async expectWorking(nodes: readonly FoundingNode[]): Promise<void> {
+  async expectWorking(nodes: readonly BootstrapNode[]): Promise<void> {
     const before = this.#commands;
     const what = `nodes ${nodes.map(({ id }) => id).join(", ")} apply a command`;
     await this.expect("liveness", what, () =>
@@ -107,7 +107,7 @@ export class FoundingWorld {
 
   /** Has the leader among `members` add a node. */
   async add(
-    members: readonly FoundingNode[],
+    members: readonly BootstrapNode[],
     node: number,
     as: "voter" | "learner",
   ): Promise<void> {
@@ -128,7 +128,7 @@ export class FoundingWorld {
 
   // ── what nodes report ────────────────────────────────────────────────────
 
-  onElected(node: FoundingNode): void {
+  onElected(node: BootstrapNode): void {
     const { loop, network } = this.base;
     const { random } = this;
     this.log(`node ${node.id} leads`);
@@ -144,7 +144,7 @@ export class FoundingWorld {
     }
   }
 
-  onApply(node: FoundingNode, command: number, before: number): void {
+  onApply(node: BootstrapNode, command: number, before: number): void {
     const elsewhere = this.#predecessors.get(command) ?? before;
     this.#predecessors.set(command, elsewhere);
     if (elsewhere === before) return;
@@ -152,7 +152,7 @@ export class FoundingWorld {
     this.base.checker.report("state-machine-safety", message);
   }
 
-  onAlarm(node: FoundingNode, from: number): void {
+  onAlarm(node: BootstrapNode, from: number): void {
     if (this.mayStop !== undefined) return;
     this.base.checker.report(
       "no-failure",
@@ -160,7 +160,7 @@ export class FoundingWorld {
     );
   }
 
-  onFailed(node: FoundingNode, reason: string): void {
+  onFailed(node: BootstrapNode, reason: string): void {
     const message = `node ${node.id} has stopped: ${reason}`;
     this.log(message);
     if (this.allowsAnyFailure) return;
@@ -181,7 +181,7 @@ export class FoundingWorld {
     }
   }
 
-  #restart(node: FoundingNode): void {
+  #restart(node: BootstrapNode): void {
     const { loop } = this.base;
     const leftMs = Math.floor(this.#stormEndMs - loop.nowMs);
     if (leftMs < 1 || !node.isRunning) return;
@@ -204,7 +204,7 @@ export class FoundingWorld {
     });
   }
 
-  #asLeader(node: FoundingNode, call: (group: RaftGroup) => Promise<unknown>): void {
+  #asLeader(node: BootstrapNode, call: (group: RaftGroup) => Promise<unknown>): void {
     const { group } = node;
     if (group?.role !== "leader") return;
     // Only what the members apply is checked, not what callers are told.

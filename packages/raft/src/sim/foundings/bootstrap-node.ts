@@ -10,8 +10,8 @@ import { RaftWal } from "../../wal/raft-wal.js";
 import { BaseNode } from "../base-node.js";
 import { LOG_DIRECTORY } from "../sim-disk.js";
 import { SimTransport } from "../sim-transport.js";
+import type { BootstrapWorld } from "./bootstrap-world.js";
 import { logWithoutHistory, transportWithoutHistory } from "./earlier-release.js";
-import type { FoundingWorld } from "./founding-world.js";
 
 const GROUP = 1;
 
@@ -47,7 +47,7 @@ class Chain implements InMemoryStateMachine {
   }
 }
 
-export class FoundingNode extends BaseNode {
+export class BootstrapNode extends BaseNode {
   /** Both take effect at the next start. */
   founders: readonly number[] | undefined;
   isEarlierRelease = false;
@@ -55,10 +55,10 @@ export class FoundingNode extends BaseNode {
   chain: Chain | undefined;
   /** The code with which the group has stopped in this process. */
   failure: string | undefined;
-  readonly #foundings: FoundingWorld;
+  readonly #foundings: BootstrapWorld;
   #log: RaftWal | undefined;
 
-  constructor(world: FoundingWorld, id: number) {
+  constructor(world: BootstrapWorld, id: number) {
     super(world.base, id);
     this.#foundings = world;
   }

@@ -39,7 +39,7 @@ export interface MirrorHistory {
 /** Shards count whole milliseconds, each node on a clock of its own. */
 const CLOCK_ERROR_MS = 10;
 
-export function judgeUpdates(appends: readonly Append[], stored: readonly number[]): string[] {
+export function checkUpdates(appends: readonly Append[], stored: readonly number[]): string[] {
   const ledger = new Ledger();
   for (const { id, outcome } of appends) ledger.add(`update ${id}`, outcome);
   const violations = [...ledger.violations(stored.map((id) => `update ${id}`))];
@@ -54,18 +54,18 @@ export function judgeUpdates(appends: readonly Append[], stored: readonly number
 }
 
 /** @param left the keys that are still stored after the queue was drained */
-export function judgeQueue(history: QueueHistory, left: readonly string[]): string[] {
+export function checkQueue(history: QueueHistory, left: readonly string[]): string[] {
   const takesByKey = new Map<string, Take[]>();
   const findings = left.map((key) => `${key} is stored but cannot be taken`);
   for (const take of history.takes) {
     if (take.keys.length > take.limit) findings.push(`a take exceeded its limit of ${take.limit}`);
     for (const key of take.keys) takesByKey.set(key, [...(takesByKey.get(key) ?? []), take]);
   }
-  for (const [key, takes] of takesByKey) findings.push(...judgeTakesOf(key, takes, history));
-  return [...findings, ...judgeLosses(history, left)];
+  for (const [key, takes] of takesByKey) findings.push(...checkTakesOf(key, takes, history));
+  return [...findings, ...checkLosses(history, left)];
 }
 
-function judgeTakesOf(key: string, takes: readonly Take[], history: QueueHistory): string[] {
+function checkTakesOf(key: string, takes: readonly Take[], history: QueueHistory): string[] {
   const { holdMs = Number.POSITIVE_INFINITY, puts, deletes } = history;
   const findings: string[] = [];
   if ((puts.get(key) ?? "not-applied") === "not-applied") findings.push(`${key} was never put`);
@@ -84,7 +84,7 @@ function judgeTakesOf(key: string, takes: readonly Take[], history: QueueHistory
 }
 
 /** A held key goes only by a delete. A removing take without an answer may lose `limit` keys. */
-function judgeLosses(history: QueueHistory, left: readonly string[]): string[] {
+function checkLosses(history: QueueHistory, left: readonly string[]): string[] {
   const { holdMs, puts, takes, deletes } = history;
   const isHeld = holdMs !== undefined;
   const taken = new Set(takes.flatMap(({ keys }) => keys));
@@ -97,7 +97,7 @@ function judgeLosses(history: QueueHistory, left: readonly string[]): string[] {
   return lost.length > excused ? [`lost: ${lost.join(", ")} (${excused} may be)`] : [];
 }
 
-export function judgeMirror(history: MirrorHistory, stored: ReadonlyMap<string, string>): string[] {
+export function checkMirror(history: MirrorHistory, stored: ReadonlyMap<string, string>): string[] {
   const { contents, heard, reads } = history;
   const findings: string[] = [];
   for (const key of new Set([...stored.keys(), ...contents.keys(), ...heard.keys()])) {

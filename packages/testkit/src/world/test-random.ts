@@ -3,7 +3,7 @@ import { SeededRandom } from "@titan/bitcask/testing";
 const STEPS = 0x4000_0000;
 
 /** Random choices from a seed. Only exact arithmetic is used, so all versions of Node agree. */
-export class Dice extends SeededRandom {
+export class TestRandom extends SeededRandom {
   /** A number in `[min, max)`. */
   between(min: number, max: number): number {
     return min + ((max - min) * this.nextInt(STEPS)) / STEPS;
@@ -17,7 +17,7 @@ export class Dice extends SeededRandom {
     return items[this.nextInt(items.length)] as Item;
   }
 
-  override fork(): Dice {
-    return new Dice(this.nextInt(STEPS));
+  override fork(): TestRandom {
+    return new TestRandom(this.nextInt(STEPS));
   }
 }

@@ -17,7 +17,7 @@ import type { WriteCall } from "./replication.js";
 import type { ShardRequests } from "./shard-requests.js";
 import { BACKGROUND } from "./transactions/finisher.js";
 
-interface UpkeepDeps extends ReplanDeps {
+interface MaintenanceDeps extends ReplanDeps {
   readonly features: FeatureGate;
   readonly requests: ShardRequests;
 }
@@ -30,13 +30,13 @@ const HOME_MS = 250;
 const RETRY_MS = 500;
 const MAX_RENEWING = 256;
 
-export class SessionUpkeep {
-  readonly #deps: UpkeepDeps;
+export class SessionMaintenance {
+  readonly #deps: MaintenanceDeps;
   /** From when on a write renews its session. One that is not listed is renewed at once. */
   readonly #dueMs = new Map<string, number>();
   #renewing = 0;
 
-  constructor(deps: UpkeepDeps) {
+  constructor(deps: MaintenanceDeps) {
     this.#deps = deps;
   }
 
