@@ -12,6 +12,7 @@ import {
   type RangePage,
   type RangeRead,
 } from "./backend.js";
+import { hasValue } from "./text-entry.js";
 
 /** Pages grow, because many loops end after a few entries. */
 const FIRST_PAGE = 32;
@@ -36,7 +37,7 @@ export class RangeReader<Read extends KeyRead> {
   #at = 0;
   #pageSize: number;
   #left: number;
-  #reached: Uint8Array | "end" | undefined;
+  #reached: KeyRead | "end" | undefined;
   /** The entry that `advance` has found, or `undefined` at the end. */
   current: KeyRead | undefined;
 
@@ -55,9 +56,9 @@ export class RangeReader<Read extends KeyRead> {
     while (this.#left > 0 && this.current === undefined) {
       if (this.#at === this.#page.entries.length && this.#page.hasMore) return false;
       const entry = this.#take();
-      this.#reached = entry?.key ?? "end";
+      this.#reached = entry ?? "end";
       if (entry === undefined) break;
-      if (entry.value === undefined) continue;
+      if (!hasValue(entry)) continue;
       this.#left -= 1;
       this.current = entry;
     }
@@ -71,7 +72,8 @@ export class RangeReader<Read extends KeyRead> {
     const { from, to, reverse } = this.#range;
     const entries = reverse ? this.#seen.toReversed() : this.#seen.slice();
     if (reached === "end") return { from, to, entries };
-    return reverse ? { from: reached, to, entries } : { from, to: keyAfter(reached), entries };
+    const { key } = reached;
+    return reverse ? { from: key, to, entries } : { from, to: keyAfter(key), entries };
   }
 
   #take(): KeyRead | undefined {

@@ -30,6 +30,8 @@ export interface ByteBackend {
   readonly identity: object;
   /** See `Origin.handle`. */
   readonly handle?: object;
+  /** Whether the whole index is in the memory of this process, so that no lookup blocks for long. */
+  readonly hasLocalSnapshots?: boolean;
   readonly options: ResolvedOptions;
   /** Runs `call` at once, unless the store refuses it. An exception becomes a rejection. */
   admit<T>(call: () => Promise<T>, access?: "read"): Promise<T>;

@@ -234,8 +234,8 @@ export function scopeOf(kind: CohortKind, records: readonly QueuedRecord[]): Sco
 
 export function sizeOf(records: readonly QueuedRecord[]): WriteSize {
   const size = { bytes: 0, keys: 0, keyBytes: 0 };
-  for (const { key, value } of records) {
-    const keyBytes = mostBytes(key);
+  for (const { key, value, hasAsciiKey } of records) {
+    const keyBytes = hasAsciiKey ? key.length : mostBytes(key);
     size.bytes += mostRecordBytes(keyBytes, value);
     if (value === undefined) continue;
     size.keys += 1;

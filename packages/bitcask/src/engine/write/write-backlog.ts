@@ -231,6 +231,8 @@ export interface QueuedRecord {
   readonly key: Uint8Array | string;
   readonly value: Uint8Array | string | undefined;
   readonly expiresAt: number;
+  /** Set for a string key that is known to take one byte for each character. */
+  readonly hasAsciiKey?: boolean;
 }
 
 /**

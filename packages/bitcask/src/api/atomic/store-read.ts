@@ -1,0 +1,33 @@
+/** What a transaction remembers of a key that it has read, so that its commit can validate it. */
+
+import { type KeyRead, TextEntry } from "@titan/kv-common";
+import type { Version } from "./latest-state.js";
+
+export interface StoreRead extends KeyRead {
+  /** Set if it was at hand. */
+  readonly keyText: string | undefined;
+  readonly expiresAt: number;
+  readonly identity?: unknown;
+  /** How many groups had been applied at the time of the read, or -1 if that says nothing. */
+  readonly groupCount: number;
+}
+
+/** A key that was absent from the index, or whose stored value is text and does not expire. */
+export class TextRead extends TextEntry implements StoreRead {
+  readonly expiresAt = 0;
+  /** The sequence number of the stored version. */
+  readonly identity: number | undefined;
+  readonly groupCount: number;
+
+  constructor(key: string, text: string | undefined, groupCount: number, identity?: number) {
+    super(key, text);
+    this.identity = identity;
+    this.groupCount = groupCount;
+  }
+}
+
+export function isUnchanged(read: StoreRead, now: Version | undefined): boolean {
+  if (now === undefined) return read.value === undefined;
+  if (read.value === undefined || read.expiresAt !== now.expiresAt) return false;
+  return read.identity === now.identity || Buffer.compare(read.value, now.read()) === 0;
+}
