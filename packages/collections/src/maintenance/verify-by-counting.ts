@@ -1,0 +1,84 @@
+/**
+ * Proves in one scan of a snapshot that a collection has no problem.
+ *
+ * Suppose that 100 records should have 300 entries. If each of those exists, and the snapshot holds
+ * 300 entries in all, then none is stale. So a record is read once, and not again for each of its
+ * entries. Anything unexpected is left to the sweep in `verify.ts`, which explains it.
+ */
+import { type CallOptions, hasLocalSnapshots, type LocalSnapshot } from "@titan/kv-common";
+import { SEPARATOR } from "../format/key-values.js";
+import type { CheckReport } from "../model/api.js";
+import { LARGEST_STEP, READ_BYTES } from "../records/context/bounded-reads.js";
+import { type Context, nextTurn } from "../records/context/context.js";
+import { inOwnLine } from "../records/context/scopes.js";
+import type { Entry } from "../records/writes/changes.js";
+import { inspectRecords } from "./checks.js";
+
+type Counts = Pick<CheckReport, "records" | "entries">;
+
+/** @returns undefined if the store has no local snapshots, or the collection may have a problem */
+export async function verifyByCounting(
+  context: Context,
+  options: CallOptions,
+): Promise<Counts | undefined> {
+  const { store, layout } = context;
+  if (!hasLocalSnapshots(store)) return undefined;
+  let snapshot: LocalSnapshot | undefined;
+  try {
+    // Unlike a snapshot, a transaction waits for the writes that were called before it.
+    const readOnly = inOwnLine(layout, { ...options, readOnly: true, independent: true });
+    await store.transaction(() => undefined, readOnly);
+    snapshot = store.snapshot();
+    return await count(context, snapshot, options);
+  } catch {
+    // The sweep needs no lasting snapshot. It meets any other failure again, and reports it.
+    return undefined;
+  } finally {
+    snapshot?.release();
+  }
+}
+
+async function count(
+  context: Context,
+  snapshot: LocalSnapshot,
+  options: CallOptions,
+): Promise<Counts | undefined> {
+  const { layout, definitions } = context;
+  const { stored, indexes } = definitions.parse(snapshot.getSync(layout.definitionKey));
+  if (stored.dropped.length > 0 || stored.indexes.some(({ state }) => state !== "ready"))
+    return undefined;
+  const entryStart = layout.entryPrefix + SEPARATOR;
+  const recordStart = layout.recordPrefix + SEPARATOR;
+  const uniqueStarts = indexes
+    .filter((index) => index.stored.unique)
+    .map(({ prefix }) => prefix + SEPARATOR);
+  // The value of an entry is checked in the scan if its key ends with the ID, and else here.
+  const exists = ({ key, id, index }: Entry): boolean =>
+    index.stored.unique ? snapshot.getSync(key) === id : snapshot.hasSync(key);
+  const check = { context, mode: "verify" } as const;
+  const counts = { records: 0, entries: 0 };
+  let expectedEntries = 0;
+  let sinceTurn = { keys: 0, bytes: 0 };
+  for await (const { key, value, ttlMs } of snapshot.entries({
+    ...options,
+    prefix: layout.name + SEPARATOR,
+  })) {
+    if (ttlMs !== undefined) return undefined;
+    if (key.startsWith(entryStart)) {
+      const endsWithValue = key.slice(key.lastIndexOf(SEPARATOR)) === value;
+      if (!endsWithValue && !uniqueStarts.some((start) => key.startsWith(start))) return undefined;
+      counts.entries += 1;
+    } else if (key.startsWith(recordStart)) {
+      const { problems, expected, outdated } = inspectRecords(check, indexes, [key], [value]);
+      if (problems.length > 0 || outdated.length > 0 || !expected.every(exists)) return undefined;
+      counts.records += 1;
+      expectedEntries += expected.length;
+    }
+    sinceTurn.keys += 1;
+    sinceTurn.bytes += value.length;
+    if (sinceTurn.keys < LARGEST_STEP && sinceTurn.bytes < READ_BYTES) continue;
+    sinceTurn = { keys: 0, bytes: 0 };
+    await nextTurn();
+  }
+  return counts.entries === expectedEntries ? counts : undefined;
+}

@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { openCollection } from "../src/index.js";
+import { CITY_ENTRY, CODE_ENTRY, openShop, orderOf, SHOP } from "./embedded-shop.js";
+import { openStore } from "./open-store.js";
+
+const INCONSISTENT = { code: "COLLECTION_INCONSISTENT" };
+const CITY = { prefix: ["c1"] } as const;
+
+test("a page reads the definition and its records, but not the values of its entries", async () => {
+  const { orders, reads } = await openShop(100);
+  const before = reads();
+  expect((await orders.by.city.list(CITY)).items).toHaveLength(10);
+  expect(reads() - before).toBe(11);
+});
+
+test("an entry with a wrong ID of the same length leads to its record, and verify reports it", async () => {
+  const { db, orders } = await openShop(5);
+  await db.put(CITY_ENTRY, "#n:a2");
+  expect((await orders.by.city.list(CITY)).items).toEqual([orderOf(1)]);
+  expect((await orders.verify()).problems).toContainEqual(
+    expect.objectContaining({ type: "stale-entry", storedKey: CITY_ENTRY }),
+  );
+});
+
+test("a wrong ID of another length, or in a unique index, fails the page", async () => {
+  const { db, orders } = await openShop(5);
+  await db.put(CITY_ENTRY, "#n:b22");
+  await db.put(CODE_ENTRY, "#n:a2");
+  await expect(orders.by.city.list(CITY)).rejects.toMatchObject(INCONSISTENT);
+  await expect(orders.by.code.list()).rejects.toMatchObject(INCONSISTENT);
+});
+
+test("a client ignores the hint, and reads the value of each entry", async () => {
+  const { db } = await openStore("test server");
+  const orders = await openCollection(db, "orders", SHOP);
+  await orders.put(orderOf(1));
+  expect((await orders.by.city.list(CITY)).items).toEqual([orderOf(1)]);
+  await db.put(CITY_ENTRY, "#n:a2");
+  await expect(orders.by.city.list(CITY)).rejects.toMatchObject(INCONSISTENT);
+});
+
+test.each([1, 16, 256])(
+  "%i busy readers let the event loop turn every 256 pages",
+  async (readers) => {
+    const { orders } = await openShop(5);
+    let [pages, pagesAtTurn, longest] = [0, 0, 0];
+    let timer = setImmediate(function onTurn() {
+      pagesAtTurn = pages;
+      timer = setImmediate(onTurn);
+    });
+    const read = async () => {
+      while (pages < 1500) {
+        await orders.by.city.list(CITY);
+        pages += 1;
+        longest = Math.max(longest, pages - pagesAtTurn);
+      }
+    };
+    await Promise.all(Array.from({ length: readers }, read)).finally(() => clearImmediate(timer));
+    // Each reader may also finish the page that has waited for the turn.
+    expect(longest).toBeLessThanOrEqual(256 + readers);
+  },
+);

@@ -1,0 +1,114 @@
+import { expect, test, vi } from "vitest";
+import { openCollection } from "../src/index.js";
+import { CITY_ENTRY, CODE_ENTRY, openShop, orderOf, RECORD, SHOP } from "./embedded-shop.js";
+
+type Db = Awaited<ReturnType<typeof openShop>>["db"];
+type Snapshot = ReturnType<Db["snapshot"]>;
+
+const STALE_ENTRY = "orders#i#city.1#s:c9#n:a1";
+const clean = (records: number) => ({
+  records,
+  entries: 2 * records,
+  repaired: 0,
+  problemCount: 0,
+  problems: [],
+});
+
+/** Runs `action` when the scan of the next snapshot reaches its first record. */
+function duringScan(db: Db, action: (snapshot: Snapshot) => unknown) {
+  using sample = db.snapshot();
+  const lookups = vi.spyOn(Object.getPrototypeOf(sample) as Snapshot, "hasSync");
+  lookups.mockImplementationOnce(function (this: Snapshot, key) {
+    action(this);
+    return this.hasSync(key);
+  });
+  return { snapshot: () => lookups.mock.contexts[0] as Snapshot };
+}
+
+test("each record of a consistent collection is read once", async () => {
+  const { orders, reads } = await openShop(300);
+  const before = reads();
+  expect(await orders.verify()).toEqual(clean(300));
+  // These are the record, its two entries, and its unique entry once more.
+  expect(reads() - before).toBeLessThan(4 * 300 + 10);
+});
+
+test.each<[string, (db: Db) => Promise<unknown>]>([
+  ["a missing entry", (db) => db.delete(CITY_ENTRY)],
+  ["a stale entry", (db) => db.put(STALE_ENTRY, "#n:a1")],
+  [
+    "one missing and one stale entry",
+    (db) => Promise.all([db.delete(CITY_ENTRY), db.put(STALE_ENTRY, "#n:a1")]),
+  ],
+  ["an entry of an unknown index", (db) => db.put("orders#i#gone.9#s:a#n:a1", "#n:a1")],
+  ["a wrong ID", (db) => db.put(CITY_ENTRY, "#n:a2")],
+  ["a wrong ID in a unique index", (db) => db.put(CODE_ENTRY, "#n:a2")],
+  ["a duplicate", (db) => db.put(RECORD, '{"id":1,"city":"c1","code":"x2"}')],
+  ["a wrong primary key", (db) => db.put(RECORD, '{"id":2,"city":"c1","code":"x1"}')],
+  ["an infinite number", (db) => db.put(RECORD, '{"id":1,"city":"c1","code":"x1","n":[1e999]}')],
+  ["a missing record", (db) => db.delete(RECORD)],
+  ["invalid UTF-8", (db) => db.raw.put(RECORD, Uint8Array.of(0xff))],
+  ["a TTL", (db) => db.put(CITY_ENTRY, "#n:a1", { ttlMs: 1e9 })],
+])("%s gets the same report as from the sweep of a disk index", async (_, damage) => {
+  const reports = [];
+  for (const index of ["memory", "disk"] as const) {
+    const { db, orders } = await openShop(5, { index });
+    await damage(db);
+    reports.push(await orders.verify());
+  }
+  expect(reports[0]?.problemCount).toBeGreaterThan(0);
+  expect(reports[0]).toEqual(reports[1]);
+});
+
+test("it sees a write that was called before it, but not awaited", async () => {
+  const { db, orders } = await openShop(5);
+  // A batch of this size is written in the thread pool.
+  void db.batch([
+    { type: "delete", key: CITY_ENTRY },
+    { type: "put", key: "large", value: "x".repeat(200_000) },
+  ]);
+  expect((await orders.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
+});
+
+test("a disk index takes no lasting snapshot", async () => {
+  const { db, orders } = await openShop(5, { index: "disk" });
+  const scan = duringScan(db, () => undefined);
+  expect(await orders.verify()).toEqual(clean(5));
+  expect(scan.snapshot()).toBeUndefined();
+});
+
+test("writes during the scan cause no report, and the snapshot is released", async () => {
+  const { db, orders } = await openShop(600);
+  let wasScanning: Promise<boolean> | undefined;
+  const scan = duringScan(db, (snapshot) => {
+    const writes = [orders.delete(599), orders.put({ ...orderOf(598), city: "new" })];
+    wasScanning = Promise.all(writes).then(() => snapshot.isOpen);
+  });
+  expect(await orders.verify()).toEqual(clean(600));
+  expect([await wasScanning, scan.snapshot().isOpen]).toEqual([true, false]);
+});
+
+test("the sweep takes over if the snapshot is given up", async () => {
+  const { db, orders } = await openShop(5);
+  const evict = vi.fn((snapshot: Snapshot) => snapshot.release());
+  duringScan(db, evict);
+  expect(await orders.verify()).toEqual(clean(5));
+  expect(evict).toHaveBeenCalled();
+});
+
+test.each(["ABORTED", "CLOSED"])("it can end with %s, and releases the snapshot", async (code) => {
+  const { db, orders } = await openShop(600);
+  const abort = new AbortController();
+  const scan = duringScan(db, () => (code === "ABORTED" ? abort.abort() : db.close()));
+  await expect(orders.verify({ signal: abort.signal })).rejects.toMatchObject({
+    code: `BITCASK_${code}`,
+  });
+  expect(scan.snapshot().isOpen).toBe(false);
+});
+
+test("a record that lacks a migration and its marker is reported", async () => {
+  const { db } = await openShop(5);
+  const orders = await openCollection(db, "orders", { ...SHOP, migrations: [(order) => order] });
+  await db.put(RECORD, JSON.stringify(orderOf(1)));
+  expect((await orders.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
+});
