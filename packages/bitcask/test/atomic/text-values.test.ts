@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { type Codec, deflateCodec } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
-import { Bench, collect } from "../behaviour/bench-store.js";
+import { collect, StoreFixture } from "../behaviour/store-fixture.js";
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const TEXTS = [
@@ -16,9 +16,9 @@ const TEXTS = [
 ];
 
 async function open(options: InternalOptions = {}) {
-  const bench = new Bench();
-  const raw = await bench.open(options);
-  return { clock: bench.clock, raw, db: raw.view({ values: "string" }) };
+  const fixture = new StoreFixture();
+  const raw = await fixture.open(options);
+  return { clock: fixture.clock, raw, db: raw.view({ values: "string" }) };
 }
 
 describe.each<[string, InternalOptions]>([

@@ -3,20 +3,20 @@ import assert from "node:assert/strict";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Keydir } from "../../src/index/memory/keydir.js";
 import { LEAF_RECORDS } from "../../src/index/memory/leaf.js";
-import { Bench, collect } from "./bench-store.js";
+import { collect, StoreFixture } from "./store-fixture.js";
 
 const keyOf = (at: number) => `k${String(at).padStart(4, "0")}`;
 const numbers = (from: number, length: number) => Array.from({ length }, (_, at) => from + at);
 const TEN = { prefix: "k001" };
 
 async function cached(count = 100) {
-  const bench = new Bench();
-  const db = (await bench.open()).view({ values: "json" });
+  const fixture = new StoreFixture();
+  const db = (await fixture.open()).view({ values: "json" });
   await db.putMany(numbers(0, count).map((at) => [keyOf(at), at] as const));
   await db.getMany(numbers(0, count).map(keyOf));
   const cursors = vi.spyOn(Keydir.prototype, "cursor");
   onTestFinished(() => cursors.mockRestore());
-  return { db, cursors, clock: bench.clock };
+  return { db, cursors, clock: fixture.clock };
 }
 
 test.each([false, true])(

@@ -9,7 +9,7 @@ import { type CallOptions, hasLocalSnapshots, type LocalSnapshot } from "@titan/
 import { SEPARATOR } from "../format/key-values.js";
 import type { CheckReport } from "../model/api.js";
 import { LARGEST_STEP, READ_BYTES } from "../records/context/bounded-reads.js";
-import { type Context, nextTurn } from "../records/context/context.js";
+import { type Context, yieldToEventLoop } from "../records/context/context.js";
 import { inOwnLine } from "../records/context/scopes.js";
 import type { Entry } from "../records/writes/changes.js";
 import { inspectRecords } from "./checks.js";
@@ -58,7 +58,7 @@ async function count(
   const check = { context, mode: "verify" } as const;
   const counts = { records: 0, entries: 0 };
   let expectedEntries = 0;
-  let sinceTurn = { keys: 0, bytes: 0 };
+  let sinceYield = { keys: 0, bytes: 0 };
   for await (const { key, value, ttlMs } of snapshot.entries({
     ...options,
     prefix: layout.name + SEPARATOR,
@@ -74,11 +74,11 @@ async function count(
       counts.records += 1;
       expectedEntries += expected.length;
     }
-    sinceTurn.keys += 1;
-    sinceTurn.bytes += value.length;
-    if (sinceTurn.keys < LARGEST_STEP && sinceTurn.bytes < READ_BYTES) continue;
-    sinceTurn = { keys: 0, bytes: 0 };
-    await nextTurn();
+    sinceYield.keys += 1;
+    sinceYield.bytes += value.length;
+    if (sinceYield.keys < LARGEST_STEP && sinceYield.bytes < READ_BYTES) continue;
+    sinceYield = { keys: 0, bytes: 0 };
+    await yieldToEventLoop();
   }
   return counts.entries === expectedEntries ? counts : undefined;
 }
