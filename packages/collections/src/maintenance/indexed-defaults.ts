@@ -3,13 +3,13 @@
  * lists its path with the index. From then on programs without the default mark the records that they
  * write, and the sweep of a migration adds it to those that existed.
  */
-import type { CallOptions } from "@titan/kv-common";
 import {
+  type CallOptions,
   declaresDefault,
   hasKnownStructure,
   hasRecordChecks,
-} from "../format/declared-defaults.js";
-import { pathsAlong } from "../format/defaults.js";
+} from "@titan/kv-common";
+import { pathsAlong, stepsOf } from "../format/defaults.js";
 import type { StoredDefinition } from "../format/definition.js";
 import type { StoredIndex } from "../format/layout.js";
 import { entryOf, isMigrating, type StoredMigration } from "../format/migration-states.js";
@@ -53,7 +53,7 @@ export async function findDefaults(
   const known = stored.flatMap(({ defaults = [] }) => defaults);
   const answers = indexed.paths.map((path) =>
     hasKnownStructure(schema)
-      ? declaresDefault(schema, path)
+      ? declaresDefault(schema, stepsOf(path))
       : definitions.last && codec.description.fills(path),
   );
   const pathsWith = (answer: boolean | undefined): string[] =>

@@ -8,16 +8,16 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { decodeJson, stringifyJson } from "./json-values.js";
+import { featuresOf, reverse } from "./libraries/structure.js";
 import {
   type Encoded,
   type JsonWriter,
   SchemaEncoder,
   UnstableTransform,
 } from "./schema-encoder.js";
-import { featuresOf } from "./schema-fields.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { attempt } from "./value-parts.js";
-import { isSame, reverse } from "./zod-codecs.js";
+import { isSame } from "./zod-codecs.js";
 
 type Json = { readonly text: string };
 

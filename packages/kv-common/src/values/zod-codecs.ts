@@ -3,17 +3,10 @@
  * between milliseconds (its input) and a `Date` (its output). Standard Schema itself cannot turn an
  * output back into an input.
  */
-import { featuresOf, outputOf, unwrapped } from "./schema-fields.js";
+import { featuresOf, reverse, unwrapped } from "./libraries/structure.js";
+import { outputOf } from "./schema-fields.js";
 import type { StandardSchema } from "./standard-schema.js";
 import { attempt, contentOf, isPlainData } from "./value-parts.js";
-
-/** The input for an output. There is none if the schema has a one-way transform. */
-export function reverse(
-  schema: StandardSchema & { encode?(output: unknown): unknown },
-  output: unknown,
-): unknown {
-  return featuresOf(schema).hasCodec ? attempt(() => schema.encode?.(output)) : undefined;
-}
 
 /**
  * What is written as JSON for a field: its output if that reads back, or else its codec's input.

@@ -8,9 +8,9 @@
  * that was written last, or else the first stored one. A *fallback*, which a schema returns for any
  * invalid value, is not a form of the key.
  */
-import { classifyError, conform } from "@titan/kv-common";
+import { classifyError, conform, fieldSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
-import { fieldSchema } from "../../format/field-schemas.js";
+import { stepsOf } from "../../format/defaults.js";
 import { encodePart, SEPARATOR } from "../../format/key-values.js";
 import { dataOf, keyOf } from "../../format/layout.js";
 import type { RecordOptions } from "../../model/api.js";
@@ -170,7 +170,7 @@ export async function probe(
 }
 
 function fieldProbe({ codec }: Context, paths: readonly string[]): Probe | undefined {
-  const schemas = paths.map((path) => fieldSchema(codec.schema, path));
+  const schemas = paths.map((path) => fieldSchema(codec.schema, stepsOf(path)));
   if (!schemas.every((schema) => schema !== undefined)) return undefined;
   return toProbe((given) => schemas.map((schema, at) => conform(schema, given[at])));
 }

@@ -1,0 +1,115 @@
+/**
+ * Guesses which input of a schema a written value stands for. A program may write `{ at: new Date() }`
+ * where the schema takes an ISO string. So the value is tried in three forms: as it is, as JSON, and
+ * converted field by field. A field's schema also runs on an imitation of an object, to tell whether
+ * it accepts that object or merely coerces it.
+ *
+ * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
+ * must not be extended. A new need gets an exact rule, as a codec is.
+ */
+import { featuresOf, reverse, unwrapped } from "../libraries/structure.js";
+import { mapFields, outputOf } from "../schema-fields.js";
+import { conform, type StandardSchema } from "../standard-schema.js";
+import { attempt, hasParts, isPlainData, mapParts } from "../value-parts.js";
+import { isSame } from "../zod-codecs.js";
+
+export class SchemaInputs {
+  readonly #schema: StandardSchema;
+  readonly #convert: (value: unknown) => unknown;
+
+  /** @param convert gives a value as JSON data, or throws if JSON would damage it */
+  constructor(schema: StandardSchema, convert: (value: unknown) => unknown) {
+    this.#schema = schema;
+    this.#convert = convert;
+  }
+
+  /** The output for the first form that the schema accepts. A value that was read is converted first. */
+  parse(value: unknown, wasRead: boolean): unknown {
+    try {
+      return conform(this.#schema, wasRead ? this.#toInput(value) : value);
+    } catch (refusal) {
+      const output =
+        outputOf(this.#schema, wasRead ? this.#toData(value) : this.#toInput(value)) ??
+        outputOf(this.#schema, wasRead ? value : this.#toData(value));
+      if (output === undefined) throw refusal;
+      return output;
+    }
+  }
+
+  /** Whether some field has an output that its schema would refuse, or replace by a fallback. */
+  holdsOutput(value: unknown): boolean {
+    if (!featuresOf(this.#schema).mayTransform || isPlainInput(this.#schema, value)) return false;
+    const converted = mapFields(this.#schema, value, (field, part) => {
+      if (field === undefined || isPlainInput(field, part)) return part;
+      // A whole object or array is not tried, because that would call the functions of its
+      // defaults.
+      if (hasParts(part) && !featuresOf(field).hasCodec) return part;
+      return takes(unwrapped(field), part) ? part : (this.#inputOf(unwrapped(field), part) ?? part);
+    });
+    return !Object.is(converted, value);
+  }
+
+  /**
+   * Turns a value that may hold outputs into an input of the schema. Each field becomes its JSON,
+   * except that a codec's output is reversed, and an object that the field accepts as it is stays.
+   */
+  #toInput(value: unknown): unknown {
+    if (isPlainInput(this.#schema, value)) return this.#toData(value);
+    return mapFields(this.#schema, withoutUndefined(value), (wrapped, part) => {
+      if (wrapped === undefined || isPlainInput(wrapped, part)) return this.#toData(part);
+      const field = unwrapped(wrapped);
+      return this.#inputOf(field, part) ?? (takes(field, part) ? part : this.#toData(part));
+    });
+  }
+
+  /** The input from which the field builds `part`, if that is one of its outputs. */
+  #inputOf(field: StandardSchema, part: unknown): unknown {
+    const json = this.#toData(part);
+    const read = outputOf(field, json);
+    if (isPlainData(part) ? read !== undefined : !isPlainData(read) && isSame(read, part))
+      return json;
+    return reverse(field, part);
+  }
+
+  #toData(value: unknown): unknown {
+    return attempt(() => this.#convert(value)) ?? value;
+  }
+}
+
+/**
+ * Whether `value` needs no conversion: it is missing, or is plain data for a schema without codecs.
+ */
+function isPlainInput(schema: StandardSchema, value: unknown): boolean {
+  return value === undefined || (!featuresOf(schema).hasCodec && isPlainData(value));
+}
+
+/**
+ * Whether the field accepts `part` for what it is, such as a date. A fallback or a coercion to a
+ * string does not: it gives the same result for an ordinary object that imitates the part.
+ */
+function takes(field: StandardSchema, part: unknown): boolean {
+  const output = outputOf(field, part);
+  if (output === undefined) return false;
+  if (isPlainData(part) || isSame(output, part)) return true;
+  const imitated = outputOf(field, imitationOf(part));
+  // A fallback may differ from call to call, as the current time does.
+  return (
+    imitated === undefined || (!isSame(output, imitated) && isSame(output, outputOf(field, part)))
+  );
+}
+
+function imitationOf(value: unknown): unknown {
+  if (hasParts(value)) return mapParts(value, imitationOf);
+  if (isPlainData(value)) return value;
+  const fields: object = { ...(value as object) };
+  return Object.defineProperty(fields, "toString", { value: () => String(value) });
+}
+
+/** Omits the fields that JSON omits. `ancestors` ends the walk through a circular reference. */
+function withoutUndefined(value: unknown, ancestors: readonly unknown[] = []): unknown {
+  if (!hasParts(value) || ancestors.includes(value)) return value;
+  const inner = [...ancestors, value];
+  const copy = mapParts(value, (part) => withoutUndefined(part, inner)) as object;
+  if (Array.isArray(copy) || !Object.values(copy).includes(undefined)) return copy;
+  return Object.fromEntries(Object.entries(copy).filter(([, part]) => part !== undefined));
+}

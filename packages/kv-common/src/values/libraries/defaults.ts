@@ -1,0 +1,159 @@
+/**
+ * Reads from a schema of zod 4 or Valibot whether it fills in a missing field. Both libraries
+ * publish the structure of their schemas, so no record has to be parsed. That avoids calling
+ * default functions, which may have side effects such as advancing a counter.
+ */
+
+import { schemasAt } from "../schema-fields.js";
+import { conform } from "../standard-schema.js";
+import { attempt } from "../value-parts.js";
+import { type Definition, definitionOf, isFrom, isZod4, type Schema } from "./definitions.js";
+import { featuresOf, fieldSchema } from "./structure.js";
+
+/**
+ * Whether the schema fills in a field. It is `undefined` if the structure does not tell, as when a
+ * transform of the enclosing object could add the field.
+ */
+type Answer = boolean | undefined;
+
+export function hasKnownStructure(schema: Schema): boolean {
+  return isZod4(schema) || isFrom("valibot", schema);
+}
+
+/** Whether the schema has checks on the whole record, such as `refine`, which could change it. */
+export function hasRecordChecks(schema: Schema): boolean {
+  return isZod4(schema) && (schema.def?.checks?.length ?? 0) > 0;
+}
+
+/**
+ * Whether a schema for which `hasKnownStructure` holds fills in a missing value at `steps`, where
+ * `[]` stands for an array's items.
+ */
+export function declaresDefault(schema: Schema, steps: readonly string[]): Answer {
+  return isZod4(schema) ? inZod(schema, steps) : inValibot(schema, steps);
+}
+
+/** Whether no transform or fallback applies to the object at `steps`, or to anything around it. */
+export function isUntransformed(schema: Schema, steps: readonly string[]): boolean {
+  // This asks about a field that no object declares. Only a transform or fallback could fill it in.
+  return hasKnownStructure(schema) && declaresDefault(schema, [...steps, "#undeclared"]) === false;
+}
+
+/** Whether nothing but the field's own schema decides what a missing value at `steps` becomes. */
+function isIndependent(schema: Schema, steps: readonly string[]): boolean {
+  if (fieldSchema(schema, steps) !== undefined) return true;
+  if (isZod4(schema) && hasOverwrite(schema)) return false;
+  const lastName = steps.findLastIndex((step) => step !== "[]");
+  return isUntransformed(schema, steps.slice(0, lastName));
+}
+
+/**
+ * Functions that read the default at `steps`, one for each branch of a union. They run no other
+ * field's default. There are none if the structure shows that the default may not be a constant.
+ */
+export function defaultReaders(schema: Schema, steps: readonly string[]): (() => unknown)[] {
+  // In ArkType, a default belongs to the object around the field.
+  if (isFrom("arktype", schema)) {
+    const name = steps.at(-1) as string;
+    return schemasAt(schema, steps.slice(0, -1)).map((parent: Schema) => {
+      const alone = parent.pick?.(name) as Schema;
+      return () => Object(conform(alone, {}))[name];
+    });
+  }
+  if (!isIndependent(schema, steps)) return [];
+  const fields = schemasAt(schema, steps);
+  // A codec's output is not what an index holds, and Valibot shows that a default is a function.
+  const isUnsuitable = (field: Schema): boolean =>
+    featuresOf(field).hasCodec || typeof definitionOf(field).default === "function";
+  return fields.some(isUnsuitable) ? [] : fields.map((field) => () => readMissing(field));
+}
+
+function inZod(schema: Schema | undefined, steps: readonly string[]): Answer {
+  if (schema?.def === undefined) return false;
+  const { def } = schema;
+  const [step, ...rest] = steps;
+  if (step === undefined) return hasZodDefault(schema) || fillsMissingValue(schema);
+  const inAny = (parts: readonly (Schema | undefined)[]): Answer => {
+    const answers = parts.map((part) => inNestedZod(part, steps));
+    return answers.includes(true) || (answers.includes(undefined) ? undefined : false);
+  };
+  switch (def.type) {
+    case "object":
+      return inNestedZod(def.shape?.[step] ?? def.catchall, rest);
+    case "array":
+    case "record":
+      return inNestedZod(def.element ?? def.valueType, rest);
+    case "union":
+      return inAny(def.options ?? []);
+    case "intersection":
+      return inAny([def.left, def.right]);
+    case "pipe":
+      return inAny([def.in, def.out]) || undefined;
+    case "lazy":
+      return inNestedZod(def.getter?.(), steps);
+    case "catch":
+      return inZod(def.innerType, steps) || undefined;
+    case "transform":
+    case "tuple":
+      return undefined;
+    default:
+      return inNestedZod(def.innerType, steps);
+  }
+}
+
+/** As `inZod`, for a nested schema. Its `overwrite` may add any field, as a transform may. */
+function inNestedZod(schema: Schema | undefined, steps: readonly string[]): Answer {
+  const answer = inZod(schema, steps);
+  return steps.length > 0 && hasOverwrite(schema) ? answer || undefined : answer;
+}
+
+function hasOverwrite(schema: Schema | undefined): boolean {
+  return schema?.def?.checks?.some(({ _zod }) => _zod.def.check === "overwrite") === true;
+}
+
+/**
+ * Whether the field certainly has a default that an index would hold. The default of a nullable
+ * field may be `null`, so the result is false for it, and the caller runs the field's schema
+ * instead.
+ */
+function hasZodDefault({ def = {} }: Schema): boolean {
+  const inner = def.innerType ?? def.in;
+  if (inner === undefined) return false;
+  return def.type === "default" || def.type === "prefault"
+    ? !mayBeMissing(inner)
+    : hasZodDefault(inner);
+}
+
+function mayBeMissing({ def = {} }: Schema): boolean {
+  if (def.type === "union") return def.options?.some(mayBeMissing) === true;
+  if (["nullable", "null", "any", "unknown"].includes(def.type as string)) return true;
+  return def.innerType !== undefined && mayBeMissing(def.innerType);
+}
+
+function inValibot(schema: (Schema & Definition) | undefined, steps: readonly string[]): Answer {
+  if (schema === undefined) return false;
+  const [step, ...rest] = steps;
+  if (step === undefined) {
+    const isConstant = typeof schema.default !== "function";
+    return isConstant ? fillsMissingValue(schema) : schema.type !== "nullable";
+  }
+  const part = step === "[]" ? schema.item : schema.entries?.[step];
+  let answer: Answer;
+  if (schema.wrapped !== undefined) answer = inValibot(schema.wrapped, steps);
+  else if (part !== undefined || schema.entries !== undefined) answer = inValibot(part, rest);
+  const mayChangeIt =
+    schema.fallback !== undefined ||
+    schema.pipe?.slice(1).some(({ kind }) => kind === "transformation" || kind === "schema");
+  return mayChangeIt ? answer || undefined : answer;
+}
+
+/** What a field's schema gives for a missing value. It throws if the field is required. */
+function readMissing(field: Schema): unknown {
+  // Valibot's `exactOptional` refuses `undefined`. The object around it passes the default instead.
+  const { type, default: given } = definitionOf(field);
+  return conform(field, type === "exact_optional" ? given : undefined);
+}
+
+function fillsMissingValue(field: Schema): boolean {
+  return (attempt(() => readMissing(field)) ?? null) !== null;
+}
