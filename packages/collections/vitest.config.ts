@@ -2,6 +2,6 @@ import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
   // These expect warnings that a process gives only once, or replace a module.
-  isolated: ["test/{migration-faults,mixed-types}.test.ts", "test/live/load.test.ts"],
+  isolated: ["test/{hidden-data,migration-faults,mixed-types}.test.ts", "test/live/load.test.ts"],
   restoreMocks: true,
 });

@@ -27,6 +27,12 @@ test("keyspace alter changes what is given, and resets it with none or majority"
   expect((await run("keyspaces")).stdout).toMatch(/carts +do not expire +quorum, R=3, W=majority,/);
 });
 
+test("keyspace alter warns that a new default TTL also expires records and jobs", async () => {
+  const { run } = await start();
+  expect((await run("keyspace alter carts --default-ttl 2s")).stderr).toContain("records and jobs");
+  expect((await run("keyspace alter carts --default-ttl none")).stderr).toBe("");
+});
+
 test.each([
   ["keyspace alter carts", "needs --default-ttl, --r or --w"],
   ["keyspace alter carts --r 0", "--r"],

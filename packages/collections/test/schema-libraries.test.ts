@@ -53,6 +53,7 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
     const paired = mapFields(schema, USER, (field, part) => field && outputOf(field, part));
     expect(paired).toEqual({ ...USER, address: { city: "Oslo" } });
     expect(declaresField(schema, USER, ["items", 0, "sku"])).toBe(true);
+    expect(declaresField(schema, USER, ["address", "zip"])).toBe(false);
   });
 
   test.each(["address city", "items [] sku"])("the schema at %s is found", (path) => {

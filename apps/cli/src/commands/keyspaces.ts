@@ -100,6 +100,12 @@ async function alter(
   }
   const defaultTtlMs = defaultTtl === "none" ? null : defaultTtl;
   await client.alter.keyspace(keyspace, { defaultTtlMs, r, w }, { ...call, force });
+  if (typeof defaultTtlMs === "number") {
+    await print.warn(
+      "if this keyspace has collections or queues, the records and jobs that are written in the next " +
+        "ten seconds will expire, and later writes will fail; --default-ttl none removes the default",
+    );
+  }
   await print.done(`Altered keyspace '${keyspace}'`, { keyspace, altered: true });
 }
 

@@ -200,7 +200,12 @@ async function loadEntries(
   source: AsyncIterable<Uint8Array>,
 ): Promise<LoadResult> {
   const clock = ports.store?.clock ?? new SystemClock();
-  const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
+  const options = {
+    batchEntries: line.batchLines,
+    clock,
+    showStatus: ports.showStatus,
+    warn: (text: string): void => warn([text], ports),
+  };
   if (!line.isDryRun)
     return withWriter(line, ports, (db) => load(db, reader.read(source, db), options));
   // A dry run also finds a missing store or an invalid key file.

@@ -21,6 +21,7 @@ interface LoadOptions {
   readonly batchEntries: number;
   readonly clock: Clock;
   readonly showStatus?: ((text: string) => void) | undefined;
+  readonly warn?: (text: string) => void;
 }
 
 export interface LoadResult {
@@ -41,13 +42,16 @@ export class LoadError extends Error {
  * @throws LoadError
  */
 export async function load(
-  db: Pick<Bitcask, "batch"> | undefined,
+  db: Pick<Bitcask, "batch" | "has"> | undefined,
   entries: AsyncIterable<ImportEntry>,
-  { batchEntries, clock, showStatus }: LoadOptions,
+  { batchEntries, clock, showStatus, warn }: LoadOptions,
 ): Promise<LoadResult> {
   const result = { entries: 0, batches: 0, expired: 0 };
   let batch: BatchOperation[] = [];
   let batchBytes = 0;
+  /** The stored keys for which the batch has an expired entry. */
+  let expiring: Uint8Array[] = [];
+  let deleted = 0;
   let last: Position = { line: 0 };
   let loaded = last;
   let shownAtMs = clock.monotonicMs();
@@ -55,6 +59,8 @@ export async function load(
     if (batch.length === 0) return;
     await db?.batch(batch);
     result.batches += 1;
+    deleted += expiring.filter((key) => !db?.has(key)).length;
+    expiring = [];
     batch = [];
     batchBytes = 0;
     if (db !== undefined) loaded = last;
@@ -64,8 +70,12 @@ export async function load(
       const { key, value, ttlMs, expiresAtMs } = entry;
       checkKey(entry);
       last = entry;
-      if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) result.expired += 1;
-      else result.entries += 1;
+      if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) {
+        result.expired += 1;
+        if (db?.has(key)) expiring.push(key);
+      } else {
+        result.entries += 1;
+      }
       // An expired entry is written too, so that an older value of its key does not survive.
       batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
       batchBytes += key.length + value.length;
@@ -81,6 +91,7 @@ export async function load(
     throw failure(error, loaded, last);
   } finally {
     showStatus?.("");
+    if (deleted > 0) warn?.(`entries that had expired have deleted ${deleted} of the store's keys`);
   }
 }
 

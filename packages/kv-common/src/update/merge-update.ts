@@ -12,7 +12,9 @@
 import { isRecord } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "../values/json-path.js";
-import { isSameJson } from "../values/value-parts.js";
+import { hasFallbackAt } from "../values/schema-fields.js";
+import type { StandardSchema } from "../values/standard-schema.js";
+import { attempt, isSameJson } from "../values/value-parts.js";
 import { Prober } from "./guesses/schema-probes.js";
 import { type ItemTrace, traceItems } from "./item-identity.js";
 import { differences, type Effect, mergeJson, movableItems } from "./json-merge.js";
@@ -34,6 +36,8 @@ export interface Update {
   /** For a record of a collection: the paths of its indexed fields, such as `items[].sku`. */
   readonly indexed?: readonly string[];
   readonly trace?: ItemTrace | undefined;
+  /** The schema behind `read`. It serves only to warn of fallbacks. */
+  readonly schema?: StandardSchema | undefined;
 }
 
 /** The effects of one kind on one field, in all items of the arrays above it. */
@@ -107,7 +111,7 @@ export function mergeUpdate(update: Update): unknown {
   undo([...groups].filter(([, group]) => isWanted(group)).map(([name]) => name));
   for (const [name, group] of groups) {
     const [{ kind }] = group;
-    if (tidies && undone.has(name)) warnOfKeptValue(group);
+    if (undone.has(name) && (tidies || isBehindFallback(group, update))) warnOfKeptValue(group);
     if (undone.has(name) || kind === "added" || (isUnchanged && kind !== "stripped")) continue;
     checkDroppable(group, prober, indexed !== undefined);
   }
@@ -118,9 +122,22 @@ export function mergeUpdate(update: Update): unknown {
 const reportedGroups = new Set<string>();
 const MAX_REPORTED_GROUPS = 32;
 
+/** Whether the function saw a fallback in place of a stored value, which no warning has reported yet. */
+function isBehindFallback(group: Group, { schema, stored, read, shown, trace }: Update): boolean {
+  const [effect] = group;
+  // A collection also merges records for its own maintenance, where no function has run.
+  const hasFunction = shown !== undefined || trace !== undefined;
+  if (effect.kind !== "replaced" || schema === undefined || !hasFunction) return false;
+  if (reportedGroups.has(nameOf(effect))) return false;
+  // The structure is checked first, because a probe runs the schema with its default functions.
+  const check = (): boolean =>
+    hasFallbackAt(schema, effect.path) && new Prober(stored, read).ignoresAny(group);
+  return attempt(check) === true;
+}
+
 /**
- * A function that returns its argument may have assigned a fallback, or may want filtered items to
- * go. Release 0.4.0 stored both, so the program is told that the stored value stays.
+ * A function may have assigned the fallback that it saw, and one that returns its argument may want
+ * filtered items to go. Neither takes effect, so this warns that the stored value stays.
  */
 function warnOfKeptValue([effect]: Group): void {
   const { kind, path } = effect;

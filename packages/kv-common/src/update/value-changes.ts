@@ -10,8 +10,10 @@ import { warnOnce } from "@titan/platform/portable-checks";
 import { toLatin1 } from "../keys/key-span.js";
 import { formatPath, type JsonPath } from "../values/json-path.js";
 import { decodeJson, encodeJson } from "../values/json-values.js";
+import { featuresOf } from "../values/libraries/structure.js";
 import { attempt } from "../values/value-parts.js";
 import type { ResolvedCodec } from "../values/values.js";
+import { warnOfDroppedFields } from "./encoded-fields.js";
 import { type ItemPlaces, placesIn } from "./item-identity.js";
 import { mergeUpdate } from "./merge-update.js";
 
@@ -70,7 +72,11 @@ export function completeUpdate(
     const returned = shown && result === shown.argument ? text : undefined;
     const trace = shown?.places && { places: shown.places, result, output: codec.decode(next) };
     const versions = { stored: decodeJson(old), shown: text, next: decodeJson(next) };
-    complete = encodeJson(mergeUpdate({ ...versions, read, returned, trace }));
+    const { schema } = codec;
+    const merged = mergeUpdate({ ...versions, read, returned, trace, schema });
+    if (schema !== undefined && featuresOf(schema).hasCodec)
+      warnOfDroppedFields(versions.stored, decodeJson(seen), merged);
+    complete = encodeJson(merged);
   }
   checkIntegers(toLatin1(old), complete);
   return complete;

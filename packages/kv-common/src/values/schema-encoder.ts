@@ -123,7 +123,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       const advice =
-        "the schema must accept its own output as JSON, or convert it with a zod codec";
+        "the schema must accept its own output as JSON, or convert it with a zod codec (those of zod/mini are not supported)";
       throw new TypeError(`${this.#noun} would not read back: ${reason}; ${advice}`, { cause });
     }
     throw new UnstableTransform(

@@ -5,6 +5,8 @@ import {
   branchesOf,
   containerOf,
   featuresOf,
+  hasOwnFallback,
+  isPlaceholder,
   partOf,
   sideWithFields,
 } from "./libraries/structure.js";
@@ -60,13 +62,21 @@ export function declaresField(
   path: JsonPath,
 ): boolean {
   const [step, ...rest] = path;
-  if (schema === undefined || step === undefined) return schema !== undefined;
+  if (schema === undefined || isPlaceholder(schema)) return false;
+  if (step === undefined) return true;
   const container = containerOf(schema, value);
   const inner =
     branchesOf(container).find((branch) => outputOf(branch, value)) ?? sideWithFields(container);
   if (inner !== undefined) return declaresField(inner, value, path);
   const part = partOf(container, String(step), typeof step === "number");
   return declaresField(part, Object(value)[step], rest);
+}
+
+/** Whether the field at `path`, or an object or array around it, has a fallback. */
+export function hasFallbackAt(schema: StandardSchema, path: JsonPath): boolean {
+  const steps = path.map((step) => (typeof step === "number" ? "[]" : step));
+  if (schemasAt(schema, steps).some(hasOwnFallback)) return true;
+  return path.length > 0 && hasFallbackAt(schema, path.slice(0, -1));
 }
 
 /** Those schemas of the field at `steps` that have a codec. */

@@ -37,7 +37,7 @@ export function conform(schema: StandardSchema, value: unknown): unknown {
     throw whyAsynchronous(schema, value);
   }
   const { issues } = verdict;
-  if (issues === undefined) return verdict.value;
+  if (!issues) return verdict.value;
   const lines = Array.from(issues, describe).slice(0, ISSUES_IN_MESSAGE);
   if (issues.length > lines.length) lines.push(`and ${issues.length - lines.length} more`);
   throw new TypeError(lines.join("; "), { cause: issues });

@@ -135,6 +135,7 @@ export type ValueOf<O extends ValuesOption> =
 export interface ResolvedCodec<V> extends ValueCodec<V> {
   /** Decides how values are compared and checked. Strings count as "bytes". */
   readonly kind: "bytes" | "json" | "schema" | "custom";
+  readonly schema?: StandardSchema;
   /** As `decode`, for bytes that are already decoded from UTF-8. Only text codecs have it. */
   readonly decodeText?: (text: string) => V;
   /** As `encode`, but leaves the conversion to UTF-8 to the caller. The text is well-formed. */
@@ -157,6 +158,7 @@ export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec
   if (isStandardSchema(option)) {
     return {
       kind: "schema",
+      schema: option,
       name: `JSON that fits the ${option["~standard"].vendor} schema`,
       ...encodingWithSchema(option),
       decode: (bytes) => decodeWithSchema(option, bytes),

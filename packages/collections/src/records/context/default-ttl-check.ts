@@ -67,7 +67,7 @@ export class DefaultTtlCheck {
     const isAllowed = answer.entry?.ttlMs === undefined;
     this.#dueMs = this.#nowMs() + (isAllowed ? INTERVAL_MS : 0);
     if (isAllowed) return undefined;
-    const message = `the collection ${this.#name} needs a keyspace without a default TTL, since its records and index entries would expire separately`;
+    const message = `the collection ${this.#name} needs a keyspace without a default TTL, since its records and index entries would expire separately; if records were written since that TTL was set, remove it and call rebuild() before they expire`;
     return new CollectionError("COLLECTION_UNSUPPORTED", message);
   }
 }

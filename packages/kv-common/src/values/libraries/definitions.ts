@@ -22,6 +22,8 @@ export interface Definition extends Partial<Record<Link | Content, Schema>> {
   readonly shape?: Fields;
   readonly checks?: readonly { readonly _zod: { readonly def: { readonly check: string } } }[];
   readonly reverseTransform?: unknown;
+  readonly catchValue?: unknown;
+  readonly typeName?: string;
   // Only Valibot has these.
   readonly entries?: Fields;
   readonly default?: unknown;

@@ -50,6 +50,19 @@ export function featuresOf(schema: Schema): Features {
   return found;
 }
 
+/** Whether the schema has a fallback for the whole value, rather than for a part of it. */
+export function hasOwnFallback(schema: Schema): boolean {
+  const def = definitionOf(schema);
+  if ("catchValue" in def || "fallback" in def) return true;
+  const inner = [def.innerType, def.wrapped, def.schema, def.in, def.out, ...branchesOf(schema)];
+  return inner.filter(isStandardSchema).some(hasOwnFallback);
+}
+
+/** Whether this is the schema that an object of zod 3 has for all fields that it does not declare. */
+export function isPlaceholder(field: Schema): boolean {
+  return definitionOf(field).typeName === "ZodNever";
+}
+
 /** A zod schema without its defaults and fallbacks. */
 export function unwrapped(schema: Schema): StandardSchema {
   const { innerType } = definitionOf(schema);

@@ -1,0 +1,28 @@
+import { Readable } from "node:stream";
+import { EntryReader } from "@titan/kv-common/import";
+import { SystemClock } from "@titan/platform";
+import { expect, test, vi } from "vitest";
+import { load } from "../../src/cli/load.js";
+import { Bitcask } from "../../src/index.js";
+
+test.each([
+  ["ends", ""],
+  ["fails later", "not JSON\n"],
+])(
+  "a load that %s reports the stored keys that expired entries have deleted",
+  async (_, ending) => {
+    await using db = await Bitcask.open(":memory:");
+    await db.put("live", "value");
+    const lines = ["live", "absent"].map(
+      (key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`,
+    );
+    const entries = new EntryReader().read(Readable.from([Buffer.from(lines.join("") + ending)]));
+    const warn = vi.fn();
+    const [{ status }] = await Promise.allSettled([
+      load(db, entries, { batchEntries: 1, clock: new SystemClock(), warn }),
+    ]);
+    expect(status).toBe(ending === "" ? "fulfilled" : "rejected");
+    expect(db.has("live")).toBe(false);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("deleted 1 of the store's keys")]]);
+  },
+);

@@ -1,0 +1,121 @@
+/** Stored data that a schema hides is not lost, or left in place, without the program's knowledge. */
+import { Bitcask } from "@titan/bitcask";
+import * as v from "valibot";
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { z } from "zod";
+import * as mini from "zod/mini";
+import { z as z3 } from "zod/v3";
+import { openCollection } from "../src/index.js";
+
+const warnings = () => vi.mocked(process.emitWarning).mock.calls.map(([text]) => String(text));
+beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue().mockClear());
+
+/** Each stores a value, updates it under a schema, and returns what is stored then. */
+const UPDATES = {
+  async record(schema: any, stored: object, change: (old: any) => any) {
+    await using db = await Bitcask.open(":memory:");
+    const raw = await openCollection(db, "users", { key: "id" });
+    await raw.put({ id: 1, ...stored });
+    await (await openCollection(db, "users", { key: "id", schema })).update(1, change);
+    return await raw.get(1);
+  },
+  async value(schema: any, stored: object, change: (old: any) => any) {
+    await using db = await Bitcask.open(":memory:", { values: "json" });
+    await db.put("user", { id: 1, ...stored });
+    await db.view({ values: schema }).update("user", change);
+    return await db.get("user");
+  },
+};
+
+describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
+  const role = z.enum(["user"]);
+  test.each<[string, any, unknown, unknown, unknown]>([
+    ["zod", z, role.catch("user").optional(), "owner", "user"],
+    ["zod3", z3, z3.enum(["user"]).catch("user"), "owner", "user"],
+    ["valibot", v, v.fallback(v.picklist(["user"]), "user"), "owner", "user"],
+    ["array", z, z.array(role.catch("user")), ["owner"], ["user"]],
+    ["object", z, z.object({ role }).catch({ role: "user" }), { role: "owner" }, { role: "user" }],
+  ])(
+    "warns if it ignores the assignment of a fallback: %s",
+    async (title, library, field, stored, assigned) => {
+      // With the same version, the function changes nothing that it can see.
+      for (const version of [1, 2]) {
+        const name = `${kind}_${title}_${version}`;
+        const schema = library.object({
+          id: library.number(),
+          version: library.number(),
+          [name]: field,
+        });
+        const demote = (old: object) => ({ ...old, version, [name]: assigned });
+        expect(await update(schema, { version: 1, [name]: stored }, demote)).toEqual({
+          id: 1,
+          version,
+          [name]: stored,
+        });
+        expect(warnings().at(-1)).toMatch(new RegExp(`^${name}.*replaces by a fallback`));
+      }
+    },
+  );
+
+  test("does not warn of a valid value that the schema only transforms", async () => {
+    const schema = z.object({ id: z.number(), age: z.number(), name: z.string().trim().catch("") });
+    await update(schema, { age: 1, name: " Ada " }, (old) => ({ ...old, age: 2 }));
+    expect(warnings()).toEqual([]);
+  });
+});
+
+test("an update of a value warns if it drops a field within a codec's JSON text", async () => {
+  const settings = z.codec(z.string(), z.object({ theme: z.string() }), {
+    decode: (text) => JSON.parse(text),
+    encode: (value) => JSON.stringify(value),
+  });
+  const schema = z.object({ id: z.number(), settings });
+  const stored = { settings: '{"theme":"light","font":"serif"}' };
+  const darken = (old: object) => ({ ...old, settings: { theme: "dark" } });
+  await UPDATES.value(schema, { settings: '{ "theme": "light" }' }, darken);
+  expect(await UPDATES.value(schema, stored, (old) => ({ ...old, id: 2 }))).toMatchObject(stored);
+  expect(warnings()).toEqual([]);
+  expect(await UPDATES.value(schema, stored, darken)).toEqual({
+    id: 1,
+    settings: '{"theme":"dark"}',
+  });
+  expect(warnings()).toEqual([expect.stringContaining("settings.font: update() drops")]);
+});
+
+test("a migration keeps an indexed field that a schema of zod 3 does not declare", async () => {
+  await using db = await Bitcask.open(":memory:");
+  const older = await openCollection(db, "users", {
+    key: "id",
+    indexes: { phone: { fields: ["phone"] } },
+  });
+  await older.put({ id: 1, phone: "555 0100" });
+  await openCollection(db, "users", {
+    key: "id",
+    schema: z3.object({ id: z3.number() }),
+    migrations: [{ name: "same", up: (user) => user, olderVersions: "allow" }],
+  });
+  expect(await older.get(1)).toMatchObject({ id: 1, phone: "555 0100" });
+});
+
+test("the refusal of a codec of zod/mini names that limit", async () => {
+  await using db = await Bitcask.open(":memory:");
+  const at = mini.codec(mini.number(), mini.date(), {
+    decode: (ms) => new Date(ms),
+    encode: Number,
+  });
+  const events = await openCollection(db, "events", {
+    key: "id",
+    schema: mini.object({ id: mini.number(), at }),
+  });
+  await expect(events.put({ id: 1, at: 5 })).rejects.toThrow("zod/mini");
+  await expect(events.put({ id: 1, at: new Date(5) })).rejects.toThrow(TypeError);
+});
+
+test("a schema may report success with issues: null", async () => {
+  const validate = (value: unknown) => ({ value, issues: null });
+  const schema = { "~standard": { version: 1, vendor: "other", validate } };
+  expect(await UPDATES.record(schema, {}, (old) => ({ ...old, age: 2 }))).toEqual({
+    id: 1,
+    age: 2,
+  });
+});
