@@ -26,8 +26,16 @@ const LOCK_NAME = "lock";
 const OWN_NAME = /^lock\.(takeover-)?[0-9a-f]{16}(\.tmp|\.new|\.socket|\.shared)?$/;
 /** Rounds of losing a race before giving up; each needs another process to have come and gone. */
 const MAX_ATTEMPTS = 16;
-/** How file systems without hard links refuse one. */
-const HAS_NO_LINKS = new Set(["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL", "EMLINK"]);
+/** How file systems without hard links refuse one. An rclone mount answers with `EIO`. */
+const HAS_NO_LINKS = new Set([
+  "EPERM",
+  "ENOTSUP",
+  "EOPNOTSUPP",
+  "ENOSYS",
+  "EINVAL",
+  "EMLINK",
+  "EIO",
+]);
 
 /**
  * The nonces of locks that this process released but could not remove. Only such a lock may be

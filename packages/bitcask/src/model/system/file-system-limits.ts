@@ -6,6 +6,7 @@ const COPY_CHUNK_BYTES = 1024 * 1024;
 const CANNOT_LINK = new Set([
   "EACCES",
   "EINVAL",
+  "EIO", // This is the answer of an rclone mount.
   "EMLINK",
   "ENOSYS",
   "ENOTSUP",

@@ -1,0 +1,24 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Bitcask, NodeFileSystem } from "../../src/index.js";
+
+test.runIf(process.platform === "linux")(
+  "a store is locked and copied where hard links fail with EIO, as on an rclone mount",
+  async () => {
+    const root = await mkdtemp(join(tmpdir(), "titan-links-"));
+    onTestFinished(() => rm(root, { recursive: true }));
+    const refusal = Object.assign(new Error("i/o error"), { code: "EIO" });
+    using link = vi.spyOn(NodeFileSystem.prototype, "link").mockRejectedValue(refusal);
+    await using db = await Bitcask.open(join(root, "store"));
+    expect(link).toHaveBeenCalled();
+    await expect(Bitcask.open(join(root, "store"))).rejects.toMatchObject({
+      code: "BITCASK_LOCKED",
+    });
+    await db.put("key", "value");
+    await db.checkpoint(join(root, "copy"));
+    await using copy = await Bitcask.open(join(root, "copy"));
+    expect(copy.has("key")).toBe(true);
+  },
+);
