@@ -51,7 +51,7 @@ export function fieldWriter(member) {
   if (field.repeated) {
     return [
       `if (${value} != null) {`,
-      `  checkCount(${value});`,
+      `  checkCount(${value}, "${field.name}");`,
       `  for (const $element of ${value}) ${block(writeCall(field, "$element"))}`,
       "}",
     ];

@@ -25,7 +25,10 @@ describe("what cannot be encoded is refused", () => {
   test("more elements than the other side would read", () => {
     const operations = Array.from({ length: MAX_ELEMENTS + 1 }, () => ({ operation: undefined }));
     expect(() => BatchRequest.encode(BatchRequest.create({ operations }))).toThrow(
-      expect.objectContaining({ code: "PROTO_TOO_MANY" }),
+      expect.objectContaining({
+        code: "PROTO_TOO_MANY",
+        message: expect.stringContaining("operations"),
+      }),
     );
   });
 

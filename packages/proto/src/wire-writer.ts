@@ -88,9 +88,12 @@ export class WireWriter {
 }
 
 /** Refuses what {@link MAX_ELEMENTS} would make unreadable at the other end. */
-export function checkCount(list: readonly unknown[]): void {
+export function checkCount(list: readonly unknown[], field: string): void {
   if (list.length > MAX_ELEMENTS) {
-    throw new ProtoError("PROTO_TOO_MANY", `more than ${MAX_ELEMENTS} elements in a list`);
+    throw new ProtoError(
+      "PROTO_TOO_MANY",
+      `more than ${MAX_ELEMENTS} elements in the list "${field}"`,
+    );
   }
 }
 

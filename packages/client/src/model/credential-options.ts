@@ -89,7 +89,7 @@ function checkTls(tls: TlsOptions): TlsOptions {
   if (((tls.cert ?? tls.certFile) === undefined) !== ((tls.key ?? tls.keyFile) === undefined)) {
     throw new TypeError("specify a client certificate together with its key");
   }
-  checkLine(tls.serverName, "tls.serverName");
+  checkLine(tls.serverName, "tls.serverName", "host name");
   if (typeof (tls.insecureSkipVerify ?? false) !== "boolean") {
     throw new TypeError("tls.insecureSkipVerify must be true or false");
   }
@@ -104,9 +104,9 @@ export function toAuthorization(token: unknown, source: string): string {
 }
 
 /** A key that was given in place of its path must not end up in an error message. */
-function checkLine(value: unknown, name: string): void {
+function checkLine(value: unknown, name: string, noun: string = "path"): void {
   if (value === undefined || (typeof value === "string" && /^(?!-----).+$/.test(value))) return;
-  throw new TypeError(`${name} must be a name on one line, not the content of a file`);
+  throw new TypeError(`${name} must be a ${noun} on one line, not the content of a file`);
 }
 
 /**

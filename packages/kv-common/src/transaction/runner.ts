@@ -184,6 +184,7 @@ export class TransactionRunner {
       const message =
         "transactions cannot be nested; pass tx to the inner function, " +
         "or call it after the outer transaction. " +
+        "A collection's update() is a transaction without a tx, so use db.transaction() and in(tx) in its place. " +
         "If it should commit by itself, give it the option { independent: true }";
       throw this.#writers.error("TRANSACTION_MISUSED", message);
     }

@@ -49,7 +49,9 @@ export async function openState(
     );
   }
   if (applied < durableCommand(snapshot)) {
-    throw mismatch(`the state machine ends at ${applied}, but the log starts after ${from}`);
+    throw mismatch(
+      `the state machine ends at ${applied}, but the log starts after ${from}; the entries between them are lost, so replace this member by one with a new node id`,
+    );
   }
   if (snapshot === undefined) return applied;
   const isBehind = applied < from && stateFile(snapshot) !== undefined;

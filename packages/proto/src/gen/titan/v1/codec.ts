@@ -67,7 +67,7 @@ export const AccessGrant = /* @__PURE__ */ messageType<access.AccessGrant, acces
 function writeAccessRole($w: WireWriter, $m: access.DeepPartial<access.AccessRole>): void {
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.grants != null) {
-    checkCount($m.grants);
+    checkCount($m.grants, "grants");
     for (const $element of $m.grants) { $w.open(18); writeAccessGrant($w, $element); $w.close(); }
   }
 }
@@ -154,15 +154,15 @@ export const AccessToken = /* @__PURE__ */ messageType<access.AccessToken, acces
 function writeAccessUser($w: WireWriter, $m: access.DeepPartial<access.AccessUser>): void {
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.roles != null) {
-    checkCount($m.roles);
+    checkCount($m.roles, "roles");
     for (const $element of $m.roles) { $w.string(18, $element); }
   }
   if ($m.certificateNames != null) {
-    checkCount($m.certificateNames);
+    checkCount($m.certificateNames, "certificateNames");
     for (const $element of $m.certificateNames) { $w.string(26, $element); }
   }
   if ($m.tokens != null) {
-    checkCount($m.tokens);
+    checkCount($m.tokens, "tokens");
     for (const $element of $m.tokens) { $w.open(34); writeAccessToken($w, $element); $w.close(); }
   }
 }
@@ -241,7 +241,7 @@ export const WhoAmIRequest = /* @__PURE__ */ messageType<access.WhoAmIRequest, a
 function writeWhoAmIResponse($w: WireWriter, $m: access.DeepPartial<access.WhoAmIResponse>): void {
   if ($m.user != null) { $w.string(10, $m.user); }
   if ($m.roles != null) {
-    checkCount($m.roles);
+    checkCount($m.roles, "roles");
     for (const $element of $m.roles) { $w.open(18); writeAccessRole($w, $element); $w.close(); }
   }
   if ($m.isAdmin != null && !($m.isAdmin === false)) $w.bool(24, $m.isAdmin);
@@ -322,11 +322,11 @@ export const GetAccessRequest = /* @__PURE__ */ messageType<access.GetAccessRequ
 function writeGetAccessResponse($w: WireWriter, $m: access.DeepPartial<access.GetAccessResponse>): void {
   if ($m.mode != null && !($m.mode === "")) $w.string(10, $m.mode);
   if ($m.users != null) {
-    checkCount($m.users);
+    checkCount($m.users, "users");
     for (const $element of $m.users) { $w.open(18); writeAccessUser($w, $element); $w.close(); }
   }
   if ($m.roles != null) {
-    checkCount($m.roles);
+    checkCount($m.roles, "roles");
     for (const $element of $m.roles) { $w.open(26); writeAccessRole($w, $element); $w.close(); }
   }
 }
@@ -446,19 +446,19 @@ function writeChangeUserRequest($w: WireWriter, $m: access.DeepPartial<access.Ch
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.create != null && !($m.create === false)) $w.bool(16, $m.create);
   if ($m.addRoles != null) {
-    checkCount($m.addRoles);
+    checkCount($m.addRoles, "addRoles");
     for (const $element of $m.addRoles) { $w.string(26, $element); }
   }
   if ($m.removeRoles != null) {
-    checkCount($m.removeRoles);
+    checkCount($m.removeRoles, "removeRoles");
     for (const $element of $m.removeRoles) { $w.string(34, $element); }
   }
   if ($m.addCertificateNames != null) {
-    checkCount($m.addCertificateNames);
+    checkCount($m.addCertificateNames, "addCertificateNames");
     for (const $element of $m.addCertificateNames) { $w.string(42, $element); }
   }
   if ($m.removeCertificateNames != null) {
-    checkCount($m.removeCertificateNames);
+    checkCount($m.removeCertificateNames, "removeCertificateNames");
     for (const $element of $m.removeCertificateNames) { $w.string(50, $element); }
   }
 }
@@ -607,11 +607,11 @@ export const DeleteUserResponse = /* @__PURE__ */ messageType<access.DeleteUserR
 function writeChangeRoleRequest($w: WireWriter, $m: access.DeepPartial<access.ChangeRoleRequest>): void {
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.grant != null) {
-    checkCount($m.grant);
+    checkCount($m.grant, "grant");
     for (const $element of $m.grant) { $w.open(18); writeAccessGrant($w, $element); $w.close(); }
   }
   if ($m.revoke != null) {
-    checkCount($m.revoke);
+    checkCount($m.revoke, "revoke");
     for (const $element of $m.revoke) { $w.open(26); writeAccessGrant($w, $element); $w.close(); }
   }
 }
@@ -987,7 +987,7 @@ export const ImportAccessRequest = /* @__PURE__ */ messageType<access.ImportAcce
 
 function writeImportAccessResponse($w: WireWriter, $m: access.DeepPartial<access.ImportAccessResponse>): void {
   if ($m.kept != null) {
-    checkCount($m.kept);
+    checkCount($m.kept, "kept");
     for (const $element of $m.kept) { $w.string(10, $element); }
   }
   if ($m.lockout != null) { $w.string(18, $m.lockout); }
@@ -1202,7 +1202,7 @@ function writeDiskIndexStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Di
   if ($m.memoryBytes != null && !($m.memoryBytes === 0)) $w.uint64(8, $m.memoryBytes);
   if ($m.maxMemoryBytes != null && !($m.maxMemoryBytes === 0)) $w.uint64(16, $m.maxMemoryBytes);
   if ($m.levels != null) {
-    checkCount($m.levels);
+    checkCount($m.levels, "levels");
     for (const $element of $m.levels) { $w.open(26); writeIndexLevel($w, $element); $w.close(); }
   }
   if ($m.compactionBacklogBytes != null && !($m.compactionBacklogBytes === 0)) $w.uint64(32, $m.compactionBacklogBytes);
@@ -1434,15 +1434,15 @@ export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusRe
 
 function writeContentionStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ContentionStatus>): void {
   if ($m.spots != null) {
-    checkCount($m.spots);
+    checkCount($m.spots, "spots");
     for (const $element of $m.spots) { $w.open(10); writeHotSpot($w, $element); $w.close(); }
   }
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.open(18); writeHotSpot($w, $element); $w.close(); }
   }
   if ($m.missingNodes != null) {
-    checkCount($m.missingNodes);
+    checkCount($m.missingNodes, "missingNodes");
     for (const $element of $m.missingNodes) { $w.string(26, $element); }
   }
 }
@@ -1738,11 +1738,11 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(24, $m.nodeNumber);
   if ($m.metaLeader != null && !($m.metaLeader === 0)) $w.uint32(32, $m.metaLeader);
   if ($m.nodes != null) {
-    checkCount($m.nodes);
+    checkCount($m.nodes, "nodes");
     for (const $element of $m.nodes) { $w.open(42); writeNodeStatus($w, $element); $w.close(); }
   }
   if ($m.shards != null) {
-    checkCount($m.shards);
+    checkCount($m.shards, "shards");
     for (const $element of $m.shards) { $w.open(50); writeShardStatus($w, $element); $w.close(); }
   }
   if ($m.balancerPaused != null && !($m.balancerPaused === false)) $w.bool(56, $m.balancerPaused);
@@ -1750,7 +1750,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(72, $m.replicationFactor);
   if ($m.balancer != null && !($m.balancer === "")) $w.string(82, $m.balancer);
   if ($m.divergent != null) {
-    checkCount($m.divergent);
+    checkCount($m.divergent, "divergent");
     for (const $element of $m.divergent) { $w.open(90); writeDivergentReplica($w, $element); $w.close(); }
   }
   if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
@@ -1969,7 +1969,7 @@ export const Promotion = /* @__PURE__ */ messageType<cluster.Promotion, cluster.
 function writeBackupStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.BackupStatus>): void {
   if ($m.ageMs != null) { $w.uint64(8, $m.ageMs); }
   if ($m.continuous != null) {
-    checkCount($m.continuous);
+    checkCount($m.continuous, "continuous");
     for (const $element of $m.continuous) { $w.open(18); writeContinuousBackupStatus($w, $element); $w.close(); }
   }
 }
@@ -2220,7 +2220,7 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(40, $m.replicas);
   if ($m.version != null && !($m.version === "")) $w.string(50, $m.version);
   if ($m.troubles != null) {
-    checkCount($m.troubles);
+    checkCount($m.troubles, "troubles");
     for (const $element of $m.troubles) { $w.open(58); writeTrouble($w, $element); $w.close(); }
   }
   if ($m.health != null) { $w.string(66, $m.health); }
@@ -2360,7 +2360,7 @@ function writeTransactionStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.
   if ($m.prepared != null && !($m.prepared === 0)) $w.uint64(56, $m.prepared);
   if ($m.waitingCalls != null && !($m.waitingCalls === 0)) $w.uint64(64, $m.waitingCalls);
   if ($m.blocked != null) {
-    checkCount($m.blocked);
+    checkCount($m.blocked, "blocked");
     for (const $element of $m.blocked) { $w.open(74); writeBlockedTransactions($w, $element); $w.close(); }
   }
 }
@@ -2607,7 +2607,7 @@ function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardS
   if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
   if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(48, $m.liveBytes);
   if ($m.replicas != null) {
-    checkCount($m.replicas);
+    checkCount($m.replicas, "replicas");
     for (const $element of $m.replicas) { $w.open(58); writeReplicaStatus($w, $element); $w.close(); }
   }
   if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
@@ -2819,7 +2819,7 @@ function writeClusterShard($w: WireWriter, $m: cluster.DeepPartial<cluster.Clust
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
   if ($m.start != null && !($m.start === "")) $w.string(18, $m.start);
   if ($m.replicas != null) {
-    checkCount($m.replicas);
+    checkCount($m.replicas, "replicas");
     for (const $element of $m.replicas) { $w.open(26); writeClusterReplica($w, $element); $w.close(); }
   }
   if ($m.leader != null && !($m.leader === 0)) $w.uint32(32, $m.leader);
@@ -2955,7 +2955,7 @@ export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClust
 
 function writeClusterSite($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterSite>): void {
   if ($m.runs != null) {
-    checkCount($m.runs);
+    checkCount($m.runs, "runs");
     for (const $element of $m.runs) { $w.string(10, $element); }
   }
   if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(16, $m.uptimeMs);
@@ -3009,7 +3009,7 @@ export const ClusterSite = /* @__PURE__ */ messageType<cluster.ClusterSite, clus
 
 function writeClusterHealth($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterHealth>): void {
   if ($m.failed != null) {
-    checkCount($m.failed);
+    checkCount($m.failed, "failed");
     for (const $element of $m.failed) { $w.string(10, $element); }
   }
   if ($m.cutOff != null && !($m.cutOff === false)) $w.bool(16, $m.cutOff);
@@ -3053,15 +3053,15 @@ function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<clus
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
   if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
   if ($m.nodes != null) {
-    checkCount($m.nodes);
+    checkCount($m.nodes, "nodes");
     for (const $element of $m.nodes) { $w.open(26); writeClusterNode($w, $element); $w.close(); }
   }
   if ($m.shards != null) {
-    checkCount($m.shards);
+    checkCount($m.shards, "shards");
     for (const $element of $m.shards) { $w.open(34); writeClusterShard($w, $element); $w.close(); }
   }
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(42); writeKeyspace($w, $element); $w.close(); }
   }
   if ($m.health != null) { $w.open(50); writeClusterHealth($w, $m.health); $w.close(); }
@@ -3708,7 +3708,7 @@ export const ListKeyspacesRequest = /* @__PURE__ */ messageType<cluster.ListKeys
 
 function writeListKeyspacesResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): void {
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(10); writeKeyspace($w, $element); $w.close(); }
   }
 }
@@ -4307,7 +4307,7 @@ function writeReadOptions($w: WireWriter, $m: kv.DeepPartial<kv.ReadOptions>): v
   if ($m.consistency != null && !($m.consistency === 0)) $w.int32(8, $m.consistency);
   if ($m.maxStalenessMs != null && !($m.maxStalenessMs === 0)) $w.uint64(16, $m.maxStalenessMs);
   if ($m.atLeast != null) {
-    checkCount($m.atLeast);
+    checkCount($m.atLeast, "atLeast");
     for (const $element of $m.atLeast) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
   }
 }
@@ -4525,7 +4525,7 @@ export const Sibling = /* @__PURE__ */ messageType<kv.Sibling, kv.DeepPartial<kv
 function writeVersions($w: WireWriter, $m: kv.DeepPartial<kv.Versions>): void {
   if ($m.count != null && !($m.count === 0)) $w.uint32(8, $m.count);
   if ($m.siblings != null) {
-    checkCount($m.siblings);
+    checkCount($m.siblings, "siblings");
     for (const $element of $m.siblings) { $w.open(18); writeSibling($w, $element); $w.close(); }
   }
   if ($m.context != null) { $w.bytes(26, $m.context); }
@@ -5338,7 +5338,7 @@ export const WriteOperation = /* @__PURE__ */ messageType<kv.WriteOperation, kv.
 
 function writeBatchRequest($w: WireWriter, $m: kv.DeepPartial<kv.BatchRequest>): void {
   if ($m.operations != null) {
-    checkCount($m.operations);
+    checkCount($m.operations, "operations");
     for (const $element of $m.operations) { $w.open(10); writeWriteOperation($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
@@ -5398,7 +5398,7 @@ export const BatchRequest = /* @__PURE__ */ messageType<kv.BatchRequest, kv.Deep
 
 function writeBatchResponse($w: WireWriter, $m: kv.DeepPartial<kv.BatchResponse>): void {
   if ($m.revisions != null) {
-    checkCount($m.revisions);
+    checkCount($m.revisions, "revisions");
     for (const $element of $m.revisions) { $w.open(10); writeShardRevision($w, $element); $w.close(); }
   }
 }
@@ -5924,15 +5924,15 @@ export const TxnResult = /* @__PURE__ */ messageType<kv.TxnResult, kv.DeepPartia
 
 function writeTxnRequest($w: WireWriter, $m: kv.DeepPartial<kv.TxnRequest>): void {
   if ($m.compares != null) {
-    checkCount($m.compares);
+    checkCount($m.compares, "compares");
     for (const $element of $m.compares) { $w.open(10); writeCompare($w, $element); $w.close(); }
   }
   if ($m.then != null) {
-    checkCount($m.then);
+    checkCount($m.then, "then");
     for (const $element of $m.then) { $w.open(18); writeTxnOperation($w, $element); $w.close(); }
   }
   if ($m.otherwise != null) {
-    checkCount($m.otherwise);
+    checkCount($m.otherwise, "otherwise");
     for (const $element of $m.otherwise) { $w.open(26); writeTxnOperation($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(34, $m.keyspace);
@@ -5991,7 +5991,7 @@ export const TxnRequest = /* @__PURE__ */ messageType<kv.TxnRequest, kv.DeepPart
 function writeTxnResponse($w: WireWriter, $m: kv.DeepPartial<kv.TxnResponse>): void {
   if ($m.succeeded != null && !($m.succeeded === false)) $w.bool(8, $m.succeeded);
   if ($m.results != null) {
-    checkCount($m.results);
+    checkCount($m.results, "results");
     for (const $element of $m.results) { $w.open(18); writeTxnResult($w, $element); $w.close(); }
   }
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(24, $m.revision);
@@ -6131,7 +6131,7 @@ export const ScanRequest = /* @__PURE__ */ messageType<kv.ScanRequest, kv.DeepPa
 
 function writeScanResponse($w: WireWriter, $m: kv.DeepPartial<kv.ScanResponse>): void {
   if ($m.entries != null) {
-    checkCount($m.entries);
+    checkCount($m.entries, "entries");
     for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
@@ -6181,7 +6181,7 @@ function writeWatchRequest($w: WireWriter, $m: kv.DeepPartial<kv.WatchRequest>):
   if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.from != null) {
-    checkCount($m.from);
+    checkCount($m.from, "from");
     for (const $element of $m.from) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.progressIntervalMs != null && !($m.progressIntervalMs === 0)) $w.uint64(32, $m.progressIntervalMs);
@@ -6290,7 +6290,7 @@ export const Change = /* @__PURE__ */ messageType<kv.Change, kv.DeepPartial<kv.C
 
 function writeCompacted($w: WireWriter, $m: kv.DeepPartial<kv.Compacted>): void {
   if ($m.oldest != null) {
-    checkCount($m.oldest);
+    checkCount($m.oldest, "oldest");
     for (const $element of $m.oldest) { $w.open(10); writeShardRevision($w, $element); $w.close(); }
   }
 }
@@ -6326,11 +6326,11 @@ export const Compacted = /* @__PURE__ */ messageType<kv.Compacted, kv.DeepPartia
 
 function writeWatchResponse($w: WireWriter, $m: kv.DeepPartial<kv.WatchResponse>): void {
   if ($m.changes != null) {
-    checkCount($m.changes);
+    checkCount($m.changes, "changes");
     for (const $element of $m.changes) { $w.open(10); writeChange($w, $element); $w.close(); }
   }
   if ($m.progress != null) {
-    checkCount($m.progress);
+    checkCount($m.progress, "progress");
     for (const $element of $m.progress) { $w.open(18); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.compacted != null) { $w.open(26); writeCompacted($w, $m.compacted); $w.close(); }
@@ -6479,7 +6479,7 @@ export const SessionShard = /* @__PURE__ */ messageType<kv.SessionShard, kv.Deep
 
 function writePartialSession($w: WireWriter, $m: kv.DeepPartial<kv.PartialSession>): void {
   if ($m.shards != null) {
-    checkCount($m.shards);
+    checkCount($m.shards, "shards");
     for (const $element of $m.shards) { $w.open(10); writeSessionCoverage($w, $element); $w.close(); }
   }
 }
@@ -6818,7 +6818,7 @@ export const TakeRequest = /* @__PURE__ */ messageType<kv.TakeRequest, kv.DeepPa
 
 function writeTakeResponse($w: WireWriter, $m: kv.DeepPartial<kv.TakeResponse>): void {
   if ($m.entries != null) {
-    checkCount($m.entries);
+    checkCount($m.entries, "entries");
     for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
 }
@@ -6984,7 +6984,7 @@ export const KeyRead = /* @__PURE__ */ messageType<kv.KeyRead, kv.DeepPartial<kv
 function writeRangeRead($w: WireWriter, $m: kv.DeepPartial<kv.RangeRead>): void {
   if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.entries != null) {
-    checkCount($m.entries);
+    checkCount($m.entries, "entries");
     for (const $element of $m.entries) { $w.open(18); writeKeyRead($w, $element); $w.close(); }
   }
 }
@@ -7025,15 +7025,15 @@ export const RangeRead = /* @__PURE__ */ messageType<kv.RangeRead, kv.DeepPartia
 
 function writeCommitRequest($w: WireWriter, $m: kv.DeepPartial<kv.CommitRequest>): void {
   if ($m.operations != null) {
-    checkCount($m.operations);
+    checkCount($m.operations, "operations");
     for (const $element of $m.operations) { $w.open(10); writeWriteOperation($w, $element); $w.close(); }
   }
   if ($m.reads != null) {
-    checkCount($m.reads);
+    checkCount($m.reads, "reads");
     for (const $element of $m.reads) { $w.open(18); writeKeyRead($w, $element); $w.close(); }
   }
   if ($m.ranges != null) {
-    checkCount($m.ranges);
+    checkCount($m.ranges, "ranges");
     for (const $element of $m.ranges) { $w.open(26); writeRangeRead($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(34, $m.keyspace);
@@ -7098,11 +7098,11 @@ export const CommitRequest = /* @__PURE__ */ messageType<kv.CommitRequest, kv.De
 function writeCommitResponse($w: WireWriter, $m: kv.DeepPartial<kv.CommitResponse>): void {
   if ($m.committed != null && !($m.committed === false)) $w.bool(8, $m.committed);
   if ($m.conflicts != null) {
-    checkCount($m.conflicts);
+    checkCount($m.conflicts, "conflicts");
     for (const $element of $m.conflicts) { $w.bytes(18, $element); }
   }
   if ($m.revisions != null) {
-    checkCount($m.revisions);
+    checkCount($m.revisions, "revisions");
     for (const $element of $m.revisions) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.endedTurn != null) { $w.bool(56, $m.endedTurn); }
@@ -7154,12 +7154,12 @@ export const CommitResponse = /* @__PURE__ */ messageType<kv.CommitResponse, kv.
 
 function writeGetManyRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetManyRequest>): void {
   if ($m.gets != null) {
-    checkCount($m.gets);
+    checkCount($m.gets, "gets");
     for (const $element of $m.gets) { $w.open(10); writeGetOperation($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.ranges != null) {
-    checkCount($m.ranges);
+    checkCount($m.ranges, "ranges");
     for (const $element of $m.ranges) { $w.open(26); writeKeyRange($w, $element); $w.close(); }
   }
   if ($m.scan != null) { $w.open(34); writeScanAndFetch($w, $m.scan); $w.close(); }
@@ -7280,7 +7280,7 @@ export const ScanAndFetch = /* @__PURE__ */ messageType<kv.ScanAndFetch, kv.Deep
 
 function writeFetchedPage($w: WireWriter, $m: kv.DeepPartial<kv.FetchedPage>): void {
   if ($m.rows != null) {
-    checkCount($m.rows);
+    checkCount($m.rows, "rows");
     for (const $element of $m.rows) { $w.open(10); writeFetchedRow($w, $element); $w.close(); }
   }
   if ($m.hasMore != null && !($m.hasMore === false)) $w.bool(16, $m.hasMore);
@@ -7367,7 +7367,7 @@ export const FetchedRow = /* @__PURE__ */ messageType<kv.FetchedRow, kv.DeepPart
 
 function writeGetManyResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetManyResponse>): void {
   if ($m.results != null) {
-    checkCount($m.results);
+    checkCount($m.results, "results");
     for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
   }
   if ($m.rangesDiffer != null && !($m.rangesDiffer === false)) $w.bool(16, $m.rangesDiffer);
@@ -7635,7 +7635,7 @@ export const ShardToPin = /* @__PURE__ */ messageType<backup.ShardToPin, backup.
 function writePinShardsRequest($w: WireWriter, $m: backup.DeepPartial<backup.PinShardsRequest>): void {
   if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
   if ($m.shards != null) {
-    checkCount($m.shards);
+    checkCount($m.shards, "shards");
     for (const $element of $m.shards) { $w.open(18); writeShardToPin($w, $element); $w.close(); }
   }
   if ($m.stale != null && !($m.stale === false)) $w.bool(24, $m.stale);
@@ -7712,11 +7712,11 @@ export const PinShardsRequest = /* @__PURE__ */ messageType<backup.PinShardsRequ
 
 function writePinShardsResponse($w: WireWriter, $m: backup.DeepPartial<backup.PinShardsResponse>): void {
   if ($m.pins != null) {
-    checkCount($m.pins);
+    checkCount($m.pins, "pins");
     for (const $element of $m.pins) { $w.open(10); writeShardPin($w, $element); $w.close(); }
   }
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(18); writePinnedKeyspace($w, $element); $w.close(); }
   }
 }
@@ -7802,7 +7802,7 @@ export const RenewPinsRequest = /* @__PURE__ */ messageType<backup.RenewPinsRequ
 
 function writeRenewPinsResponse($w: WireWriter, $m: backup.DeepPartial<backup.RenewPinsResponse>): void {
   if ($m.pins != null) {
-    checkCount($m.pins);
+    checkCount($m.pins, "pins");
     for (const $element of $m.pins) { $w.open(10); writeShardPin($w, $element); $w.close(); }
   }
 }
@@ -7940,7 +7940,7 @@ export const ReadPinQuorum = /* @__PURE__ */ messageType<backup.ReadPinQuorum, b
 
 function writeReadPinResponse($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinResponse>): void {
   if ($m.entries != null) {
-    checkCount($m.entries);
+    checkCount($m.entries, "entries");
     for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.more != null && !($m.more === false)) $w.bool(16, $m.more);
@@ -7995,7 +7995,7 @@ export const ReadPinResponse = /* @__PURE__ */ messageType<backup.ReadPinRespons
 function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backup.RestoreEntriesRequest>): void {
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
   if ($m.entries != null) {
-    checkCount($m.entries);
+    checkCount($m.entries, "entries");
     for (const $element of $m.entries) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.revisionFloor != null) { $w.uint64(24, $m.revisionFloor); }
@@ -8060,7 +8060,7 @@ export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreE
 
 function writeCurrentKeyspaces($w: WireWriter, $m: backup.DeepPartial<backup.CurrentKeyspaces>): void {
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(10); writePinnedKeyspace($w, $element); $w.close(); }
   }
 }
@@ -8147,7 +8147,7 @@ export const NodeCapacity = /* @__PURE__ */ messageType<backup.NodeCapacity, bac
 
 function writeClusterCapacity($w: WireWriter, $m: backup.DeepPartial<backup.ClusterCapacity>): void {
   if ($m.nodes != null) {
-    checkCount($m.nodes);
+    checkCount($m.nodes, "nodes");
     for (const $element of $m.nodes) { $w.open(10); writeNodeCapacity($w, $element); $w.close(); }
   }
   if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(16, $m.wallMs);
@@ -8252,7 +8252,7 @@ export const RestoreEntriesResponse = /* @__PURE__ */ messageType<backup.Restore
 
 function writeTakeCutRequest($w: WireWriter, $m: feed.DeepPartial<feed.TakeCutRequest>): void {
   if ($m.revisions != null) {
-    checkCount($m.revisions);
+    checkCount($m.revisions, "revisions");
     for (const $element of $m.revisions) { $w.open(10); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.unlessEpoch != null) { $w.uint64(16, $m.unlessEpoch); }
@@ -8297,17 +8297,17 @@ function writeTakeCutResponse($w: WireWriter, $m: feed.DeepPartial<feed.TakeCutR
   if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(18, $m.snapshotId);
   if ($m.leaseMs != null && !($m.leaseMs === 0)) $w.uint64(24, $m.leaseMs);
   if ($m.revisions != null) {
-    checkCount($m.revisions);
+    checkCount($m.revisions, "revisions");
     for (const $element of $m.revisions) { $w.open(34); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.since != null) {
-    checkCount($m.since);
+    checkCount($m.since, "since");
     for (const $element of $m.since) { $w.open(42); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(48, $m.wallMs);
   if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(56, $m.epoch);
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(66); writePinnedKeyspace($w, $element); $w.close(); }
   }
 }
@@ -8459,7 +8459,7 @@ function writeListChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ListC
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(16, $m.shard);
   if ($m.position != null) { $w.open(26); writeChangePosition($w, $m.position); $w.close(); }
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(34); writeKeyspaceId($w, $element); $w.close(); }
   }
   if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(42, $m.prefix);
@@ -8591,7 +8591,7 @@ export const ListChangesResponse = /* @__PURE__ */ messageType<feed.ListChangesR
 
 function writeChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.ChangeSet>): void {
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(10); writeKeyspaceChanges($w, $element); $w.close(); }
   }
 }
@@ -8628,11 +8628,11 @@ export const ChangeSet = /* @__PURE__ */ messageType<feed.ChangeSet, feed.DeepPa
 function writeKeyspaceChanges($w: WireWriter, $m: feed.DeepPartial<feed.KeyspaceChanges>): void {
   if ($m.keyspaceId != null && !($m.keyspaceId === 0)) $w.uint32(8, $m.keyspaceId);
   if ($m.puts != null) {
-    checkCount($m.puts);
+    checkCount($m.puts, "puts");
     for (const $element of $m.puts) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.deletes != null) {
-    checkCount($m.deletes);
+    checkCount($m.deletes, "deletes");
     for (const $element of $m.deletes) { $w.bytes(26, $element); }
   }
 }
@@ -8678,7 +8678,7 @@ export const KeyspaceChanges = /* @__PURE__ */ messageType<feed.KeyspaceChanges,
 
 function writeQuorumChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.QuorumChangeSet>): void {
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(18); writeKeyspaceChanges($w, $element); $w.close(); }
   }
 }
@@ -8759,11 +8759,11 @@ export const QuorumJournal = /* @__PURE__ */ messageType<feed.QuorumJournal, fee
 
 function writeListQuorumChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ListQuorumChangesRequest>): void {
   if ($m.journals != null) {
-    checkCount($m.journals);
+    checkCount($m.journals, "journals");
     for (const $element of $m.journals) { $w.open(10); writeQuorumJournal($w, $element); $w.close(); }
   }
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.string(18, $element); }
   }
   if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(26, $m.prefix);
@@ -8810,11 +8810,11 @@ export const ListQuorumChangesRequest = /* @__PURE__ */ messageType<feed.ListQuo
 
 function writeListQuorumChangesResponse($w: WireWriter, $m: feed.DeepPartial<feed.ListQuorumChangesResponse>): void {
   if ($m.journals != null) {
-    checkCount($m.journals);
+    checkCount($m.journals, "journals");
     for (const $element of $m.journals) { $w.open(10); writeQuorumJournal($w, $element); $w.close(); }
   }
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.bytes(18, $element); }
   }
   if ($m.more != null && !($m.more === false)) $w.bool(24, $m.more);
@@ -8867,11 +8867,11 @@ export const ListQuorumChangesResponse = /* @__PURE__ */ messageType<feed.ListQu
 
 function writeReadQuorumChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ReadQuorumChangesRequest>): void {
   if ($m.journals != null) {
-    checkCount($m.journals);
+    checkCount($m.journals, "journals");
     for (const $element of $m.journals) { $w.open(10); writeQuorumJournal($w, $element); $w.close(); }
   }
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.bytes(18, $element); }
   }
 }
@@ -8990,7 +8990,7 @@ export const GetLogLevelsRequest = /* @__PURE__ */ messageType<monitoring.GetLog
 
 function writeGetLogLevelsResponse($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsResponse>): void {
   if ($m.nodes != null) {
-    checkCount($m.nodes);
+    checkCount($m.nodes, "nodes");
     for (const $element of $m.nodes) { $w.open(10); writeNodeLogLevels($w, $element); $w.close(); }
   }
 }
@@ -9071,7 +9071,7 @@ export const SetLogLevelRequest = /* @__PURE__ */ messageType<monitoring.SetLogL
 
 function writeSetLogLevelResponse($w: WireWriter, $m: monitoring.DeepPartial<monitoring.SetLogLevelResponse>): void {
   if ($m.nodes != null) {
-    checkCount($m.nodes);
+    checkCount($m.nodes, "nodes");
     for (const $element of $m.nodes) { $w.open(10); writeNodeLogLevels($w, $element); $w.close(); }
   }
 }
@@ -9108,7 +9108,7 @@ export const SetLogLevelResponse = /* @__PURE__ */ messageType<monitoring.SetLog
 function writeNodeLogLevels($w: WireWriter, $m: monitoring.DeepPartial<monitoring.NodeLogLevels>): void {
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
   if ($m.levels != null) {
-    checkCount($m.levels);
+    checkCount($m.levels, "levels");
     for (const $element of $m.levels) { $w.open(18); writeComponentLogLevel($w, $element); $w.close(); }
   }
   if ($m.failure != null && !($m.failure === "")) $w.string(26, $m.failure);
@@ -9194,7 +9194,7 @@ export const ComponentLogLevel = /* @__PURE__ */ messageType<monitoring.Componen
 
 function writePipelineRequest($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineRequest>): void {
   if ($m.calls != null) {
-    checkCount($m.calls);
+    checkCount($m.calls, "calls");
     for (const $element of $m.calls) { $w.open(10); writePipelineCall($w, $element); $w.close(); }
   }
 }
@@ -9358,12 +9358,12 @@ export const PipelineCall = /* @__PURE__ */ messageType<pipeline.PipelineCall, p
 
 function writePipelineResponse($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineResponse>): void {
   if ($m.answers != null) {
-    checkCount($m.answers);
+    checkCount($m.answers, "answers");
     for (const $element of $m.answers) { $w.open(10); writePipelineAnswer($w, $element); $w.close(); }
   }
   if ($m.stopping != null && !($m.stopping === false)) $w.bool(16, $m.stopping);
   if ($m.leaders != null) {
-    checkCount($m.leaders);
+    checkCount($m.leaders, "leaders");
     for (const $element of $m.leaders) { $w.open(26); writeShardLeader($w, $element); $w.close(); }
   }
 }
@@ -9583,7 +9583,7 @@ function writePipelineFailure($w: WireWriter, $m: pipeline.DeepPartial<pipeline.
   if ($m.message != null && !($m.message === "")) $w.string(18, $m.message);
   if ($m.reason != null && !($m.reason === "")) $w.string(26, $m.reason);
   if ($m.metadata != null) {
-    checkCount($m.metadata);
+    checkCount($m.metadata, "metadata");
     for (const $element of $m.metadata) { $w.open(34); writeFailureDetail($w, $element); $w.close(); }
   }
   if ($m.retryAfterMs != null && !($m.retryAfterMs === 0)) $w.uint64(40, $m.retryAfterMs);
@@ -9844,7 +9844,7 @@ export const ListQuotasRequest = /* @__PURE__ */ messageType<quota.ListQuotasReq
 
 function writeListQuotasResponse($w: WireWriter, $m: quota.DeepPartial<quota.ListQuotasResponse>): void {
   if ($m.quotas != null) {
-    checkCount($m.quotas);
+    checkCount($m.quotas, "quotas");
     for (const $element of $m.quotas) { $w.open(10); writeKeyspaceQuota($w, $element); $w.close(); }
   }
 }
@@ -9956,7 +9956,7 @@ export const KeyspaceQuota = /* @__PURE__ */ messageType<quota.KeyspaceQuota, qu
 function writeReconcilePinsRequest($w: WireWriter, $m: rescue.DeepPartial<rescue.ReconcilePinsRequest>): void {
   if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
   if ($m.pins != null) {
-    checkCount($m.pins);
+    checkCount($m.pins, "pins");
     for (const $element of $m.pins) { $w.open(18); writeShardPin($w, $element); $w.close(); }
   }
 }
@@ -9997,7 +9997,7 @@ export const ReconcilePinsRequest = /* @__PURE__ */ messageType<rescue.Reconcile
 
 function writeReconcilePinsResponse($w: WireWriter, $m: rescue.DeepPartial<rescue.ReconcilePinsResponse>): void {
   if ($m.pins != null) {
-    checkCount($m.pins);
+    checkCount($m.pins, "pins");
     for (const $element of $m.pins) { $w.open(10); writeShardPin($w, $element); $w.close(); }
   }
   if ($m.report != null) { $w.open(18); writeRescueReport($w, $m.report); $w.close(); }
@@ -10040,11 +10040,11 @@ export const ReconcilePinsResponse = /* @__PURE__ */ messageType<rescue.Reconcil
 function writeRescueReport($w: WireWriter, $m: rescue.DeepPartial<rescue.RescueReport>): void {
   if ($m.unproved != null && !($m.unproved === "")) $w.string(10, $m.unproved);
   if ($m.transactions != null) {
-    checkCount($m.transactions);
+    checkCount($m.transactions, "transactions");
     for (const $element of $m.transactions) { $w.open(18); writeDoubtfulTransaction($w, $element); $w.close(); }
   }
   if ($m.ranges != null) {
-    checkCount($m.ranges);
+    checkCount($m.ranges, "ranges");
     for (const $element of $m.ranges) { $w.open(26); writeDoubtfulRange($w, $element); $w.close(); }
   }
   if ($m.completedParts != null && !($m.completedParts === 0)) $w.uint64(32, $m.completedParts);
@@ -10143,7 +10143,7 @@ function writeDoubtfulTransaction($w: WireWriter, $m: rescue.DeepPartial<rescue.
   if ($m.id != null && !($m.id.length === 0)) $w.bytes(10, $m.id);
   if ($m.keyspaceId != null && !($m.keyspaceId === 0)) $w.uint32(16, $m.keyspaceId);
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.open(26); writeDoubtfulKey($w, $element); $w.close(); }
   }
   if ($m.hasAllKeys != null && !($m.hasAllKeys === false)) $w.bool(32, $m.hasAllKeys);
@@ -10343,7 +10343,7 @@ export const RestoredValue = /* @__PURE__ */ messageType<restore.RestoredValue, 
 function writeRestoredKey($w: WireWriter, $m: restore.DeepPartial<restore.RestoredKey>): void {
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.values != null) {
-    checkCount($m.values);
+    checkCount($m.values, "values");
     for (const $element of $m.values) { $w.open(18); writeRestoredValue($w, $element); $w.close(); }
   }
 }
@@ -10386,7 +10386,7 @@ function writeWriteStepRequest($w: WireWriter, $m: restore.DeepPartial<restore.W
   if ($m.at != null) { $w.open(10); writeRestoreStep($w, $m.at); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.open(26); writeRestoredKey($w, $element); $w.close(); }
   }
   if ($m.onlyAbsent != null && !($m.onlyAbsent === false)) $w.bool(32, $m.onlyAbsent);
@@ -10610,7 +10610,7 @@ function writeOpenSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snap
   if ($m.maxAgeMs != null && !($m.maxAgeMs === 0)) $w.uint64(24, $m.maxAgeMs);
   if ($m.takenAtMs != null && !($m.takenAtMs === 0)) $w.uint64(32, $m.takenAtMs);
   if ($m.revisions != null) {
-    checkCount($m.revisions);
+    checkCount($m.revisions, "revisions");
     for (const $element of $m.revisions) { $w.open(42); writeShardRevision($w, $element); $w.close(); }
   }
 }
@@ -10788,7 +10788,7 @@ function writeReadSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snaps
   if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.bytes(26, $element); }
   }
   if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(32, $m.keysOnly);
@@ -10840,7 +10840,7 @@ export const ReadSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReadSnap
 
 function writeReadSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): void {
   if ($m.results != null) {
-    checkCount($m.results);
+    checkCount($m.results, "results");
     for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
   }
 }
@@ -11029,7 +11029,7 @@ export const SnapshotCount = /* @__PURE__ */ messageType<snapshot.SnapshotCount,
 
 function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): void {
   if ($m.entries != null) {
-    checkCount($m.entries);
+    checkCount($m.entries, "entries");
     for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
@@ -11185,7 +11185,7 @@ function writeGetStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby
   if ($m.progress != null) { $w.open(42); writeStandbyProgress($w, $m.progress); $w.close(); }
   if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(48, $m.wallMs);
   if ($m.nodes != null) {
-    checkCount($m.nodes);
+    checkCount($m.nodes, "nodes");
     for (const $element of $m.nodes) { $w.open(58); writeNodeCapacity($w, $element); $w.close(); }
   }
   if ($m.sources != null) { $w.open(66); writeCurrentKeyspaces($w, $m.sources); $w.close(); }
@@ -11335,11 +11335,11 @@ export const ClaimStandbyResponse = /* @__PURE__ */ messageType<standby.ClaimSta
 
 function writeStandbyCatalog($w: WireWriter, $m: standby.DeepPartial<standby.StandbyCatalog>): void {
   if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
+    checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(10); writePinnedKeyspace($w, $element); $w.close(); }
   }
   if ($m.quotas != null) {
-    checkCount($m.quotas);
+    checkCount($m.quotas, "quotas");
     for (const $element of $m.quotas) { $w.open(18); writeSetQuotaRequest($w, $element); $w.close(); }
   }
   if ($m.accessRules != null) { $w.bytes(26, $m.accessRules); }
@@ -11443,7 +11443,7 @@ export const UpdateStandbyRequest = /* @__PURE__ */ messageType<standby.UpdateSt
 
 function writeUpdateStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby.UpdateStandbyResponse>): void {
   if ($m.warnings != null) {
-    checkCount($m.warnings);
+    checkCount($m.warnings, "warnings");
     for (const $element of $m.warnings) { $w.string(10, $element); }
   }
 }
@@ -11518,7 +11518,7 @@ export const ListStandbyKeysRequest = /* @__PURE__ */ messageType<standby.ListSt
 
 function writeListStandbyKeysResponse($w: WireWriter, $m: standby.DeepPartial<standby.ListStandbyKeysResponse>): void {
   if ($m.keys != null) {
-    checkCount($m.keys);
+    checkCount($m.keys, "keys");
     for (const $element of $m.keys) { $w.bytes(10, $element); }
   }
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
@@ -11710,15 +11710,15 @@ export const ProbeClusterResponse = /* @__PURE__ */ messageType<standby.ProbeClu
 
 function writeWatchManyRequest($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyRequest>): void {
   if ($m.cancels != null) {
-    checkCount($m.cancels);
+    checkCount($m.cancels, "cancels");
     for (const $element of $m.cancels) { $w.open(10); writeWatchCancel($w, $element); $w.close(); }
   }
   if ($m.starts != null) {
-    checkCount($m.starts);
+    checkCount($m.starts, "starts");
     for (const $element of $m.starts) { $w.open(18); writeWatchStart($w, $element); $w.close(); }
   }
   if ($m.credits != null) {
-    checkCount($m.credits);
+    checkCount($m.credits, "credits");
     for (const $element of $m.credits) { $w.open(26); writeWatchCredit($w, $element); $w.close(); }
   }
 }
@@ -11887,15 +11887,15 @@ export const WatchCredit = /* @__PURE__ */ messageType<watch.WatchCredit, watch.
 
 function writeWatchManyResponse($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyResponse>): void {
   if ($m.frames != null) {
-    checkCount($m.frames);
+    checkCount($m.frames, "frames");
     for (const $element of $m.frames) { $w.bytes(10, $element); }
   }
   if ($m.deliveries != null) {
-    checkCount($m.deliveries);
+    checkCount($m.deliveries, "deliveries");
     for (const $element of $m.deliveries) { $w.open(18); writeWatchDelivery($w, $element); $w.close(); }
   }
   if ($m.ends != null) {
-    checkCount($m.ends);
+    checkCount($m.ends, "ends");
     for (const $element of $m.ends) { $w.open(26); writeWatchEnd($w, $element); $w.close(); }
   }
 }

@@ -208,7 +208,7 @@ export const ServerReflectionResponse = /* @__PURE__ */ messageType<reflection.S
 
 function writeFileDescriptorResponse($w: WireWriter, $m: reflection.DeepPartial<reflection.FileDescriptorResponse>): void {
   if ($m.fileDescriptorProto != null) {
-    checkCount($m.fileDescriptorProto);
+    checkCount($m.fileDescriptorProto, "fileDescriptorProto");
     for (const $element of $m.fileDescriptorProto) { $w.bytes(10, $element); }
   }
 }
@@ -277,7 +277,7 @@ export const ExtensionNumberResponse = /* @__PURE__ */ messageType<reflection.Ex
 
 function writeListServiceResponse($w: WireWriter, $m: reflection.DeepPartial<reflection.ListServiceResponse>): void {
   if ($m.service != null) {
-    checkCount($m.service);
+    checkCount($m.service, "service");
     for (const $element of $m.service) { $w.open(10); writeServiceResponse($w, $element); $w.close(); }
   }
 }
