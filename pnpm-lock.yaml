@@ -245,9 +245,6 @@ importers:
       '@titan/proto':
         specifier: workspace:^
         version: link:../../packages/proto
-      '@titan/raft':
-        specifier: workspace:^
-        version: link:../../packages/raft
       '@titan/testkit':
         specifier: workspace:^
         version: link:../../packages/testkit

@@ -1,0 +1,16 @@
+#!/bin/sh
+# The suites of `test:thorough`, at sizes that fit into CI. The first failure ends the run.
+set -eu
+
+TITAN_RUNS=10 vitest run test/testing/damaged-files.long.test.ts
+node scripts/suite.mjs chaos --minutes 0.3 --stale-reads
+node scripts/suite.mjs demos
+node scripts/suite.mjs quorum-chaos --minutes 0.1
+node scripts/suite.mjs elastic --seconds 3 --shards 6
+node scripts/suite.mjs growth --keys 10000 --shards 8 --kills 2
+node scripts/suite.mjs histories --seconds 0
+node scripts/suite.mjs lifecycle --rounds 3
+node scripts/suite.mjs backup-restore --megabytes 4
+node scripts/suite.mjs memory --scale 0.4 --only 'stalled (gets|watches)|consistent|^scan|^cas|quorum get'
+node scripts/manual.mjs cluster
+node scripts/manual.mjs operating
