@@ -23,6 +23,7 @@ import { readOnly } from "./parts/read-only.js";
 import { restart } from "./parts/restart.js";
 import { scaleOut } from "./parts/scale-out.js";
 import { shop } from "./parts/shop.js";
+import { sizing } from "./parts/sizing.js";
 import { split } from "./parts/split.js";
 import { transactions } from "./parts/transactions.js";
 import { watchDelivery } from "./parts/watch-delivery.js";
@@ -30,6 +31,8 @@ import { etcdVersion } from "./servers/etcd.js";
 import { type Part, type Sampler, Stage } from "./stage.js";
 
 const PARTS = new Map<string, Part>([
+  // This part reports the memory of the process, so it runs before the others.
+  ["sizing", sizing],
   ["client", client],
   ["listings", listings],
   ["live", live],
@@ -64,6 +67,7 @@ Prints Markdown tables; see docs/benchmarks.md.
   --rounds n       number of interleaved rounds; medians are reported [3]
   --seconds s      duration of one measurement [1]
   --trials n       number of failovers [20]
+  --records n      number of records in the part sizing [100000]
   --before dir     compare with another built checkout instead of other stores
   --directory d    data directory, on the disk to measure [the temporary directory]
   --no-etcd        skip etcd and all other stores`;
@@ -74,6 +78,7 @@ const flags = readFlags(USAGE, {
   rounds: (given = "3") => positive("rounds", given),
   seconds: (given = "1") => positive("seconds", given),
   trials: (given = "20") => positive("trials", given),
+  records: (given = "100000") => positive("records", given),
   "no-etcd": Boolean,
   directory: (given = tmpdir()) => given,
 });

@@ -13,6 +13,8 @@ export interface Settings {
   readonly ms: number;
   /** How often a fault is repeated. */
   readonly trials: number;
+  /** The size of the collection in the part `sizing`. */
+  readonly records: number;
   /** Whether other stores are to be measured. */
   readonly wantsPeers: boolean;
   /** Whether etcd is installed and wanted. Redis is measured only beside it. */

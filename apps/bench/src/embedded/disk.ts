@@ -49,3 +49,14 @@ export async function allocatedBytes(directory: string, suffix = ""): Promise<nu
   }
   return bytes;
 }
+
+/** The bytes allocated to a directory that is in use. A file with several hard links counts once. */
+export async function usedBytes(directory: string): Promise<number> {
+  const byInode = new Map<number, number>();
+  for (const name of await readdir(directory, { recursive: true })) {
+    // A merge may have removed the file since it was listed.
+    const found = await stat(join(directory, name)).catch(() => undefined);
+    if (found !== undefined) byInode.set(found.ino, found.blocks * 512);
+  }
+  return [...byInode.values()].reduce((sum, bytes) => sum + bytes, 0);
+}

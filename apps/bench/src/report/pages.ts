@@ -25,7 +25,8 @@ const HEADLINES: readonly Headline[] = [
   ["Three nodes, transaction on two keys, 1 caller", "transactions", "low | 1 |", "etcd"],
   ["Three nodes, shop's mix, 1 caller", "shop", "Mixed | 1 |", "MongoDB"],
   ["Three nodes, shop's mix, 32 callers", "shop", "Mixed | 32 |", "MongoDB"],
-  ["The same mix, against PostgreSQL", "shop", "Mixed | 32 |", "PostgreSQL"],
+  ["The same mix against PostgreSQL, 1 caller", "shop", "Mixed | 1 |", "PostgreSQL"],
+  ["The same mix against PostgreSQL, 32 callers", "shop", "Mixed | 32 |", "PostgreSQL"],
   ["Shop's mix without a tag, 1 caller", "shop", "Mixed | 1 |", "MongoDB", "Titan, no tag"],
   ["Shop's mix without a tag, 32 callers", "shop", "Mixed | 32 |", "MongoDB", "Titan, no tag"],
 ];

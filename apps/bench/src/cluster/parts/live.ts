@@ -86,5 +86,8 @@ export const live: Part = async (stage) => {
     const times = [without, withViews].map((label) => fixed(stage.median(label, "cpuMicros")));
     return [place, ...times, stage.ratio(withViews, without, "cpuMicros")];
   });
-  return table(["CPU µs for a write", "No views", "1,000 views", "Ratio"], rows);
+  return table(
+    ["CPU µs for a write", "No live queries", "1,000 live queries", "With ÷ without"],
+    rows,
+  );
 };

@@ -1,11 +1,17 @@
-/** The CPU time of one job in a long backlog: embedded, on one node, and in pg-boss on one PostgreSQL. */
+/**
+ * The rate and CPU time of jobs in a long backlog, and the delay until an idle worker starts a new
+ * job: embedded, on one node, and in pg-boss on one PostgreSQL.
+ */
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { EventEmitter, once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValueStore } from "@titan/client";
 import { importFrom } from "../../checkout.js";
-import { fixed, table } from "../../figures.js";
+import { fixed, median, type Row, table } from "../../figures.js";
 import { repeat } from "../../load.js";
 import { loadClient } from "../servers/npm-clients.js";
 import { cpuMicros, cpuMicrosWithChildren } from "../servers/process-cost.js";
@@ -16,6 +22,9 @@ import type { Cell, Figures, Part, Stage } from "../stage.js";
 const ENTRY = "packages/collections/dist/queue/index.js";
 const PEER = "pg-boss";
 const NAME = "mails";
+const IDLE_NAME = "alerts";
+/** The pause before each job lets the worker finish the previous one, and wait again. */
+const DELAY = { jobs: 20, pauseMs: 50, timeoutMs: 60_000 };
 const WORKERS = 8;
 const BACKLOG = 100_000;
 const JOBS_PER_SECOND = 2_000;
@@ -27,11 +36,18 @@ const ROWS = [
   ["`concurrency: 8`; batches of eight in pg-boss", "together", "together"],
 ] as const;
 
+interface IdleWorker {
+  addJob(): Promise<unknown>;
+  stop(): Promise<unknown>;
+}
+
 interface Subject {
   readonly name: string;
   addBatch(): Promise<unknown>;
   /** Each way runs at least so many jobs, and returns their number. */
   readonly ways: Readonly<Record<string, (jobs: number) => Promise<number>>>;
+  /** Starts a worker on a second queue, which is empty. */
+  startIdleWorker(onJob: () => void): Promise<IdleWorker>;
   afterFill?(): Promise<unknown>;
   serverMicros(): number;
 }
@@ -40,7 +56,10 @@ interface Boss {
   on(event: "error", listener: (error: unknown) => void): unknown;
   start(): Promise<unknown>;
   stop(options: object): Promise<unknown>;
-  createQueue(name: string): Promise<unknown>;
+  createQueue(name: string, options?: object): Promise<unknown>;
+  send(name: string, job: object): Promise<unknown>;
+  work(name: string, handler: () => Promise<void>): Promise<unknown>;
+  offWork(name: string): Promise<unknown>;
   insert(name: string, jobs: object[]): Promise<unknown>;
   fetch(name: string, options: object): Promise<{ id: string }[]>;
   complete(name: string, ids: string[]): Promise<unknown>;
@@ -71,11 +90,23 @@ async function titanSubject(
         timeoutMs: 120_000,
       }),
     ways: { separate: (jobs) => work(jobs, 1), together: (jobs) => work(jobs, WORKERS) },
+    async startIdleWorker(onJob) {
+      const idle = await openQueue(db, IDLE_NAME);
+      const stop = new AbortController();
+      const working = idle.work(onJob, { signal: stop.signal });
+      return {
+        addJob: () => idle.add({}),
+        stop() {
+          stop.abort();
+          return working;
+        },
+      };
+    },
     serverMicros: () => cpuMicros(pids),
   };
 }
 
-/** Its own workers pause between polls, so these loops fetch and complete the jobs directly. */
+/** Its own workers pause between polls, so loops fetch and complete the backlog directly. */
 async function startPeer(stage: Stage): Promise<Subject[]> {
   const hasPostgres = spawnSync("postgres", ["--version"]).status === 0;
   if (!hasPostgres || Number.parseInt(process.versions.node, 10) < 22) {
@@ -84,11 +115,18 @@ async function startPeer(stage: Stage): Promise<Subject[]> {
   }
   const { pool, target, pids } = await startPostgres(stage, 1, []);
   const { PgBoss } = loadClient(PEER) as { PgBoss: new (options: object) => Boss };
-  const boss = new PgBoss({ ...target, schedule: false, supervise: false, idleTimeoutMillis: 0 });
+  const boss = new PgBoss({
+    ...target,
+    schedule: false,
+    supervise: false,
+    idleTimeoutMillis: 0,
+    useListenNotify: true,
+  });
   boss.on("error", console.error);
   await boss.start();
   stage.use({ close: () => boss.stop({ graceful: false }) });
   await boss.createQueue(NAME);
+  await boss.createQueue(IDLE_NAME, { notify: true });
   const work = async (jobs: number, batchSize: number): Promise<number> => {
     const calls = Math.ceil(jobs / batchSize);
     const runBatch = async (): Promise<void> => {
@@ -106,16 +144,63 @@ async function startPeer(stage: Stage): Promise<Subject[]> {
       addBatch: () => boss.insert(NAME, batch),
       afterFill: () => pool.query("VACUUM ANALYZE"),
       ways: { separate: (jobs) => work(jobs, 1), together: (jobs) => work(jobs, WORKERS) },
+      async startIdleWorker(onJob) {
+        await boss.work(IDLE_NAME, async () => onJob());
+        return { addJob: () => boss.send(IDLE_NAME, {}), stop: () => boss.offWork(IDLE_NAME) };
+      },
       serverMicros: () => cpuMicrosWithChildren(pids),
     },
   ];
 }
 
-async function cpuPerJob(subject: Subject, work: () => Promise<number>): Promise<Figures> {
+async function measureBacklog(subject: Subject, work: () => Promise<number>): Promise<Figures> {
   const [serverBefore, ownBefore] = [subject.serverMicros(), process.cpuUsage()];
+  const startedAt = performance.now();
   const jobs = await work();
+  const opsPerSecond = (1_000 * jobs) / (performance.now() - startedAt);
   const { user, system } = process.cpuUsage(ownBefore);
-  return { cpuMicros: (user + system + subject.serverMicros() - serverBefore) / jobs };
+  return {
+    opsPerSecond,
+    cpuMicros: (user + system + subject.serverMicros() - serverBefore) / jobs,
+  };
+}
+
+/** The median time from the call that adds a job until the start of its handler. */
+async function measureDelay(subject: Subject): Promise<Figures> {
+  const starts = new EventEmitter();
+  const worker = await subject.startIdleWorker(() => void starts.emit("job", performance.now()));
+  const delays: number[] = [];
+  while (delays.length < DELAY.jobs) {
+    await sleep(DELAY.pauseMs);
+    const started = once(starts, "job", { signal: AbortSignal.timeout(DELAY.timeoutMs) });
+    const addedAt = performance.now();
+    const [[startedAt]] = await Promise.all([started, worker.addJob()]);
+    delays.push(startedAt - addedAt);
+  }
+  await worker.stop();
+  return { ms: median(delays) };
+}
+
+/** A lead is above 1 if Titan is ahead, so that of a time is the peer's figure divided by Titan's. */
+function tablesOf(stage: Stage, names: readonly string[]): string {
+  const rowOf = (field: string, [title, way, peerWay]: readonly [string, string, string]): Row => {
+    const labels = names.map((name) => `${name}, ${way}`);
+    const peer = `${PEER}, ${peerWay}`;
+    const figures = [...labels, peer].map((label) => stage.median(label, field));
+    const leads = labels.map((label) =>
+      field === "opsPerSecond" ? stage.ratio(label, peer) : stage.ratio(peer, label, field),
+    );
+    return [title, ...figures.map((figure) => fixed(figure, field === "ms" ? 1 : 0)), ...leads];
+  };
+  const columns = [...names, PEER, ...names.map((name) => `Titan's lead, ${name.toLowerCase()}`)];
+  const rates = ROWS.map((row) => rowOf("opsPerSecond", row));
+  const costs = ROWS.map((row) => rowOf("cpuMicros", row));
+  const delay = rowOf("ms", ["One idle worker; pg-boss with `LISTEN`", "idle", "idle"]);
+  return [
+    table(["Jobs per second", ...columns], rates),
+    table(["CPU µs a job, program and server", ...columns], costs),
+    table(["Median ms from adding a job until it starts", ...columns], [delay]),
+  ].join("\n\n");
 }
 
 export const queue: Part = async (stage) => {
@@ -141,20 +226,11 @@ export const queue: Part = async (stage) => {
     await subject.afterFill?.();
     for (const [way, work] of ways) {
       await work(jobs);
-      cells.push([`${subject.name}, ${way}`, () => cpuPerJob(subject, () => work(jobs))]);
+      cells.push([`${subject.name}, ${way}`, () => measureBacklog(subject, () => work(jobs))]);
     }
+    cells.push([`${subject.name}, idle`, () => measureDelay(subject)]);
   }
   await stage.interleave(cells);
   const names = own.map(({ name }) => name);
-  const rows = ROWS.map(([title, way, peerWay]) => {
-    const labels = names.map((name) => `${name}, ${way}`);
-    const peer = `${PEER}, ${peerWay}`;
-    return [
-      title,
-      ...[...labels, peer].map((label) => fixed(stage.median(label, "cpuMicros"))),
-      ...labels.map((label) => stage.ratio(label, peer, "cpuMicros")),
-    ];
-  });
-  const ratios = names.map((name) => `${name} ÷ ${PEER}`);
-  return table(["CPU µs a job, program and server", ...names, PEER, ...ratios], rows);
+  return tablesOf(stage, names);
 };

@@ -47,5 +47,8 @@ export const readOnly: Part = async (stage) => {
     const [ours, other] = [`${puts} ${callers}, readOnly`, `${puts} ${callers}, ordinary`];
     return [puts, callers, stage.describe(ours), stage.describe(other), stage.ratio(ours, other)];
   });
-  return table(["Puts per second", "Callers", "`readOnly`", "Ordinary", "Ratio"], rows);
+  return table(
+    ["Puts per second", "Callers", "`readOnly`", "Ordinary", "`readOnly` ÷ ordinary"],
+    rows,
+  );
 };

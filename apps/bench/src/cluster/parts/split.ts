@@ -1,8 +1,7 @@
 /** Splitting one large shard under a light load: how long calls wait, and the disk space afterwards. */
-import { readdir, stat } from "node:fs/promises";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "@titan/testkit";
+import { usedBytes } from "../../embedded/disk.js";
 import { fixed, table } from "../../figures.js";
 import {
   BATCH_PUTS,
@@ -100,15 +99,4 @@ async function untilQuiet({ directory, nodes }: Titan): Promise<{ bytes: number;
     await sleep(QUIET.everyMs);
   }
   throw new Error("the disk use did not settle");
-}
-
-/** Counts a file with several hard links once. */
-async function usedBytes(directory: string): Promise<number> {
-  const byInode = new Map<number, number>();
-  for (const name of await readdir(directory, { recursive: true })) {
-    // A merge may have removed the file since it was listed.
-    const found = await stat(join(directory, name)).catch(() => undefined);
-    if (found !== undefined) byInode.set(found.ino, found.blocks * 512);
-  }
-  return [...byInode.values()].reduce((sum, bytes) => sum + bytes, 0);
 }
