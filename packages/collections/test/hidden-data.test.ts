@@ -7,29 +7,36 @@ import * as mini from "zod/mini";
 import { z as z3 } from "zod/v3";
 import { openCollection } from "../src/index.js";
 
-const warnings = () => vi.mocked(process.emitWarning).mock.calls.map(([text]) => String(text));
+type Schema = z.ZodObject<{ id: z.ZodNumber }>;
+interface Library {
+  object(fields: object): unknown;
+  number(): unknown;
+}
+
+const warnings = () => vi.spyOn(process, "emitWarning").mock.calls.map(([text]) => String(text));
 beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue().mockClear());
 
 /** Each stores a value, updates it under a schema, and returns what is stored then. */
 const UPDATES = {
-  async record(schema: any, stored: object, change: (old: any) => any) {
+  async record(schema: unknown, stored: object, change: (old: object) => object) {
     await using db = await Bitcask.open(":memory:");
     const raw = await openCollection(db, "users", { key: "id" });
     await raw.put({ id: 1, ...stored });
-    await (await openCollection(db, "users", { key: "id", schema })).update(1, change);
+    const users = await openCollection(db, "users", { key: "id", schema: schema as Schema });
+    await users.update(1, change as never);
     return await raw.get(1);
   },
-  async value(schema: any, stored: object, change: (old: any) => any) {
+  async value(schema: unknown, stored: object, change: (old: object) => object) {
     await using db = await Bitcask.open(":memory:", { values: "json" });
     await db.put("user", { id: 1, ...stored });
-    await db.view({ values: schema }).update("user", change);
+    await db.view({ values: schema as Schema }).update("user", change as never);
     return await db.get("user");
   },
 };
 
 describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
   const role = z.enum(["user"]);
-  test.each<[string, any, unknown, unknown, unknown]>([
+  test.each<[string, Library, unknown, unknown, unknown]>([
     ["zod", z, role.catch("user").optional(), "owner", "user"],
     ["zod3", z3, z3.enum(["user"]).catch("user"), "owner", "user"],
     ["valibot", v, v.fallback(v.picklist(["user"]), "user"), "owner", "user"],

@@ -14,7 +14,7 @@ import { forGroup } from "../shared/settings.js";
 import { findEndpoints } from "../shared/wire/endpoint.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
-import { LoadError, type LoadResult, load } from "./load.js";
+import { LoadError, type LoadResult, type LoadTarget, load } from "./load.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
 import {
   type CommandLine,
@@ -244,7 +244,7 @@ function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
 async function withWriter<T>(
   line: CommandLine,
   ports: CliPorts,
-  work: (db: Pick<Bitcask, "batch" | "merge" | "keys" | "put">) => Promise<T>,
+  work: (db: LoadTarget & Pick<Bitcask, "merge" | "keys" | "put">) => Promise<T>,
 ): Promise<T> {
   if (ports.store?.fileSystem !== undefined) return withStore(line, ports, "write", work);
   const opening = openAsGuest(directoryOf(line), await storeOptions(line, ports));

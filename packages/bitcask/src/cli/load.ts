@@ -17,6 +17,11 @@ import type { BatchOperation } from "../model/options.js";
 const BATCH_BYTES = 8 * 1024 * 1024;
 const PROGRESS_INTERVAL_MS = 200;
 
+export interface LoadTarget extends Pick<Bitcask, "batch"> {
+  /** A shared store answers asynchronously. */
+  has(key: Uint8Array): boolean | Promise<boolean>;
+}
+
 interface LoadOptions {
   readonly batchEntries: number;
   readonly clock: Clock;
@@ -42,7 +47,7 @@ export class LoadError extends Error {
  * @throws LoadError
  */
 export async function load(
-  db: Pick<Bitcask, "batch" | "has"> | undefined,
+  db: LoadTarget | undefined,
   entries: AsyncIterable<ImportEntry>,
   { batchEntries, clock, showStatus, warn }: LoadOptions,
 ): Promise<LoadResult> {
@@ -50,7 +55,7 @@ export async function load(
   let batch: BatchOperation[] = [];
   let batchBytes = 0;
   /** The stored keys for which the batch has an expired entry. */
-  let expiring: Uint8Array[] = [];
+  const expiring: Uint8Array[] = [];
   let deleted = 0;
   let last: Position = { line: 0 };
   let loaded = last;
@@ -59,11 +64,11 @@ export async function load(
     if (batch.length === 0) return;
     await db?.batch(batch);
     result.batches += 1;
-    deleted += expiring.filter((key) => !db?.has(key)).length;
-    expiring = [];
     batch = [];
     batchBytes = 0;
     if (db !== undefined) loaded = last;
+    // A later entry of the batch may have written the key again.
+    for (const key of expiring.splice(0)) if (!(await db?.has(key))) deleted += 1;
   };
   try {
     for await (const entry of entries) {
@@ -72,7 +77,7 @@ export async function load(
       last = entry;
       if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) {
         result.expired += 1;
-        if (db?.has(key)) expiring.push(key);
+        if (await db?.has(key)) expiring.push(key);
       } else {
         result.entries += 1;
       }

@@ -17,9 +17,10 @@ test.each([
       (key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`,
     );
     const entries = new EntryReader().read(Readable.from([Buffer.from(lines.join("") + ending)]));
+    const shared = { batch: db.batch.bind(db), has: async (key: Uint8Array) => db.has(key) };
     const warn = vi.fn();
     const [{ status }] = await Promise.allSettled([
-      load(db, entries, { batchEntries: 1, clock: new SystemClock(), warn }),
+      load(shared, entries, { batchEntries: 1, clock: new SystemClock(), warn }),
     ]);
     expect(status).toBe(ending === "" ? "fulfilled" : "rejected");
     expect(db.has("live")).toBe(false);
