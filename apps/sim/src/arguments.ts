@@ -24,6 +24,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --forks                   the same for rollbacks of a majority's disks
   --collections             the same for collections, with index builds and splits
   --healing                 the same for nodes, hosts and zones that stay down
+  --bulk                    the same for putMany under leader changes and splits
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -57,6 +58,7 @@ const OPTIONS = {
   forks: SWITCH,
   collections: SWITCH,
   healing: SWITCH,
+  bulk: SWITCH,
   planted: SWITCH,
   "round-trips": SWITCH,
   record: SWITCH,

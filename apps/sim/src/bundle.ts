@@ -31,6 +31,14 @@ const SMALL_WATCH_CREDIT = {
   after: "const CREDIT_BYTES = 128;",
 };
 
+/** Like the seed of V8's own tables, these are chosen when the program loads, and affect no result. */
+const FIXED_HASH_FACTORS = {
+  name: "fixed hash factors",
+  file: "apps/node/src/model/key-table.ts",
+  before: "randomFillSync(new Int32Array(256))",
+  after: "new Int32Array(256).map((_, at) => Math.imul(2 * at + 1, 0x9e3779b1))",
+};
+
 /** A run would otherwise spend most of its time waiting for the trim. */
 const EARLY_TRIM = {
   name: "early trim",
@@ -91,6 +99,7 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
       planting([
         STREAMS_IN_MEMORY,
         SMALL_WATCH_CREDIT,
+        FIXED_HASH_FACTORS,
         EARLY_TRIM,
         LATE_LIVE_PAGES,
         ...SMALL_DELTAS,

@@ -38,7 +38,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     cluster.beganMs = world.nowMs;
     if (splits?.isScripted) await SPLIT_SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
-    else addClients(cluster);
+    else addClients(cluster, scenario);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
     await Promise.all(scenario.faults.map((fault) => inject(cluster, fault)));
     await cluster.finishChanges();
@@ -66,7 +66,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
   return cluster;
 }
 
-function addClients(cluster: SimCluster): void {
+function addClients(cluster: SimCluster, { workloads }: Scenario): void {
   const { random } = cluster.world;
   const { quorum, recovery, transactions } = cluster.scenario;
   const spreadsCalls = (quorum ?? transactions ?? recovery) !== undefined;
@@ -75,6 +75,8 @@ function addClients(cluster: SimCluster): void {
       pipelining: random.chance(0.8),
       discovery: random.chance(0.5),
       exactlyOnce: random.chance(0.4),
+      // Only such clients send runs.
+      ...(workloads.includes("bulk") && { pipelining: true, exactlyOnce: false }),
     };
     const client = new SimClient(cluster, name, options);
     client.abortChance = random.pick([0, 0, 0.2]);

@@ -5,6 +5,7 @@
  */
 import { sample } from "@titan/testkit/transactions";
 import { TestRandom } from "@titan/testkit/world";
+import { bulkPlanOf } from "./bulk/plan.js";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { COLLECTION_FAULTS, collectionPlanOf } from "./collections/plan.js";
 import { FAULTS } from "./faults.js";
@@ -42,6 +43,7 @@ export const MODES = [
   "forks",
   "collections",
   "healing",
+  "bulk",
 ] as const;
 export type Mode = (typeof MODES)[number];
 
@@ -59,6 +61,8 @@ export interface Scenario extends ClusterPlan {
   readonly workloads: readonly WorkloadName[];
   readonly faults: readonly PlannedFault[];
 }
+
+type Draft = Omit<Scenario, "burstsMs">;
 
 /** The part of a scenario that is run; all of it by default. */
 export interface Selection {
@@ -136,7 +140,7 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
 ];
 
 export function scenarioOf(seed: number, { faults, workloads, mode }: Selection = {}): Scenario {
-  // The world's own dice start from the seed itself.
+  // The world's own random start from the seed itself.
   const random = new TestRandom(~seed);
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, random);
   if (mode === "forks") return forkScenario(seed, random);
@@ -147,6 +151,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     recovery: recoveryScenario,
     collections: collectionScenario,
     healing: healingScenario,
+    bulk: bulkScenario,
   };
   const family = mode === "splits" ? random.pick(SPLIT_FAMILIES) : (mode ?? "raft");
   const base = makers[family](seed, random);
@@ -212,10 +217,7 @@ function splitScriptScenario(seed: number, random: TestRandom): Scenario {
 }
 
 /** One to three splits take the place of the later faults, and most begin beside one of the others. */
-function withSplits(
-  plain: Omit<Scenario, "burstsMs">,
-  random: TestRandom,
-): Omit<Scenario, "burstsMs"> {
+function withSplits(plain: Draft, random: TestRandom): Draft {
   const others = plain.faults.slice(0, plain.isUpgrade ? Infinity : random.pick([1, 2, 2, 3]));
   const shards = random.pick([1, 1, 2]);
   const names = plain.isUpgrade ? (["split"] as const) : SPLITS;
@@ -250,10 +252,7 @@ function withSplits(
   };
 }
 
-function withDiskIndex(
-  plain: Omit<Scenario, "burstsMs">,
-  random: TestRandom,
-): Omit<Scenario, "burstsMs"> {
+function withDiskIndex(plain: Draft, random: TestRandom): Draft {
   const faults = [...plain.faults];
   for (const name of plain.isUpgrade ? [] : some(random, INDEX_FAULTS, 2)) {
     const atMs = (faults.at(-1)?.atMs ?? 0) + 1_500;
@@ -262,10 +261,7 @@ function withDiskIndex(
   return { ...plain, faults, diskIndex: { memtableEntries: random.pick([4, 16, 16, 64]) } };
 }
 
-function withNewFactor(
-  plain: Omit<Scenario, "burstsMs">,
-  random: TestRandom,
-): Omit<Scenario, "burstsMs"> {
+function withNewFactor(plain: Draft, random: TestRandom): Draft {
   const change = {
     number: plain.faults.length + 1,
     name: "replication factor",
@@ -281,7 +277,7 @@ function some<Item>(random: TestRandom, items: readonly Item[], most: number): I
   return [...new Set(Array.from({ length: 1 + random.nextInt(most) }, () => random.pick(items)))];
 }
 
-function quorumScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+function quorumScenario(seed: number, random: TestRandom): Draft {
   const names = [...some(random, QUORUM_FAVOURED, 3), ...some(random, USUAL, 2)];
   const nodes = random.pick([1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5]);
   // Raft is nearly idle in these runs, so most save its ticks.
@@ -318,7 +314,7 @@ function quorumScenario(seed: number, random: TestRandom): Omit<Scenario, "burst
   };
 }
 
-function raftScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+function raftScenario(seed: number, random: TestRandom): Draft {
   const isUpgrade = random.chance(0.02);
   const isLong = !isUpgrade && seed % LONG_EVERY === 0;
   const schedule = scheduleOf(
@@ -383,7 +379,7 @@ function raftScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsM
   };
 }
 
-function transactionScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+function transactionScenario(seed: number, random: TestRandom): Draft {
   const { settings, ...base } = raftScenario(seed, random);
   const aimed = some(random, Object.keys(TRANSACTION_FAULTS) as FaultName[], 3);
   const names = base.isUpgrade
@@ -407,7 +403,7 @@ function transactionScenario(seed: number, random: TestRandom): Omit<Scenario, "
   };
 }
 
-function collectionScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+function collectionScenario(seed: number, random: TestRandom): Draft {
   const { settings, ...base } = raftScenario(seed, random);
   const names = [
     ...some(random, COLLECTION_FAULTS, 3),
@@ -426,7 +422,7 @@ function collectionScenario(seed: number, random: TestRandom): Omit<Scenario, "b
   return seed % 3 === 0 ? withSplits(plain, random) : plain;
 }
 
-function recoveryScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+function recoveryScenario(seed: number, random: TestRandom): Draft {
   const { settings, ...base } = raftScenario(seed, random);
   const recovery = recoveryPlanOf(seed, random);
   const isRescue = recovery.disaster === "rescue";
@@ -453,14 +449,20 @@ function recoveryScenario(seed: number, random: TestRandom): Omit<Scenario, "bur
   return withSplits(plain, random);
 }
 
-function healingScenario(seed: number, random: TestRandom): Omit<Scenario, "burstsMs"> {
+function healingScenario(seed: number, random: TestRandom): Draft {
   const base = seed % 2 === 0 ? quorumScenario(seed, random) : raftScenario(seed, random);
   const slow = { settings: { ...base.settings, ...LONG_SETTINGS }, ticks: LONG_TICKS };
   return withOutage({ ...base, ...PLAIN_RUN, ...slow }, random);
 }
 
+function bulkScenario(seed: number, random: TestRandom): Draft {
+  const base = raftScenario(seed, random);
+  const plan = bulkPlanOf(seed, random, { ...base.settings, ...LONG_SETTINGS });
+  return { ...base, ...PLAIN_RUN, ...plan, ticks: LONG_TICKS };
+}
+
 /** A fault's workload runs as it begins, and again while the locks that it stranded are held. */
-function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, random: TestRandom) {
+function turnsOf({ faults, workloads }: Draft, random: TestRandom) {
   const order = sample(random, workloads, workloads.length);
   const turns = faults.flatMap(({ name, atMs, forMs }, at) => {
     const workload = name === "interrupted backup" ? "bank" : (order[at] ?? random.pick(order));

@@ -9,6 +9,7 @@ import {
   decodeResult,
   definitionOf,
   encodeCommand,
+  type PutBody,
 } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import { isWrongShard } from "../shard/replica-errors.js";
@@ -39,6 +40,8 @@ function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
 interface Proposal<Command extends CommandBody = CommandBody> {
   readonly body: Command;
   readonly writeId: WriteId | undefined;
+  /** An attempt that has failed already. */
+  readonly failed?: FirstAttempt;
 }
 
 /** After a split, a decision may find the answer that its write id got while it had one shard. */
@@ -86,11 +89,21 @@ export class ShardRequests {
     return done as Written<Write["type"]>;
   }
 
+  /** Continues as {@link ShardRequests.writeKey} would, after the first attempt of a put has failed. */
+  resumePut(
+    { shard, generation }: { readonly shard: number; readonly generation: number },
+    body: PutBody,
+    failed: FirstAttempt,
+    scope: RequestScope,
+  ): Written<"put"> {
+    return this.#propose(shard, generation, { body, writeId: undefined, failed }, scope, true);
+  }
+
   /** @param followsKey whether the write goes to its key's new owner after a split */
   #propose<Command extends CommandBody>(
     shard: number,
     generation: number,
-    { body, writeId }: Proposal<Command>,
+    { body, writeId, failed }: Proposal<Command>,
     scope: RequestScope,
     followsKey = false,
   ): Promise<Located<WriteAnswer<Command["type"]>>> {
@@ -109,7 +122,7 @@ export class ShardRequests {
       return { shard, ...(answer as WriteAnswer<Command["type"]>) };
     };
     const { view, access, routes, clock } = this.#deps;
-    const startedMs = clock.monotonicMs();
+    const startedMs = failed?.startedMs ?? clock.monotonicMs();
     const search = (first?: FirstAttempt): Promise<Answer> =>
       this.#search({ shard, generation, isRepeatable }, command, scope, first).then(
         toAnswer,
@@ -122,6 +135,7 @@ export class ShardRequests {
           }) as Promise<Answer>;
         },
       );
+    if (failed !== undefined) return search(failed);
     const replica = view.replica(shard);
     const isHere = replica?.isLeader === true;
     const node = isHere || isRepeatable ? view.nodeNumber : routes.likelyLeader(shard);

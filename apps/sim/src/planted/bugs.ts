@@ -1,5 +1,6 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
 
+import { BULK_BUGS } from "./bulk-bugs.js";
 import { COLLECTION_BUGS } from "./collection-bugs.js";
 import { FORK_BUGS } from "./fork-bugs.js";
 import { HEALING_BUGS } from "./healing-bugs.js";
@@ -387,4 +388,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...FORK_BUGS,
   ...COLLECTION_BUGS,
   ...HEALING_BUGS,
+  ...BULK_BUGS,
 ];

@@ -1,3 +1,4 @@
+import { bulk } from "../bulk/workload.js";
 import { collections } from "../collections/workload.js";
 import { sets } from "../quorum/sets.js";
 import { contexts, expiring, ordinary } from "../quorum/siblings.js";
@@ -30,6 +31,7 @@ export const WORKLOADS = {
   ...CROSS_SHARD_WORKLOADS,
   ...RECOVERY_WORKLOADS,
   collections,
+  bulk,
 };
 
 export type WorkloadName = keyof typeof WORKLOADS;

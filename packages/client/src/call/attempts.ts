@@ -64,7 +64,7 @@ export interface Destination {
 
 export class Attempts {
   readonly #context: CallContext;
-  readonly #scope: CallScope;
+  #scope: CallScope;
   readonly #policy: RetryPolicy;
   readonly #destination: Destination;
   #count = 0;
@@ -110,6 +110,19 @@ export class Attempts {
     }
     this.#begin(route);
     return route;
+  }
+
+  /** As {@link route}, but undefined if the try would have to wait for a connection or a probe. */
+  routeAtOnce(): Route | undefined {
+    const route = this.#choose();
+    if (route === undefined || this.#isInDoubt(route)) return undefined;
+    this.#begin(route);
+    return route;
+  }
+
+  /** Continues in a scope of its own, after a try in one that it has shared. */
+  moveTo(scope: CallScope): void {
+    this.#scope = scope;
   }
 
   succeeded(route: Route): void {

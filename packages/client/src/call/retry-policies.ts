@@ -6,7 +6,7 @@ import type { RetryPolicy } from "../transport/failure-mapping.js";
 export const READ: RetryPolicy = { writes: false, retryUnknown: false, mayOverlap: true };
 /** A read that waits at the server. It takes no slot, so whoever makes such calls must bound them. */
 export const POLL: RetryPolicy = { ...READ };
-const WRITE: RetryPolicy = { writes: true, retryUnknown: false };
+export const WRITE: RetryPolicy = { writes: true, retryUnknown: false };
 /** A write that may safely happen twice. */
 export const REPEATABLE_WRITE: RetryPolicy = { writes: true, retryUnknown: true };
 /** A write that the cluster deduplicates, so that even two tries at once are safe. */

@@ -249,6 +249,13 @@ export function signalOf(end: CallEnd): AbortSignal {
   return end instanceof CallScope ? end.signal : end;
 }
 
+/** One of these is called, once. They run within the transport, so they must not throw. */
+export interface PutListener {
+  readonly onAnswer: () => void;
+  /** @param finishTry settles as `Connection.call` would have */
+  readonly onFailure: (finishTry: (end: CallEnd) => Promise<unknown>) => void;
+}
+
 /** This package's own connections take the scope, and make a signal only if they need one. */
 interface ScopedConnection extends Connection {
   readonly takesScopes: true;
@@ -258,6 +265,15 @@ interface ScopedConnection extends Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]>;
+  /**
+   * Sends a put without a promise or a scope of its own.
+   * @returns what ends it early; undefined, with nothing sent, if it needs an ordinary call
+   */
+  beginPut?(
+    request: UnaryCalls["put"][0],
+    timeLeftMs: number,
+    listener: PutListener,
+  ): ((reason: Error) => void) | undefined;
   /** Whether the server and the client's options allow {@link ScopedConnection.scanPage}. */
   readonly pipelinesScans: boolean;
   /** Reads the first page of a scan. @returns undefined if that needs a stream */

@@ -31,7 +31,7 @@ import {
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type CallEnd, signalOf, wholeMs } from "../model/call-scope.js";
+import { type CallEnd, type PutListener, signalOf, wholeMs } from "../model/call-scope.js";
 import type { ResolvedCredentials } from "../model/credential-options.js";
 import { traceparentOf } from "../model/interceptors.js";
 import {
@@ -247,13 +247,33 @@ class GrpcConnection implements Connection {
     const { authorization } = this.#credentials;
     return this.#currentPipeline(authorization)
       .call(call, end, timeLeftMs)
-      .catch((error: unknown) => {
-        if (isUnauthenticated(error))
-          return this.#credentials.fail(error, authorization, signalOf(end));
-        if (!(error instanceof UseUnaryCall)) throw error;
-        if (error.why === "not-supported") this.#isUnaryOnly = true;
-        return this.#callUnary(method, request, signalOf(end), timeLeftMs);
-      }) as Promise<UnaryCalls[M][1]>;
+      .catch((error: unknown) =>
+        this.#recover(error, call, authorization, end, timeLeftMs),
+      ) as Promise<UnaryCalls[M][1]>;
+  }
+
+  beginPut(value: UnaryCalls["put"][0], timeLeftMs: number, { onAnswer, onFailure }: PutListener) {
+    const call = { $case: "put", value } as const;
+    if (!this.#options.pipelining || this.#isUnaryOnly || !isSmall(call)) return undefined;
+    const { authorization } = this.#credentials;
+    return this.#currentPipeline(authorization).begin(call, timeLeftMs, onAnswer, (error) =>
+      onFailure((end) => this.#recover(error, call, authorization, end, timeLeftMs)),
+    );
+  }
+
+  /** Ends a try that has failed in a pipeline, or continues it as a unary call. */
+  #recover(
+    error: unknown,
+    { $case, value }: PipelinedCall,
+    authorization: string | undefined,
+    end: CallEnd,
+    timeLeftMs: number,
+  ): Promise<unknown> {
+    if (isUnauthenticated(error))
+      return this.#credentials.fail(error, authorization, signalOf(end));
+    if (!(error instanceof UseUnaryCall)) throw error;
+    if (error.why === "not-supported") this.#isUnaryOnly = true;
+    return this.#callUnary($case as keyof UnaryCalls, value, signalOf(end), timeLeftMs);
   }
 
   scanPage(

@@ -103,6 +103,14 @@ export class CheckedCaller implements Caller {
     return undefined;
   }
 
+  allowsAtOnce({ access }: AnyRules, request: unknown): boolean {
+    const rule = access as AccessRule<unknown>;
+    if (rule.callers !== "users") return false;
+    if (this.#authorizer.mode === "off") return true;
+    const rights = this.authenticate()?.rights();
+    return rights !== undefined && rule.allows(rights, request) && this.#trustsRules(rule, request);
+  }
+
   supervise(
     method: MethodName,
     rules: AnyRules,

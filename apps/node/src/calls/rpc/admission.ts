@@ -44,7 +44,7 @@ export function clientOf(caller: Pick<Caller, "user" | "address">): string {
 export class Admission {
   /** Set once the node is part of a cluster. */
   quotas: Pick<Quotas, "admitCall"> | undefined;
-  memory: Pick<MemoryGovernor, "pace"> | undefined;
+  memory: Pick<MemoryGovernor, "pace" | "isPacing"> | undefined;
   readonly answers: AnswerLimits | undefined;
   readonly #limits: AdmissionLimits;
   readonly #requests: FairShare;

@@ -53,6 +53,7 @@ test("a stream whose client went away fails, is freed, and is no defect", async 
 test("memory pressure refuses writes of keys, but no administrative write", async () => {
   const admission = new Admission({ concurrentRequests: 4, concurrentScans: 4, requestBytes: 100 });
   admission.memory = {
+    isPacing: true,
     pace() {
       throw new KvError({ code: "OVERLOADED", message: "near the limit" });
     },

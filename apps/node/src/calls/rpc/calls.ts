@@ -12,6 +12,7 @@ import { type Admission, clientOf } from "./admission.js";
 import { timeoutWithin } from "./call-deadline.js";
 import type { AnyRules, CallRules, StreamCall, UnaryCall } from "./call-definition.js";
 import { type CallMonitor, withTrace } from "./call-monitor.js";
+import { PutRuns } from "./put-runs.js";
 import type { RecentCalls } from "./recent-calls.js";
 import { SMALL } from "./response-sizes.js";
 import { CallError, type FailureStatus, type RpcErrors } from "./rpc-error.js";
@@ -68,6 +69,8 @@ export interface Caller {
    * @returns undefined if it is allowed at once; otherwise a promise that rejects if it is denied
    */
   authorize(method: MethodName, rules: AnyRules, request: unknown): Promise<void> | undefined;
+  /** Whether `authorize` would allow a request at once, and leave no audit record. */
+  allowsAtOnce?(rules: AnyRules, request: unknown): boolean;
   /**
    * Calls `onDenied` when a running stream is no longer allowed.
    * @returns a function to call when the stream ends
@@ -169,6 +172,7 @@ interface Work<Request, Response, Given>
 
 /** Makes handlers, by wrapping the functions that serve calls. */
 export class Calls {
+  readonly puts: PutRuns;
   readonly #admission: Admission;
   readonly #errors: RpcErrors;
   readonly #callerOf: (context: RequestContext) => Caller;
@@ -187,6 +191,7 @@ export class Calls {
     this.#callerOf = callerOf;
     this.#monitor = monitor;
     this.#recent = recent;
+    this.puts = new PutRuns({ admission, errors, monitor, recent: recent?.write });
   }
 
   /** The memory of a new call on keys. Connections share it, since each may stall by itself. */

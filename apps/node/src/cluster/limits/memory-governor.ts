@@ -101,7 +101,7 @@ export class MemoryGovernor {
    */
   pace(bytes: number): Promise<unknown> | undefined {
     this.#hasWrites = true;
-    if (this.#clusterRate === Infinity) return undefined;
+    if (!this.isPacing) return undefined;
     const { clock } = this.#deps;
     const queue = bytes < LARGE_WRITE_BYTES ? "small" : "large";
     const nowMs = clock.monotonicMs();
@@ -117,6 +117,11 @@ export class MemoryGovernor {
     if (delayMs < 1) return undefined;
     this.delayedWrites += 1;
     return sleep(clock, delayMs);
+  }
+
+  /** Whether {@link MemoryGovernor.pace} may delay or refuse a write. */
+  get isPacing(): boolean {
+    return this.#clusterRate !== Infinity;
   }
 
   /**

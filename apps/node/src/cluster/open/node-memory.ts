@@ -40,6 +40,11 @@ export function followReplicaPlan(
   });
 }
 
+/** A replica's write buffer. A larger one saves writes to the store, but slows scans beside writes. */
+export function writeBufferBytesOf(memory: MemoryPlan, map: ClusterMap): number {
+  return Math.min(256 * 1024, Math.floor(windowsOf(memory, map).maxApplyingBytes / 8));
+}
+
 /** The windows of a Raft group, on a node with an average share of the shards. */
 export function windowsOf(memory: MemoryPlan, map: ClusterMap) {
   const share = Math.min(1, map.replicationFactor / presentNodes(map).length);

@@ -16,7 +16,7 @@ import type { NodeReports } from "../control/node-reports.js";
 import { ReplicaReconciler } from "../control/replica-reconciler.js";
 import type { Quotas } from "../limits/quotas.js";
 import { ShardClones } from "../split/shard-clones.js";
-import { followReplicaPlan, windowsOf } from "./node-memory.js";
+import { followReplicaPlan, windowsOf, writeBufferBytesOf } from "./node-memory.js";
 import type { Network } from "./open-network.js";
 import type { ClusterSetup } from "./setup.js";
 
@@ -117,7 +117,11 @@ function replicaInit(
   return {
     shard,
     isChild,
-    options: { ...data.shard, store: { ...data.shard.store, onOpenProgress, imageReadDelayMs } },
+    options: {
+      bufferBytes: writeBufferBytesOf(data.memory, map.current),
+      ...data.shard,
+      store: { ...data.shard.store, onOpenProgress, imageReadDelayMs },
+    },
     ports,
     time: clusterClock,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),

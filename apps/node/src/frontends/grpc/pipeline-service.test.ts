@@ -7,6 +7,7 @@ import { KvCalls } from "../../calls/rpc/kv-calls.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { MemoryBudget, Reservation, takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import type { Router } from "../../routing/router.js";
 import { createPipelineService } from "./pipeline-service.js";
 
 type Frames = AsyncIterator<PipelineResponse>;
@@ -29,7 +30,10 @@ function rig(
       },
     },
   } as unknown as KvCalls;
-  const router = { leaderElsewhere: () => state.leader, positionOf: (shard: number) => shard + 1 };
+  const router = {
+    leaderElsewhere: () => state.leader,
+    positionOf: (shard: number) => shard + 1,
+  } as unknown as Router;
   const current = () => (state.isOpen ? { kvCalls, router } : undefined);
   const service = createPipelineService(current, unrestrictedCalls(admission), 1_000);
   const client = new AbortController();

@@ -1,0 +1,78 @@
+/**
+ * Routes a run of independent puts (docs/internals/design.md#runs-of-puts). A shard that this node
+ * leads gets its puts together, if it can take them at once. All others, and all further attempts,
+ * go one by one. Either way, each put is begun before this returns, so no later call overtakes it.
+ */
+
+import { addTo } from "../model/collections.js";
+import { layoutOf } from "../model/map/shard-layout.js";
+import type { RequestScope } from "../model/request-scope.js";
+import { type AnswerTo, decodeResult, type PutBody } from "../shard/commands/command-codec.js";
+import type { ReplanDeps } from "./replan.js";
+import type { Written } from "./replication.js";
+import type { ShardRequests } from "./shard-requests.js";
+
+/** A checked put to a Raft keyspace. Exactly one of its methods is called, which must not throw. */
+export interface PutOfRun {
+  readonly body: PutBody;
+  /** The scopes of a run differ only in their traces. */
+  readonly scope: RequestScope;
+  resolve(revision: number, shard: number): void;
+  reject(error: unknown): void;
+}
+
+export function routePuts(
+  deps: ReplanDeps,
+  requests: ShardRequests,
+  puts: readonly PutOfRun[],
+): void {
+  const layout = layoutOf(deps.view.map);
+  const byShard = new Map<number, PutOfRun[]>();
+  for (const put of puts) addTo(byShard, layout.shardOf(put.body.key), put);
+  for (const [shard, own] of byShard)
+    void putOnShard(deps, requests, { shard, generation: layout.generationOf(shard) }, own);
+}
+
+async function putOnShard(
+  { view, clock }: ReplanDeps,
+  requests: ShardRequests,
+  target: { readonly shard: number; readonly generation: number },
+  puts: readonly PutOfRun[],
+): Promise<void> {
+  const { shard, generation } = target;
+  const startedMs = clock.monotonicMs();
+  const bodies = puts.map(({ body }) => body);
+  const proposed = view
+    .replica(shard)
+    ?.proposePuts?.(bodies, generation, (puts[0] as PutOfRun).scope);
+  if (proposed === undefined) {
+    for (const put of puts)
+      void settle(put, () => requests.writeKey(put.body, undefined, put.scope));
+    return;
+  }
+  const steps = puts.map(({ scope }) => scope.trace?.begin("raft.propose", shard));
+  (await proposed).forEach((result, at) => {
+    const put = puts[at] as PutOfRun;
+    if (result.status === "rejected") {
+      const failed = { node: view.nodeNumber, error: result.reason as unknown, startedMs };
+      steps[at]?.end(failed.error);
+      void settle(put, () => requests.resumePut(target, put.body, failed, put.scope));
+      return;
+    }
+    steps[at]?.end();
+    try {
+      put.resolve((decodeResult(result.value) as AnswerTo<"put">).revision, shard);
+    } catch (error) {
+      put.reject(error);
+    }
+  });
+}
+
+async function settle(put: PutOfRun, write: () => Written<"put">): Promise<void> {
+  try {
+    const { revision, shard } = await write();
+    put.resolve(revision, shard);
+  } catch (error) {
+    put.reject(error);
+  }
+}

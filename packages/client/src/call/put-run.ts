@@ -1,0 +1,137 @@
+/**
+ * The puts of a `putMany` that begin together (docs/internals/design.md#runs-of-puts). Their first
+ * tries share a scope, and so a timer and a timeout. Each put has its own slot, route and place in
+ * the pipeline, and continues as an ordinary call if its first try fails.
+ */
+
+import type { PutRequest } from "@titan/proto";
+import { type CallEnd, type CallScope, takesScopes, wholeMs } from "../model/call-scope.js";
+import type { CallOptions } from "../model/requests.js";
+import type { Route } from "../routing/endpoint-pool.js";
+import type { RetryPolicy } from "../transport/failure-mapping.js";
+import { Attempts } from "./attempts.js";
+import type { Caller } from "./caller.js";
+import { Sending } from "./sending.js";
+import { SlotClaim } from "./slot-claim.js";
+
+interface FirstTry {
+  readonly put: PutRequest;
+  readonly slot: SlotClaim;
+  readonly attempts: Attempts;
+  readonly route: Route;
+}
+
+export class PutRun {
+  readonly options: CallOptions;
+  readonly #caller: Caller;
+  readonly #policy: RetryPolicy;
+  /** It is open while first tries are in flight. */
+  #scope: CallScope | undefined;
+  #cancels: ((reason: Error) => void)[] = [];
+  #inFlight = 0;
+
+  constructor(caller: Caller, options: CallOptions, policy: RetryPolicy) {
+    this.options = options;
+    this.#caller = caller;
+    this.#policy = policy;
+  }
+
+  /** Settles as `Caller.call` would. A put that cannot be sent at once is left to that. */
+  send(put: PutRequest): Promise<unknown> {
+    const caller = this.#caller;
+    const sent = this.#isPlain(put) ? this.#sendAtOnce(put) : undefined;
+    return sent ?? caller.call("put", put, this.options, this.#policy);
+  }
+
+  /** Whether a put needs no interceptor, session or lookup, and goes to a leader in a pipeline. */
+  #isPlain({ keyspace, quorum }: PutRequest): boolean {
+    const caller = this.#caller;
+    const { pipelining, interceptors, exactlyOnce } = caller.options;
+    if (!pipelining || interceptors.length > 0 || exactlyOnce || caller.isClosed) return false;
+    return quorum === undefined && caller.isKnownAsRaft(keyspace);
+  }
+
+  #sendAtOnce(put: PutRequest): Promise<void> | undefined {
+    const { context, slots, options } = this.#caller;
+    const scope = this.#enter();
+    const slot = new SlotClaim(slots, options, put.keyspace, put.key);
+    const attempts = new Attempts(context, scope, this.#policy, { key: put.key });
+    const mayStart = scope.end === undefined && scope.remainingMs() > 0 && slot.tryAcquire();
+    const route = mayStart ? attempts.routeAtOnce() : undefined;
+    const sent = route && this.#begin({ put, slot, attempts, route }, scope);
+    if (sent === undefined) {
+      slot.release(false);
+      this.#leave();
+    }
+    return sent;
+  }
+
+  #begin(first: FirstTry, scope: CallScope): Promise<void> | undefined {
+    const { put, slot, attempts, route } = first;
+    if (!takesScopes(route.connection)) return undefined;
+    let settle: (result?: Promise<void>) => void;
+    const cancel = route.connection.beginPut?.(put, scope.timeoutMs, {
+      onAnswer: () => {
+        attempts.succeeded(route);
+        slot.release(true);
+        settle();
+        this.#leave();
+      },
+      onFailure: (finishTry) => {
+        settle(this.#continueAlone(first, scope, finishTry));
+        this.#leave();
+      },
+    });
+    if (cancel === undefined) return undefined;
+    this.#cancels.push(cancel);
+    return new Promise((resolve) => {
+      settle = resolve;
+    });
+  }
+
+  async #continueAlone(
+    { put, slot, attempts, route }: FirstTry,
+    shared: CallScope,
+    finishTry: (end: CallEnd) => Promise<unknown>,
+  ): Promise<void> {
+    const left = { ...this.options, timeoutMs: wholeMs(shared.remainingMs()) };
+    // A scope that has ended allows no further try, and gives the put its error.
+    const scope = shared.end === undefined ? this.#caller.openScope(left) : shared;
+    scope.slot = slot;
+    attempts.moveTo(scope);
+    let isAnswered = false;
+    try {
+      try {
+        // The transport may still be failing its other calls, so it is not entered again yet.
+        await Promise.resolve(scope).then(finishTry);
+        attempts.succeeded(route);
+      } catch (error) {
+        await attempts.recover(error, route);
+        await new Sending("put", put, scope, attempts).send();
+      }
+      isAnswered = true;
+    } finally {
+      slot.release(isAnswered);
+      scope.finish();
+    }
+  }
+
+  #enter(): CallScope {
+    if (this.#scope === undefined) {
+      this.#scope = this.#caller.openScope(this.options);
+      this.#scope.onEnd = (reason) => {
+        for (const cancel of this.#cancels) cancel(reason);
+      };
+    }
+    this.#inFlight += 1;
+    return this.#scope;
+  }
+
+  #leave(): void {
+    this.#inFlight -= 1;
+    if (this.#inFlight > 0) return;
+    this.#scope?.finish();
+    this.#scope = undefined;
+    this.#cancels = [];
+  }
+}

@@ -1,0 +1,77 @@
+/** On a connection that is up, the puts of `putMany` share their first try. */
+import { Status } from "nice-grpc";
+import { expect, test, vi } from "vitest";
+import { clientOf, failureOf, hang, startNode } from "./fakes/harness.js";
+import { NodeLikeClock } from "./fakes/timers.js";
+import { titanError } from "./fakes/titan-error.js";
+
+const entries = Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value: `v${at}` }));
+
+async function connected(options = {}, ports = {}) {
+  const node = await startNode();
+  const client = clientOf([node.endpoint], options, ports);
+  await client.get("k");
+  return { node, client };
+}
+
+test("the puts share a timer, and keep their place among other calls", async () => {
+  const clock = new NodeLikeClock();
+  const { client } = await connected({}, { clock });
+  const earlier = client.put("k0", "earlier");
+  const timers = vi.spyOn(clock, "schedule");
+  const run = client.putMany(entries);
+  expect(timers.mock.calls.length).toBeLessThan(5);
+  await Promise.all([earlier, run, client.put("k1", "later")]);
+  expect(await client.getMany(["k0", "k1"])).toEqual(["v0", "later"]);
+});
+
+test("each put takes one of maxConcurrentCalls, and gives it back", async () => {
+  const { client } = await connected({ maxConcurrentCalls: 50, maxQueuedCalls: 0 });
+  const run = client.putMany(entries);
+  expect(await failureOf(client.get("k"))).toMatchObject({ code: "CLIENT_OVERLOADED" });
+  await run;
+  await client.putMany(entries);
+});
+
+test.each([
+  { outcome: "not-applied", retryUnknown: false, puts: 51, error: undefined },
+  { outcome: "unknown", retryUnknown: true, puts: 51, error: undefined },
+  { outcome: "unknown", retryUnknown: false, puts: 50, error: { outcome: "unknown", attempts: 1 } },
+])(
+  "only a failed put is retried, if that is safe ($outcome, retryUnknown: $retryUnknown)",
+  async ({ outcome, retryUnknown, ...expected }) => {
+    const { node, client } = await connected();
+    node.misbehave = (method) => {
+      if (method === "put" && node.count("put") === 10)
+        throw titanError(Status.UNAVAILABLE, "NO_LEADER", { outcome });
+    };
+    const error = await client
+      .putMany(entries, { retryUnknown })
+      .catch((failure: unknown) => failure);
+    expect({ error, puts: node.count("put") }).toMatchObject(expected);
+  },
+);
+
+test.each(["CLIENT_ABORTED", "CLIENT_CLOSED", "CLIENT_TIMEOUT"])(
+  "%s ends the puts in flight with an unknown outcome",
+  async (code) => {
+    const clock = new NodeLikeClock();
+    const { node, client } = await connected({}, { clock });
+    const stop = new AbortController();
+    const arrived = hang(node);
+    const failure = failureOf(client.putMany(entries, { signal: stop.signal, timeoutMs: 100 }));
+    await arrived;
+    if (code === "CLIENT_ABORTED") stop.abort();
+    else if (code === "CLIENT_CLOSED") await client.close();
+    else await clock.advance(101);
+    expect(await failure).toMatchObject({ code, outcome: "unknown" });
+  },
+);
+
+test("nothing is sent after the signal has fired", async () => {
+  const { node, client } = await connected();
+  const failure = await failureOf(client.putMany(entries, { signal: AbortSignal.abort() }));
+  expect(failure).toMatchObject({ code: "CLIENT_ABORTED", outcome: "not-applied" });
+  await client.get("k");
+  expect(node.count("put")).toBe(0);
+});
