@@ -1,4 +1,4 @@
-/** What people and joining nodes ask of the cluster, on any node of it. */
+/** Administrative changes to the cluster, and requests to join it. Any node can serve them. */
 
 import { hostLookups } from "@titan/platform/host-lookups";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
@@ -21,9 +21,7 @@ import { type ClusterDialer, DialFailure, raftUnreachable } from "../join/cluste
 import { assertNotDisplacing } from "../join/sole-holder.js";
 import type { ClusterParts } from "./cluster.js";
 
-/**
- * A change of the map takes one round of its group, so a longer wait means there is no majority.
- */
+/** A map change takes one Raft round trip, so a longer wait means that there is no majority. */
 export const ADMIN_CHANGE: RequestScope = { timeoutMs: 10_000 };
 
 /** Makes a node fetch the latest map and save it. */
@@ -60,7 +58,7 @@ export async function leave(
 ): Promise<number> {
   if (isCancelled && isForced) throw invalidField("force", "cannot be combined with cancel");
   const { map, meta } = cluster;
-  // A call that is repeated for a lost answer may find its work done.
+  // If the response to an earlier call was lost, the retry may find that the node has already left.
   const hasLeft =
     nodeById(map.current, id) === undefined && map.current.nodes.some((node) => node.id === id);
   if (hasLeft && !isCancelled) return 0;
@@ -69,7 +67,8 @@ export async function leave(
     ? (["active", "draining"] as const)
     : (["draining", "active"] as const);
   await meta.change({ type: "set-node-state", node: number, state, ifState }, ADMIN_CHANGE);
-  // Without a fence there is no quorum data, and older nodes may not know the command.
+  // A map without a quorum fence has never had quorum data, and older nodes may not know the
+  // command.
   if (isForced && map.current.quorumFence !== undefined) {
     await meta.change({ type: "force-leave", node: number }, ADMIN_CHANGE);
   }
@@ -77,7 +76,7 @@ export async function leave(
 }
 
 /**
- * Asks a shard's leader to hand over, and does not wait for that.
+ * Starts a transfer of a shard's leadership, without waiting for it to finish.
  * @throws KvError `FIELD_INVALID`, `NODE_UNKNOWN`, `CLUSTER_STATE`, `NO_LEADER`, `PEER_UNREACHABLE`
  */
 export async function transferLeader(
@@ -111,7 +110,7 @@ export async function transferLeader(
 }
 
 /**
- * Adds a node to the map, or updates its facts, provided that it answers at its addresses.
+ * Adds a node to the map, or updates its entry, provided that it responds at its addresses.
  * @param clusterId the cluster that it says it belongs to; "" for none
  * @throws KvError `WRONG_CLUSTER`, `NODE_ID_IN_USE`, `CLUSTER_STATE`, `PEER_UNREACHABLE`
  */
@@ -138,8 +137,8 @@ export async function admitNode(
   const known = map.current.nodes.find((one) => one.joinToken === joinToken);
   // The new address is used at once, because electing a leader may depend on this node.
   if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
-  // A member that has yet to fetch the map gets it without a leader, which may need its vote.
-  // Its facts stay as they are: once it runs, `AddressReconciler` reports new addresses.
+  // A member that has not fetched the map yet receives it even without a leader, because the
+  // election may need its vote. Once it runs, its `AddressReconciler` reports any new addresses.
   const isFit = known?.id === id && featureLevel >= featureLevelOf(map.current);
   if (isFit && known.state !== "left" && clusterId === "" && meta.leader === undefined) {
     return { clusterId: own, number: known.number, map: encodeMap(map.current) };

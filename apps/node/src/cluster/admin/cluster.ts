@@ -1,4 +1,4 @@
-/** The running parts by which a node takes part in its cluster. */
+/** The running components that make a node a member of its cluster, and their shutdown. */
 
 import type { RaftHost } from "@titan/raft";
 import type { Logger } from "../../model/logger.js";
@@ -38,7 +38,9 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
 export interface Cluster extends ClusterParts {
   /** Stops the workers and hands over all leaderships, so that nobody waits for an election. */
   resign(timeoutMs: number): Promise<void>;
-  /** Answers what other nodes have asked, and has them ask no more, so that no call is cut off. */
+  /**
+   * Finishes the peer calls in progress and asks peers to send no more, so that none is aborted.
+   */
   drain(timeoutMs: number): Promise<void>;
   /** Ends the work, and closes the replicas and the host. Idempotent. */
   close(): Promise<void>;
@@ -50,7 +52,7 @@ interface Worker {
   stop(): void | Promise<void>;
 }
 
-/** A node's background workers. Starting one also enters it for stopping. */
+/** A node's background workers. `stop` stops every worker that was started here. */
 export class Workers {
   readonly #started: Worker[] = [];
   #stopped: Promise<unknown> | undefined;
@@ -72,7 +74,7 @@ export function runningCluster(parts: ClusterParts, workers: Workers, logger: Lo
   let closing: Promise<void> | undefined;
   const close = async (): Promise<void> => {
     meta.close();
-    // A worker may wait for an answer that only the closing of the host brings.
+    // Do not await this yet: a worker may be blocked in a call that ends only when the host closes.
     const stopped = workers.stop();
     await replicas.close();
     try {

@@ -20,7 +20,7 @@ export async function growShards(cluster: ClusterParts, target: number): Promise
   // A repeated call, or one that lowers the target, asks for nothing new.
   if (target > (map.current.growth?.target ?? map.current.shards.length)) {
     const look = async () => growthObstacle(await reports.all(), map.current, target);
-    // One late report is no reason to refuse.
+    // Check twice, because a single late report is no reason to refuse.
     const obstacle = (await look()) && (await look());
     if (obstacle !== undefined) throw new KvError({ code: "CLUSTER_STATE", message: obstacle });
   }

@@ -1,7 +1,10 @@
 /**
- * Makes way for a node that has lost its disk. It has forgotten its votes, so it never takes over
- * the old member: that one is removed by ordinary membership changes, each of which needs a
- * majority without it, and the node then joins under a new number.
+ * Replaces a member that has lost its disk. The restarted node has forgotten its Raft votes, so it
+ * must not resume as the old member.
+ *
+ * For example, `n2` (member 2) restarts with an empty directory and asks to join. Member 2 is
+ * drained by ordinary membership changes, each of which needs a majority without it. `n2` retries
+ * until member 2 has left, and then joins as member 4.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";

@@ -1,6 +1,7 @@
 /**
- * Decides when a started node has caught up, so that the next one may be stopped. Once open, the
- * gate stays open: a later failure elsewhere must not take this node out of a load balancer.
+ * Decides when a restarted node has caught up, so that a rolling restart may stop the next one.
+ * Once open, the gate stays open: a later failure elsewhere must not take this node out of a load
+ * balancer.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -12,7 +13,7 @@ import type { ClusterParts } from "./cluster.js";
 
 const POLL_MS = 250;
 const CALL = { timeoutMs: 2_000 };
-/** After this time, what is caused by the failure of other nodes no longer holds the gate. */
+/** After this time, problems caused by other nodes' failures no longer keep the gate closed. */
 const MAX_BLOCKED_MS = 60_000;
 /** The smallest meta group that survives a restart. */
 const MIN_META_VOTERS = 3;

@@ -1,4 +1,4 @@
-/** Refuses the calls of a standby's restorer that has lost its term. */
+/** Fences the process that restores into a standby: once a newer one takes over, its calls fail. */
 
 import type { RestoreStep } from "@titan/proto";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
@@ -12,8 +12,9 @@ import type { ClusterParts } from "./cluster.js";
 export const STANDBY_RESTORE = "standby";
 
 /**
- * Admits a stepped write: on a standby only the restorer's, and the restorer's only there.
- * @param isUnordered whether no shard checks its step, so that this node's map must be current
+ * Checks a write of a restore. A standby accepts only those of its current restorer, and other
+ * clusters accept none from a standby's restorer.
+ * @param isUnordered true if no shard checks the write's step, so this node's map must be current
  * @throws KvError `CLUSTER_STATE`
  */
 export async function admitStep(

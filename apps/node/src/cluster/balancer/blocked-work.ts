@@ -1,6 +1,7 @@
 /**
- * Says which work waits for a silent or full node, and how an operator ends the wait. The sentences
- * have the form `cause: remedy` and contain no semicolon, which `titan doctor` relies on.
+ * Describes the work that an unresponsive or full node blocks, and how an operator can unblock it.
+ * `titan doctor` parses these sentences: each has the form `cause: remedy` and contains no
+ * semicolon.
  */
 
 import { counted, formatDuration } from "@titan/platform";

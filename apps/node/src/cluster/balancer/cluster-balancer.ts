@@ -169,8 +169,8 @@ export class ClusterPort implements BalancerPort {
 }
 
 /**
- * The balancer in a line; "" when this node is not in charge. Clients look for the parts that begin
- * with `stalled: ` and `blocked: `.
+ * Describes the balancer's activity in one line, or returns "" if it runs on another node. Clients
+ * search for the parts that begin with `stalled: ` and `blocked: `.
  */
 export function describeBalancer(status: BalancerStatus): string {
   if (!status.isInCharge) return "";
@@ -205,7 +205,7 @@ function describeStep(step: Step): string {
   return `${type.replaceAll("-", " ")}: ${details.join(", ")}`;
 }
 
-/** The lowest of the levels that the nodes know; undefined unless all of them have answered. */
+/** The highest feature level that all nodes support; undefined unless all have responded. */
 export function commonLevel(
   map: ClusterMap,
   reports: ReadonlyMap<number, NodeReport>,
@@ -222,7 +222,7 @@ function unopenedOf(map: ClusterMap, reports: ReadonlyMap<number, NodeReport>): 
   return new Set(unopened.map(({ shard }) => shard));
 }
 
-/** Each shard's group as its leader reports it. Of two leaders, that of the later term counts. */
+/** Each shard's group as its leader reports it. If two claim to lead, the higher term wins. */
 function leadersOf(reports: ReadonlyMap<number, NodeReport>): ReadonlyMap<number, ShardFacts> {
   const latest = new Map<number, ShardStatus & ShardFacts>();
   for (const [leader, { shards }] of reports) {
@@ -235,8 +235,8 @@ function leadersOf(reports: ReadonlyMap<number, NodeReport>): ReadonlyMap<number
 }
 
 /**
- * For each node that a majority of the members gets no answer from, the milliseconds for which that
- * has been so. One broken link between healthy nodes is no reason to empty one of them.
+ * For each node that a majority cannot reach, how many milliseconds that has lasted. A majority is
+ * required so that one broken link does not get a healthy node replaced.
  */
 export function silenceOf(
   nodes: readonly number[],

@@ -1,4 +1,4 @@
-/** What the balancer decides on, and what it may decide. */
+/** The balancer's input (the state of the cluster) and its output (steps and plans). */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { LeaderPlacement } from "../../model/map/leader-order.js";
@@ -7,7 +7,7 @@ import type { LeaderReport } from "../control/leader-report.js";
 import type { TransferFacts } from "./quorum-gates.js";
 import type { SplitReport } from "./split-obstacles.js";
 
-/** A shard's group, as its leader sees it. `votersOutgoing` is empty unless it is joint. */
+/** A shard's Raft group, as its leader sees it. Only joint consensus has `votersOutgoing`. */
 export interface ShardFacts
   extends Pick<ShardStatus, "voters" | "votersOutgoing" | "learners" | "lag">,
     Pick<ShardStatus, "generation" | "isSealed" | "isTrimming" | "splitProblem"> {
@@ -23,11 +23,13 @@ export interface ClusterFacts extends TransferFacts {
   readonly shards: ReadonlyMap<number, ShardFacts>;
   /** Numbers of the nodes that answer. */
   readonly reachable: ReadonlySet<number>;
-  /** Milliseconds for which nodes have not answered a majority of those that respond. */
+  /** How long each silent node has been unreachable for a majority of the responding nodes. */
   readonly silentMs: ReadonlyMap<number, number>;
   /** The same for a majority of all members, which a removal needs. @default `silentMs` */
   readonly confirmedSilentMs?: ReadonlyMap<number, number>;
-  /** The highest feature level that all nodes know; undefined as long as one does not answer. */
+  /**
+   * The highest feature level that all nodes support; undefined while any node does not respond.
+   */
   readonly commonLevel: number | undefined;
   /** The nodes that should not lead, because their disks are full or slow. @default none */
   readonly unfit?: ReadonlySet<number>;
@@ -41,7 +43,7 @@ export interface ClusterFacts extends TransferFacts {
   readonly reports?: ReadonlyMap<number, SplitReport>;
   /** The copies that the reports of free disk space may not include yet. @default none */
   readonly recentCopies?: readonly Move[];
-  /** Whether the cluster has needed its silent nodes too recently to remove one. @default false */
+  /** Whether silent nodes must not be removed yet; see `RemovalDelay`. @default false */
   readonly defersRemoval?: boolean;
   /** Set while the next split is put off, because the last one was cancelled. */
   readonly splitBackoff?: string | undefined;
@@ -49,7 +51,7 @@ export interface ClusterFacts extends TransferFacts {
   readonly settling: ReadonlySet<number>;
   /** The shards whose moves or splits no longer hold up others. @default none */
   readonly stalled?: ReadonlySet<number>;
-  /** Those of them that take no step for now, with the failure of their last one. */
+  /** The stalled shards that are waiting to retry a step, each with the reason that it failed. */
   readonly postponed?: ReadonlyMap<number, string>;
 }
 
@@ -93,7 +95,7 @@ export type Step =
     }
   | { readonly type: "transfer-leader"; readonly shard: number; readonly to: number };
 
-/** What is to be done next, or what is waited for. */
+/** The next step, or the reason for waiting. */
 export type Plan =
   /** `more` are steps for other shards, which need no new look. */
   | { readonly type: "step"; readonly step: Step; readonly more?: readonly Step[] }

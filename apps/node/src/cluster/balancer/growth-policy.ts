@@ -1,9 +1,10 @@
 /**
- * Decides when a cluster with automatic splits needs more shards. Each growth ends with ranges of
- * equal width, so it usually doubles the count.
+ * Decides when a cluster with automatic splits needs more shards. For example, if three of four
+ * shards exceed 1 GiB, the target becomes eight, so that all token ranges are equally wide again.
  *
- * No split divides the keys of one hash tag. So size is judged by the median shard, which a few
- * large tags do not change, and load adds shards only while nodes outnumber them.
+ * A split cannot divide the keys of one hash tag. The size limits therefore apply to the median
+ * shard, which a few large tags do not affect. High load adds shards only while there are more
+ * nodes than shards.
  */
 
 import { type ClusterMap, MAX_SHARDS } from "../../model/map/cluster-map.js";
@@ -23,11 +24,11 @@ export const GROWTH_LIMITS = {
 };
 
 /**
- * A split needs room for a second copy, and new nodes relieve a full one only by whole shards. So a
- * small node's shards are split while they still can be, until this many fit on it.
+ * A small node's shards are split until this many would fit on it. That must happen early, because
+ * a split needs space for a second copy, and new nodes can only take over whole shards.
  */
 const SHARDS_PER_FULL_NODE = 8;
-/** With fewer replicas per node, their shares of the data cannot be evened. */
+/** With fewer replicas per node, the data cannot be distributed evenly. */
 const MIN_REPLICAS_PER_NODE = 4;
 /** A saturated period survives dips of this length, as when leaders move. */
 const DIP_MS = 15_000;
@@ -36,7 +37,7 @@ export class GrowthPolicy {
   /** Not replicated: a new balancer starts to measure again. */
   #saturation: { readonly sinceMs: number; readonly lastMs: number } | undefined;
 
-  /** Takes note of the load. The caller performs the step, if there is one. */
+  /** Records the current load, and returns a step for the caller to perform if one is due. */
   next(facts: ClusterFacts, nowMs: number): Step | undefined {
     const { map } = facts;
     if (map.isAutoSplit !== true || map.isBalancerPaused || map.growth !== undefined) {

@@ -1,12 +1,15 @@
 /**
- * Decides when leaders are spread and when they are packed again.
+ * Decides when to spread leaders over more nodes, and when to pack them onto few nodes again.
+ * Leaders on one node share network frames and log writes, so one saturated node may serve more
+ * than two would. Each spread is therefore a trial.
  *
- * Packed leaders share frames and log writes, so a saturated node may still serve more than two
- * would. Each spread is therefore a trial, which is undone unless it raises capacity. One that is
- * kept lasts until requests fall well below the rate that saturated the node. Both kinds of
- * reversal double the delay before the next, so periodic load does not keep leaders moving.
+ * For example, node 1 leads all shards and is saturated at 50,000 requests per second:
+ * 1. Leaders with about half of the load move to node 2.
+ * 2. Unless capacity rises by 10 %, they move back.
+ * 3. Otherwise they stay until the rate has been below 30,000 for a minute.
  *
- * The state is not replicated: losing it costs at most one needless packing.
+ * Repeated reversals double the delay before the next change, so periodic load does not keep
+ * leaders moving. The state is not replicated: losing it costs at most one needless packing.
  */
 import { sum } from "../../model/collections.js";
 import type { ClusterFacts, Step, Transfer } from "./facts.js";
@@ -77,7 +80,7 @@ export class LeaderPolicy {
       this.#spreads.push({ rate: Infinity, transfers: [] });
   }
 
-  /** Takes note of the load. The caller performs the step, if there is one. */
+  /** Records the current load, and returns a step for the caller to perform if one is due. */
   next(facts: ClusterFacts, nowMs: number): Step | undefined {
     if (this.#spreads.length > 0 && isPacked(facts)) this.#spreads.length = 0;
     const step = this.#pack(facts, nowMs) ?? this.#followLoad(facts, nowMs);
@@ -167,7 +170,7 @@ function isPacked(facts: ClusterFacts): boolean {
   return facts.shards.size === facts.map.shards.length && leaderCounts(facts).size === 1;
 }
 
-/** Nothing goes back to a node that has stopped leading since. */
+/** Reverses transfers, except those from a node that no longer leads any shard. */
 function undo(facts: ClusterFacts, transfers: readonly Transfer[]): readonly Transfer[] {
   const counts = leaderCounts(facts);
   return transfers
@@ -192,7 +195,7 @@ function average(samples: readonly Load[]): Load {
     const total = (key: number) => sum(samples.map((sample) => sample[field].get(key) ?? missing));
     return new Map([...keys].map((key) => [key, total(key) / samples.length]));
   };
-  // A node that did not answer had no room.
+  // A node that did not respond counts as fully utilized.
   return { utilization: mean("utilization", 1), rates: mean("rates", 0) };
 }
 

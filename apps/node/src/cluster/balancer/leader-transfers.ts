@@ -42,8 +42,8 @@ export function leaderCounts({ shards }: ClusterFacts): ReadonlyMap<number, numb
 }
 
 /**
- * Gives each shard to the replica whose node already leads the most. That terminates, and a node
- * that returns or joins attracts nothing.
+ * Moves each leader to the replica whose node already leads the most shards. This converges, and
+ * moves no leader to a node that has just joined or restarted.
  */
 export function packingTransfers(facts: ClusterFacts): readonly Transfer[] {
   const counts = leaderCounts(facts);

@@ -1,6 +1,10 @@
 /**
- * Decides what happens to nodes that stay silent. Placement ignores all of them at once, which is
- * not stored, so a node that returns gets replicas again. Removal is final, and is a separate step.
+ * Decides what happens to nodes that stay silent.
+ *
+ * For example, node 3 of five stops responding. After `--replace-after` it is *overdue*. If the
+ * others can hold all replicas, it also counts as *lost*, and its replicas are rebuilt on them.
+ * This is not stored, so node 3 gets replicas again if it returns. Its permanent removal is a
+ * later, separate step.
  */
 import {
   hasReplicas,
@@ -34,7 +38,7 @@ interface Shortage {
   readonly responding: number;
 }
 
-/** What the responding nodes lack to hold all replicas without crowding them onto fewer hosts. */
+/** Reports if too few nodes or hosts respond to keep the replicas as widely spread as before. */
 export function shortageOf(facts: ClusterFacts): Shortage | undefined {
   const factor = facts.map.replicationFactor;
   const nodes = respondingNodes(facts);
@@ -84,14 +88,15 @@ export function needsSilentNodes(facts: ClusterFacts): boolean {
 }
 
 /**
- * The nodes of a zone return one by one, and the first must not make the others removable. So
- * removal waits until the cluster has managed without its silent nodes for `--replace-after`.
+ * Delays removals until the cluster has not needed its silent nodes for `--replace-after`. The
+ * nodes of a failed zone return one by one, and the first to return must not get the others
+ * removed.
  */
 export class RemovalDelay {
   /** A new balancer assumes that they were needed until its first look. */
   #neededAtMs: number | undefined;
 
-  /** Takes the facts of each look. */
+  /** Must be called after each poll. */
   isRunning(facts: ClusterFacts, { replaceAfterMs }: PlanOptions, nowMs: number): boolean {
     // A node that has only missed this look does not start the delay again.
     const late = silentNodes(facts).filter(({ number }) => !facts.silentMs.has(number));
@@ -111,7 +116,8 @@ export function nodeToRemove(
   const { map, reachable, reports, confirmedSilentMs = facts.silentMs } = facts;
   if (overdue.length === 0 || facts.defersRemoval === true || needsSilentNodes(facts))
     return undefined;
-  // A node that only has to hand over is replaced already, and may never return.
+  // Remove one node at a time, but do not wait for one that only has quorum data left to hand over.
+  // It has already been replaced, and may never return.
   const isRemoving = map.nodes.some(
     ({ state, number }) =>
       state === "draining" &&

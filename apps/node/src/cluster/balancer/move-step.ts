@@ -1,6 +1,7 @@
 /**
- * A move goes: learner, caught up, quorum data copied, one joint change, map. Its progress is read
- * from the nodes and never remembered, so a new balancer goes on where the last one stopped.
+ * Chooses the next step of a replica move: add a learner, wait until it has caught up and has the
+ * quorum data, swap the voters in one joint change, and update the map. Progress is read from the
+ * nodes each time, so a new balancer continues where the last one stopped.
  */
 import { type MapShard, nodeOf, type ShardMove } from "../../model/map/cluster-map.js";
 import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
@@ -38,7 +39,8 @@ export function moveStep(
   }
   if (!(isThere && isGone)) {
     const change = { add: isThere ? undefined : add, remove: isGone ? undefined : remove };
-    // Dead members may show only after the move has begun, and other moves are waiting for it.
+    // A member may have failed since the move began. Cancel the move, so that it does not block
+    // others.
     if (!keepsMajority(change, group, facts)) return giveUp(shard, move, group);
     const copy = pendingCopy(facts, shard.shard);
     if (copy !== undefined) return wait(shard, copy);
@@ -83,7 +85,10 @@ export function keepsMajority(
   return alive * 2 > after.size;
 }
 
-/** Whether the node that is to get a replica went away, began to leave or ran out of disk space before it voted. */
+/**
+ * Whether the target node became unreachable, began to leave or ran out of disk space before it
+ * became a voter.
+ */
 function isAbandoned(
   { add }: ShardMove,
   group: ShardFacts,

@@ -1,4 +1,4 @@
-/** Where the replicas should be, and the moves that take them to nodes that can receive them. */
+/** Computes where the replicas should be, and which moves towards that placement can begin. */
 import { planReplicaMoves } from "@titan/ring";
 import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
 import { placeReplicas } from "../../model/map/genesis.js";
@@ -53,7 +53,7 @@ function canReceive(facts: ClusterFacts, move: Move): boolean {
   return facts.reachable.has(move.add) && lackOfRoom(facts, move) === undefined;
 }
 
-/** Gives a repair to another node, provided that the shard is spread at least as well. */
+/** Finds another target for a repair, provided that the replicas stay at least as well spread. */
 function redirected(
   facts: ClusterFacts,
   move: Move,
@@ -118,7 +118,7 @@ function crowdingOf(map: ClusterMap, { shard, add, remove }: Move): Crowding {
   return { zone: inZone.length, host: onHost.length };
 }
 
-/** Whether a move evens the load at the price of another replica on one host. */
+/** Whether a move only balances the load, and would put another replica on the same host. */
 function onlyCrowdsHost(map: ClusterMap, move: Move, staying: ReadonlySet<number>): boolean {
   if (move.remove === undefined || !staying.has(move.remove)) return false;
   const before = crowdingOf(map, { ...move, add: move.remove });

@@ -1,8 +1,15 @@
 /**
- * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
- * level; finish the moves under way; remove lost nodes; wait for a split; move replicas off lost and
- * leaving nodes, then to shards that lack some; split a shard; move replicas to even the load; let
- * empty leaving nodes go; even out the leaders, unless `LeaderPolicy` places them.
+ * Chooses the balancer's next step, as a pure function of the cluster's state. In order of
+ * priority:
+ * 1. Raise the feature level.
+ * 2. Finish the moves in progress.
+ * 3. Remove lost nodes.
+ * 4. Wait for a split in progress.
+ * 5. Move replicas off lost and draining nodes, and then add missing replicas.
+ * 6. Split a shard.
+ * 7. Move replicas to balance the load.
+ * 8. Mark empty draining nodes as having left.
+ * 9. Balance the leaders, unless `LeaderPolicy` places them.
  */
 
 import { type ClusterMap, hasReplicas, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
@@ -21,7 +28,7 @@ const EVEN: Plan = { type: "even" };
 
 /** After this many stalled moves to one node, the cause is the node, and it gets no more. */
 const MOST_STALLED = 3;
-/** The urgency of a move that only evens the load. */
+/** The urgency of a move that only balances the load. */
 const EVENING = 3;
 
 /** One split or one wave of moves runs at a time, apart from splits and moves that have stalled. */
@@ -77,12 +84,12 @@ export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
   });
 }
 
-/** Other moves wait for the current one, so none begins that could not finish now. */
+/** Whether the move could finish now. One that could not would block the others. */
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
   if (stalledOnTarget(move, facts) >= MOST_STALLED) return false;
   if (group === undefined) return false;
-  // A lower replication factor must not cost a working replica while it keeps one that is down.
+  // When lowering the replication factor, do not remove a working replica while another is down.
   const isSurplus = move.add === undefined && isWorking(facts, move.remove);
   if (isSurplus && !group.voters.every((node) => facts.reachable.has(node))) return false;
   return keepsMajority(move, group, facts);
@@ -92,13 +99,18 @@ function isWorking({ map, reachable }: ClusterFacts, node: number | undefined): 
   return node !== undefined && reachable.has(node) && stateOf(map, node) === "active";
 }
 
-/** A move begins only when all moves in the map have stalled. A missing leader is not the node's fault. */
+/**
+ * Counts the stalled moves to the same node. New moves are planned only when all moves in the map
+ * have stalled. Shards without a leader are not counted, since the target is not at fault.
+ */
 function stalledOnTarget({ add }: Move, { map, shards }: ClusterFacts): number {
   if (add === undefined) return 0;
   return map.shards.filter(({ shard, move }) => move?.add === add && shards.has(shard)).length;
 }
 
-/** Moves that only even the load do not hold up repairs, so they never begin beside one. */
+/**
+ * Sorts moves by urgency. If the first is a repair, moves that only balance the load are dropped.
+ */
 function byUrgency(
   moves: readonly Move[],
   facts: ClusterFacts,
@@ -151,8 +163,8 @@ function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
 }
 
 /**
- * A node that is to leave, and has neither a replica nor a vote any more. It ends as soon as it has
- * left, and a meta group that still needed its vote would never have a leader again.
+ * Finds a draining node that has no replica and no vote in the meta group. A node exits as soon as
+ * it has left, so a meta group that still needed its vote could never elect a leader again.
  */
 function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
   const { map, metaVoters = [] } = facts;
@@ -166,7 +178,7 @@ function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
   return node === undefined ? undefined : step({ type: "mark-left", node: node.number });
 }
 
-/** Writes into the map who should lead, where that changed. */
+/** The steps that record changes of the preferred leaders in the map. */
 function preferences(map: ClusterMap, target: Target): readonly Step[] {
   return map.shards.flatMap(({ shard, replicas: now, move }) => {
     const replicas = target[shard] ?? [];
@@ -175,7 +187,7 @@ function preferences(map: ClusterMap, target: Target): readonly Step[] {
   });
 }
 
-/** Hands each shard to the node that should lead it, once that node is well and has the whole log. */
+/** Transfers each shard to its preferred leader, once that node is healthy and has caught up. */
 function transfers(facts: ClusterFacts): readonly Step[] {
   if (facts.placement === "load") return [];
   return facts.map.shards.flatMap(({ shard, replicas: [to], move }) => {

@@ -1,4 +1,4 @@
-/** Changes of a shard's members, made at its leader: on this node, or asked of a peer in JSON. */
+/** The peer calls that change a shard's members or transfer its leadership. */
 
 import { isRaftError, type MemberChange, toNodeId } from "@titan/raft";
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** What keeps a shard from being split, for the balancer and for refusing a request. */
+/** Finds reasons why a shard cannot be split. The balancer and `growShards` both check them. */
 
 import { type ClusterMap, type MapShard, nodeOf } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
@@ -50,7 +50,7 @@ export function upgradeObstacle(map: ClusterMap, reports: Reports): string | und
   return `nodes run ${[...releases].sort().join(" and ")}: finish the upgrade first`;
 }
 
-/** Only what is unlikely to pass by itself within seconds. */
+/** Reports only problems that are unlikely to resolve themselves within seconds. */
 export function shardObstacle(
   map: ClusterMap,
   reports: Reports,
@@ -87,7 +87,7 @@ export function demandOf(
 ): { readonly disk: Demand; readonly memory: Demand | undefined } {
   const { liveBytes = 0, keys = 0 } = shards.find((one) => one.shard === shard) ?? {};
   const { diskBytes = Infinity, keyMemory } = room ?? {};
-  // Earlier splits have yet to use the space that they were admitted with.
+  // Subtract the space that unfinished splits will still use.
   const promised = shards.reduce((sum, one) => sum + (one.isTrimming ? one.liveBytes : 0), 0);
   // Quorum keyspaces use key memory too, but are not cloned.
   const quorumKeys = (quorum?.keys ?? 0) + (quorum?.tombstones ?? 0);

@@ -58,7 +58,8 @@ export function nextSplit(facts: ClusterFacts, options: PlanOptions): Plan | und
     if (lasting === undefined) delay ??= `shard ${place.shard} is split next: ${passing}`;
     obstacle ??= lasting;
   }
-  // Trimming frees memory and disk space, so an obstacle may end with a delay.
+  // Report a delay in preference to an obstacle: trimming frees memory and disk space, and may
+  // remove it.
   return wait(delay ?? `${BLOCKED}${obstacle}`);
 }
 

@@ -1,13 +1,13 @@
 /**
- * Lets a large cluster balance several shards at once, so that growing by a tenth takes about as long
- * at any size. A cluster of fewer than eight nodes moves one replica or leader at a time.
+ * Groups concurrent moves into *waves*, so that growing a cluster by 10 % takes about as long at
+ * any size. A cluster of fewer than eight nodes moves one replica or leader at a time.
  */
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { lackOfRoom } from "./copy-room.js";
 import type { ClusterFacts, Move, Plan, Step } from "./facts.js";
 import { hasQuorumKeyspaces } from "./quorum-gates.js";
 
-/** A copy occupies two nodes, so at least half of the cluster is free of them. */
+/** A copy occupies two nodes, so this leaves at least half of the nodes undisturbed. */
 const NODES_PER_MOVE = 4;
 const MAX_BATCH = 64;
 
@@ -49,10 +49,11 @@ export function dueSteps(
   );
 }
 
-/** @param steps each for another shard */
+/** @param steps at most one for each shard */
 export function batchOf([step, ...more]: readonly Step[], map: ClusterMap): Plan | undefined {
   if (step === undefined) return undefined;
-  // Preferred leaders change along chains, and a new plan may undo a part of one.
+  // Changes of preferred leaders depend on each other. They are always batched, because a new plan
+  // could undo a partly applied set.
   const isAlone = more.length === 0 || (widthOf(map) === 1 && step.type !== "prefer");
   return { type: "step", step, ...(!isAlone && { more: more.slice(0, MAX_BATCH - 1) }) };
 }

@@ -1,7 +1,9 @@
 /**
- * The leader of the meta group removes a dropped keyspace from the map once no shard has keys of
- * it. A router with an older map may still have a write under way. So two looks, further apart than
- * a call may take, must find all nodes at the current map, all shards led, and no keys.
+ * The meta group's leader removes a dropped keyspace from the map once no shard has keys in it.
+ *
+ * A node with an older map may still have a write in flight. Two polls, further apart than the
+ * longest call, must therefore both find that every node has the current map, every shard has a
+ * leader, and no keys remain.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -42,7 +44,8 @@ export class DroppedKeyspaces {
     this.#lookMs = Math.max(LEAST_LOOK_MS, deps.longestCallMs + SLACK_MS);
     const look = () =>
       this.#look().catch((error: unknown) => {
-        // A KvError means that the lead or the majority is lost, and the next leader looks again.
+        // A KvError means that leadership or the majority was lost. The next leader will check
+        // again.
         if (error instanceof KvError) return;
         deps.logger.warn({ error }, "could not remove a dropped keyspace from the cluster map");
       });
@@ -73,7 +76,9 @@ export class DroppedKeyspaces {
   }
 }
 
-/** Dropped keyspaces of which no leader has keys; none while anything is not known. */
+/**
+ * The dropped keyspaces in which no leader has keys. Empty if any report is missing or outdated.
+ */
 export function emptyKeyspaces(
   map: ClusterMap,
   reports: ReadonlyMap<number, NodeReport>,

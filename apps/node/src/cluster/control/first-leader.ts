@@ -22,7 +22,10 @@ interface FirstLeaderDeps {
   readonly clock: Pick<Clock, "schedule">;
 }
 
-/** @param parent of a child that a split has just founded. Its leader is known to be up. */
+/**
+ * @param parent the parent's replica, if a split has just created this shard. The parent's leader
+ * is preferred, because it is known to be running.
+ */
 export function leadWhenPreferred(
   replica: OpenShardReplica,
   deps: FirstLeaderDeps & { readonly map: MapView; readonly placement: LeaderPlacement },

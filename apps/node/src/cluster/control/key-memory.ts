@@ -1,10 +1,11 @@
 /**
- * The memory that the keys of this node's replicas use. A shard's leader checks it before it
- * proposes, so that a replica never refuses what the others have applied.
+ * Enforces `--max-key-memory`. A shard's leader checks the limit before it proposes a write, so
+ * that a replica never refuses what the others have applied.
  *
- * Neither the copies that a split has yet to trim nor the old versions that snapshots and backups keep
- * make a write fail. Old versions may use what the keys leave free and an eighth of the limit. Beyond
- * that, the oldest snapshots are ended. A backup is ended only to save the process.
+ * Two things do not count towards the limit: keys that a split has yet to trim, and old versions
+ * that snapshots and backups retain. Old versions may use the free key memory plus an eighth of the
+ * limit. Beyond that, the oldest snapshots are closed. Backups are aborted only if the process is
+ * running out of memory.
  */
 import type { Clock } from "@titan/platform";
 import type { StoreStats } from "../../shard/store/shard-store.js";
@@ -49,7 +50,9 @@ export class KeyMemory {
     return sumOf(this.#stores(), "indexBytes");
   }
 
-  /** Leaders ask their replicas' nodes while they write, so a check runs whenever memory can grow. */
+  /**
+   * Leaders poll this on their followers during writes, so the check runs whenever memory can grow.
+   */
   get isFull(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#checkedMs >= CHECK_MS) {

@@ -1,4 +1,4 @@
-/** Keeps a node's upkeep from growing with the number of its peers. */
+/** Keeps a node's background traffic from growing with the number of its peers. */
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { MapView } from "../../model/map/map-source.js";
@@ -29,8 +29,9 @@ interface RestDeps {
 }
 
 /**
- * The transport's `restMs`. A sleeping follower campaigns only when its connection to the leader is
- * lost, and a call fails early only when its stream is, so those two never rest.
+ * Computes the transport's `restMs`, which slows the keep-alives of idle connections. Two kinds
+ * keep the normal rate, because their loss must be noticed quickly: a connection to a leader, whose
+ * quiescent followers would not campaign otherwise, and a stream with a call in progress.
  */
 export function restPolicy({ map, groups, isAwaiting }: RestDeps) {
   return (peer: number, purpose: "frames" | "stream"): number => {

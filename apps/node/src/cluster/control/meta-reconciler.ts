@@ -1,6 +1,10 @@
 /**
- * The leader of the meta group brings in the first map, and keeps the group's members in line with
- * it. It makes one change at a time and remembers nothing, so a new leader can go on.
+ * Runs on the meta group's leader. It commits the initial map, and then keeps the group's members
+ * in line with the map's nodes.
+ *
+ * For example, a fourth node joins and becomes a learner. When a fifth has joined and caught up,
+ * both become voters. Changes are made one at a time and no state is kept, so a new leader can
+ * continue.
  */
 
 import {
@@ -25,12 +29,12 @@ interface MetaReconcilerDeps extends WorkerDeps {
 }
 
 /**
- * The time between looks. Raft forgets who has answered once in each election timeout, so looks in
- * step with that could always fall into the same blind moment.
+ * Raft resets its record of active members once per election timeout. An uneven interval keeps the
+ * polls from always falling just after that reset.
  */
 const LOOK_MS = 430;
 const CALL = { timeoutMs: 5_000 };
-/** Entries that a learner may lack to be given a vote. */
+/** A learner may become a voter if it is at most this many entries behind. */
 const MAX_LAG = 500;
 
 export class MetaReconciler {
@@ -42,7 +46,7 @@ export class MetaReconciler {
     this.#deps = deps;
     const look = () =>
       this.#look().catch((error: unknown) => {
-        // Raft refuses while another change is under way, or when the lead is lost.
+        // Raft refuses while another change is in progress, or after a loss of leadership.
         if (isRaftError(error) || isRaftHostError(error) || this.#loop.isStopped) return false;
         deps.logger.warn({ error }, "the members of the meta group could not be changed");
         return false;
@@ -113,8 +117,9 @@ interface MetaMembers {
 }
 
 /**
- * The next change towards a few active nodes as voters and all others as learners, if one
- * is due. Learners are added first, then votes change hands, then nodes that have left go.
+ * The next membership change, if one is needed. The goal is a few active nodes as voters, and all
+ * others as learners. Learners are added first, then voters change, and then departed nodes are
+ * removed.
  */
 export function nextMetaChange(
   map: ClusterMap,
@@ -151,7 +156,7 @@ export function nextMetaChange(
   return gone === undefined ? undefined : [{ operation: "remove", node: toNodeId(gone) }];
 }
 
-/** An odd number of the candidates, from each zone and host in turn and otherwise in the given order. */
+/** Chooses an odd number of voters, round-robin over zones and hosts, and otherwise in order. */
 function chooseVoters(map: ClusterMap, candidates: readonly number[]): readonly number[] {
   const hosts = new Map(map.nodes.map((node) => [node.number, hostOfNode(node)]));
   const usesHosts = separatesHosts(map);

@@ -1,4 +1,4 @@
-/** What nodes tell each other about themselves, in JSON, for clocks, status and balancing. */
+/** The JSON report that nodes exchange for clock synchronization, status and balancing. */
 
 import { reasonOf } from "@titan/platform";
 import type { HostStatus } from "@titan/raft";
@@ -10,7 +10,7 @@ import { leaderReportSchema } from "./leader-report.js";
 import type { ReplicaReconciler } from "./replica-reconciler.js";
 import { transactionReportSchema } from "./transaction-report.js";
 
-/** A `clock` report leaves out what takes work: findings, silent nodes and shards. */
+/** A `clock` report omits the expensive parts: findings, silent nodes and shards. */
 export type ReportKind = "clock" | "all";
 
 const count = z.int().min(0);
@@ -39,7 +39,7 @@ export const reportSchema = z.object({
   version: z.string(),
   /** The node's wall clock when it answered. */
   wallMs: z.number(),
-  /** The highest level that its release knows. */
+  /** The highest feature level that its release supports. */
   featureLevel: count.default(0),
   /** The cluster's time as it knows it. */
   time: z
@@ -49,26 +49,26 @@ export const reportSchema = z.object({
   epoch: count,
   /** Whether its map says that the asking node has left the cluster. */
   hasAskerLeft: z.boolean(),
-  /** What its balancer does, for people; "" when it is not in charge. */
+  /** A readable description of its balancer's activity; "" unless it leads the meta group. */
   balancer: z.string(),
   /** The replicas that its audits found to differ from the majority. */
   divergent: z.array(z.object({ shard: count, node: count })).readonly(),
   /** The dropped keyspaces of which shards that it leads still have keys. */
   fullKeyspaces: z.array(count).readonly(),
-  /** What keeps it from doing all that it should, for people. */
+  /** Readable descriptions of its problems. */
   troubles: z.array(z.string()).readonly().default([]),
   /** Those of the troubles that concern one replica, by its shard. Releases up to 0.4.0 omit this. */
   shardTroubles: z
     .array(z.object({ shard: z.number(), text: z.string() }))
     .readonly()
     .optional(),
-  /** Not among the troubles, since any of those fails the `doctor` of earlier releases. */
+  /** Separate from `troubles`, because any entry there fails `titan doctor` in earlier releases. */
   keptReplicas: z.string().optional(),
   /** Its memory limit and its machine's memory. Releases up to 0.5.0 omit this. */
   memory: z.object({ maxBytes: count, machineBytes: count }).optional(),
   /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
   isFit: z.boolean().default(true),
-  /** Whether its keys take all the memory that they may. */
+  /** Whether it has reached `--max-key-memory`. */
   isMemoryFull: z.boolean().optional(),
   /** Set near `--max-memory`: the bytes per second that clients may write. */
   writeRate: z.number().positive().optional(),

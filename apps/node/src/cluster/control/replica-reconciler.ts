@@ -1,6 +1,11 @@
 /**
- * Opens the replicas that the map gives this node, and removes others once their group says that
- * this node is no member. Work on one shard is serial, and failures are retried with back-off.
+ * Opens and removes this node's replicas to match the cluster map.
+ *
+ * For example, the map records a move of shard 7 from node 1 to node 4. Node 4 opens an empty
+ * replica, which Raft fills. When the map no longer lists node 1, that node confirms that it has
+ * also left the Raft group, and only then deletes its replica.
+ *
+ * Work on one shard is serial, and failures are retried with backoff.
  */
 
 import { KeyTurns } from "@titan/kv-common";
@@ -12,7 +17,7 @@ import type { WorkerDeps } from "./worker-deps.js";
 
 interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
   readonly random: Random;
-  /** After a failed write or sync the node ends, and nothing is tried again. */
+  /** After a failed write or sync the node shuts down, so nothing is retried. */
   readonly storeFailure: Pick<StoreFailure, "failBy" | "hasFailed">;
   /** For the children of splits; see `ShardClones`. */
   readonly clones: {
@@ -22,12 +27,12 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
     ): boolean;
     claim(shard: number): Promise<boolean>;
   };
-  /** @param founders the group's founders, if this node is one of them */
+  /** @param founders the group's initial members, if this node is one of them */
   readonly open: (
     shard: number,
     founders: readonly number[] | undefined,
   ) => Promise<OpenShardReplica>;
-  /** Whether the group's leader says that this node is no member; false when it cannot be asked. */
+  /** Whether the group's leader confirms this node's removal; false if it cannot be reached. */
   readonly isExpelled: (shard: number) => Promise<boolean>;
   readonly listDivergent: () => Promise<readonly number[]>;
   readonly onOpened: (replica: OpenShardReplica) => void;
@@ -44,11 +49,11 @@ class Slot {
 }
 
 const RETRY = { baseMs: 100, maxMs: 10_000 };
-/** Only so many replicas open or close at once, so that the first are not held up by the rest. */
+/** How many replicas open or close concurrently, so that the first ones are ready early. */
 const AT_ONCE = 8;
 /** A replica that takes twice as long to open or close no longer holds up the next one. */
 const EXPECTED_MS = 30_000;
-/** The pause doubles while replicas keep stopping, until there was no stop for `calmMs`. */
+/** The delay doubles while replicas keep failing, and is reset after `calmMs` without a failure. */
 const REOPEN = { baseMs: 5_000, maxMs: 40_000, calmMs: 60_000 };
 
 export class ReplicaReconciler {
@@ -94,7 +99,7 @@ export class ReplicaReconciler {
     return [...this.#slots.values()].flatMap(({ replica }) => replica ?? []);
   }
 
-  /** Whether all that the map gives this node is open. */
+  /** Whether all replicas that the map assigns to this node are open. */
   get isSettled(): boolean {
     const { map, self } = this.#deps;
     return map.current.shards.every(
@@ -102,13 +107,15 @@ export class ReplicaReconciler {
     );
   }
 
-  /** A shard takes no writes while it is being handed to a replica that cannot serve them. */
+  /**
+   * Whether all replicas are healthy. Transferring leadership to a broken one would pause writes.
+   */
   get canAllLead(): boolean {
     const works = (one: OpenShardReplica) => one.hasState && one.group.state === "running";
     return !this.#isDiskSuspect && this.unopened().size === 0 && this.replicas().every(works);
   }
 
-  /** Looks at a shard of the map again without waiting for its next retry. */
+  /** Reconciles a shard now, without waiting for its next retry. */
   nudge(shard: number): void {
     if (shard >= this.#deps.map.current.shards.length) return;
     const turn = this.#slots.get(shard)?.turn;
@@ -216,13 +223,13 @@ export class ReplicaReconciler {
       });
   }
 
-  /** @returns false to come back later */
+  /** @returns false if the work must be retried later */
   async #work(shard: number, slot: Slot): Promise<boolean> {
     const { self, map, open, isExpelled, onOpened, clones, logger } = this.#deps;
     if (slot.replica === undefined) {
       const { founders, replicas, origin } = this.#place(shard);
       if (origin && clones.awaitsParent(shard, (parent) => this.replica(parent))) return false;
-      // A child that was founded without a clone would lack its parent's keys.
+      // A child shard that was bootstrapped without a clone would lack its parent's keys.
       const isFounder = origin
         ? await clones.claim(shard)
         : replicas.includes(self) && founders.includes(self);
@@ -245,7 +252,7 @@ export class ReplicaReconciler {
     const { voters, votersOutgoing, learners } = slot.replica.status();
     const isMember = [...voters, ...votersOutgoing, ...learners].includes(self);
     if (isMember && !(await isExpelled(shard))) return false;
-    // What the leader said may be older than a map that has come meanwhile.
+    // The leader's response may be outdated if the map has changed meanwhile.
     if (map.current.epoch !== epoch || this.#isStopped) return false;
     if (isKept()) return false;
     const { replica } = slot;

@@ -1,4 +1,4 @@
-/** The calls by which nodes ask each other how they are. */
+/** The peer calls that fetch a node's status and activity. */
 
 import { z } from "zod";
 import { EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
@@ -6,7 +6,7 @@ import { encodeReport, type NodeReport, reportRequestSchema, reportSchema } from
 
 const pressureSchema = reportSchema.pick({ isMemoryFull: true, isDiskLow: true, writeRate: true });
 export type Pressure = z.output<typeof pressureSchema>;
-/** In a large cluster, a request carries the pressure on the node that asks. */
+/** In a large cluster, a request also reports the caller's memory and disk pressure. */
 const requestSchema = z.object({ ...reportRequestSchema.shape, asker: pressureSchema.optional() });
 const REQUEST = json(requestSchema, "malformed report request");
 const REPORT = { ...json<NodeReport>(reportSchema), encode: encodeReport };

@@ -1,4 +1,4 @@
-/** A failed write or sync ends the node, and so does a disk error in the meta group. */
+/** Shuts the node down after a failed write or sync, or a disk error in the meta group. */
 import { findDisplacement } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
@@ -34,7 +34,7 @@ export class StoreFailure {
     return this.#hasFailed;
   }
 
-  /** Names what has to refuse calls after a failure. The first admission is that of data calls. */
+  /** Registers the components that must refuse calls after a failure. Data calls come first. */
   guard(health: HealthState, admissions: readonly Admission[]): void {
     this.#health = health;
     this.#admissions = admissions;
@@ -52,7 +52,7 @@ export class StoreFailure {
     const message = displacement
       ? DISPLACED
       : `${what}. No further writes are acknowledged; check the disk, then restart: ${outlook}`;
-    // Only the operator is told where the node keeps its files.
+    // File paths appear in the operator's error, but not in the one that clients receive.
     const detailed = displacement ? `${displacement.message}: ${message}` : message;
     const error = new NodeError("NODE_STORE_FAILED", detailed, { cause });
     this.#end(error, new KvError({ code: "STORE_FAILED", message }));
@@ -78,7 +78,7 @@ export class StoreFailure {
     this.#resolve(error);
   }
 
-  /** Fails the node if `error` goes back to a failed write or sync of a store. */
+  /** Fails the node if `error` was caused by a store's failed write or sync. */
   failBy(error: unknown): void {
     for (let cause = error; cause instanceof Error; cause = cause.cause) {
       if (isFatalWrite(cause)) {

@@ -1,10 +1,13 @@
 /**
- * Compares the replicas of the shards that this node leads, one shard at a time, by their digests
- * as of the same command. A replica that differs from the majority is logged and replaced from a
- * snapshot, and its node keeps the old data. Where no majority agrees, nothing is changed.
+ * Compares the replicas of the shards that this node leads, one shard at a time.
+ *
+ * For example, the leader commits a checksum command at index 900, and all three replicas hash
+ * their state as of that index. If one digest differs from the other two, that replica is replaced
+ * from a snapshot, and its node keeps the old data. If all three differ, the auditor only logs an
+ * error.
  *
  * A replica that cannot read all of its state is replaced too, but only once the leader has read
- * all of its own, so the last good copy of a value is never given up.
+ * all of its own. The last good copy of a value is therefore never discarded.
  */
 
 import { z } from "zod";
@@ -22,9 +25,9 @@ import type { NodeReport } from "../control/node-report.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 
-/** Reading a large shard takes its time. */
+/** Reading a large shard can take minutes. */
 const LIMITS: RequestScope = { timeoutMs: 10 * 60_000 };
-/** A peer is asked again after this, since its answer may have been lost without a sign. */
+/** A request is repeated after this time, because its response may have been lost silently. */
 const ASK_MS = 10_000;
 /** The peer is still reading its state, or catching up with the log. */
 const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
@@ -62,9 +65,9 @@ export class Auditor {
   readonly #everyMs: number;
   readonly #divergent = new Map<number, readonly number[]>();
   readonly #stopped = sharedController();
-  /** These shards are audited next, out of turn. */
+  /** These shards are audited next, ahead of the regular order. */
   readonly #requested = new Set<number>();
-  /** Shard that was looked at last. */
+  /** The last shard that was audited in the regular order. */
   #last = -1;
   readonly #loop: BackgroundLoop<void>;
 
@@ -79,7 +82,7 @@ export class Auditor {
     this.#loop = new BackgroundLoop(deps.clock, audit, () => this.#pauseMs);
   }
 
-  /** Nodes that start together begin at different times, or each would read several shards at once. */
+  /** Staggers the nodes' audits. Otherwise, every node would read several shards at once. */
   start(): void {
     const pauseMs = this.#pauseMs;
     const phase = ((this.#deps.self - 1) * GOLDEN_RATIO) % 1;
@@ -91,7 +94,7 @@ export class Auditor {
     return this.#everyMs === 0 ? undefined : this.#everyMs;
   }
 
-  /** Has a shard with a damaged replica audited next, if this node leads it. */
+  /** Schedules an immediate audit of a shard with a damaged replica, if this node leads it. */
   request(shard: number): void {
     if (this.#deps.replicas.replica(shard)?.isLeader !== true) return;
     this.#requested.add(shard);
@@ -205,7 +208,7 @@ export class Auditor {
     await this.#takeOut(shard, node);
   }
 
-  /** @param whole nodes whose replicas have been read to their end, and are the same */
+  /** @param whole the nodes whose replicas are fully readable and identical */
   async #onDamage(
     replica: OpenShardReplica,
     damaged: readonly number[],
@@ -218,7 +221,7 @@ export class Auditor {
       await this.#takeOut(shard, damaged[0]);
       return;
     }
-    // Snapshots come from the leader, so a replica with everything has to lead.
+    // Snapshots come from the leader, so an undamaged replica has to lead.
     const successor = whole.find((node) => replica.status().voters.includes(node));
     if (successor !== undefined) group.transferLeadership(successor);
   }
@@ -258,7 +261,7 @@ async function digestHere(
     return { sha256: (await replica.checksum(index, scope))?.sha256 };
   } catch (error) {
     if (replica.damage === undefined) throw error;
-    // A replica whose group has stopped may have forgotten its votes, so a person has to look.
+    // A replica whose group has stopped may have forgotten its votes, so an operator must decide.
     return isDamage(replica.damage) ? { isDamaged: true } : {};
   }
 }

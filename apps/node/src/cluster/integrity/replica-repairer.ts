@@ -1,6 +1,7 @@
 /**
- * Gets this node's damaged replicas replaced: it asks the shard's leader for an audit. That is
- * bounded, so a disk that keeps damaging data gets further copies only from the periodic audits.
+ * Requests the replacement of this node's damaged replicas, by asking the shard's leader for an
+ * audit. After `MAX_REPAIRS`, a disk that keeps damaging data gets new copies only from periodic
+ * audits.
  */
 
 import { isDamage } from "../../shard/replica-errors.js";
@@ -21,7 +22,7 @@ interface DamageRecord {
 
 const POLL_MS = 1_000;
 const MAX_BACKOFF_POLLS = 60;
-/** Replicas of one shard that are replaced while a process lives. */
+/** The maximum number of repairs of one shard in the lifetime of the process. */
 const MAX_REPAIRS = 3;
 const ASK = { timeoutMs: 5_000 };
 

@@ -1,4 +1,4 @@
-/** What listed and joined nodes share while they wait for their addresses. */
+/** Support for waiting until the machine has the node's IP address, with `--peers` or `--join`. */
 
 import { waitFor } from "@titan/platform";
 import type { Routes } from "../../model/settings/addresses.js";
@@ -7,7 +7,7 @@ import { type MembershipDeps, stopped } from "./membership.js";
 
 export interface ListenDeps extends RecordDeps, Pick<MembershipDeps, "clock" | "signal"> {
   readonly routes: Routes;
-  /** Returns the IP addresses of a host, which may be one itself. */
+  /** Resolves a host name or a literal IP address. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
 }
 

@@ -1,4 +1,4 @@
-/** Both ends of the gRPC calls between nodes that share no cluster yet, or lost each other. */
+/** The Hello and Join calls over gRPC, for nodes that have no Raft connection to each other. */
 
 import { createHash } from "node:crypto";
 import { connect, isIP } from "node:net";
@@ -34,7 +34,7 @@ import type { StaticPeer } from "../../model/settings/value-types.js";
 import { endOf } from "../../model/waiting.js";
 import { explainDial, type NodeTls } from "../../security/tls/node-tls.js";
 
-/** Why a node could not be asked, or said no. */
+/** A node was unreachable, or rejected the request. */
 export class DialFailure extends Error {
   override readonly name: string = "DialFailure";
   /** Whether asking again is useless until an operator changes something. */
@@ -140,7 +140,7 @@ export async function reaches(address: string, timeoutMs: number): Promise<boole
 
 type Client = ReturnType<typeof createClient<typeof ClusterServiceDefinition>>;
 
-/** A channel tells why it failed only to a call, which fails at once. */
+/** gRPC reveals why a channel failed only in the error of a call, so this makes one. */
 async function handshakeProblem(channel: Channel): Promise<string | undefined> {
   if (channel.getConnectivityState(false) !== connectivityState.TRANSIENT_FAILURE) return undefined;
   const client = createClient(ClusterServiceDefinition, channel);
@@ -227,8 +227,9 @@ export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
 }
 
 /**
- * The join token opens the cluster map, so only a founder that has yet to found tells it.
- * @param founders the peers with which this node is still to found a cluster; otherwise none
+ * Builds the response to Hello. The join token grants access to the cluster map, so a node reveals
+ * its own only during bootstrap.
+ * @param founders the initial members while this node is bootstrapping a cluster; otherwise empty
  */
 export function answerHello(
   { nodeId, joinToken }: HelloRequest,

@@ -1,7 +1,10 @@
 /**
- * Tells a data directory from its outdated copies. After each restart, a node draws a claim, stores
- * it and commits it to the map. Only one of several copies can commit the next generation, and the
- * others, which lack its votes and acknowledgements, recognize that in any later map.
+ * Detects outdated copies of a data directory. After each restart, a node generates a *claim* (the
+ * next generation number and a random token), stores it, and commits it to the map.
+ *
+ * For example, a directory is copied at generation 4. The original restarts and commits generation
+ * 5. If the copy is started later, it finds a claim in the map that it did not make. It refuses to
+ * run, because it lacks the original's votes and acknowledged writes.
  */
 
 import { type Random, randomHex } from "@titan/platform";

@@ -1,7 +1,10 @@
 /**
- * Keeps a node at its address in `--peers`. An address that is late at boot looks like one behind
- * NAT, for which the node would choose another interface, perhaps a public one. The file
- * `listen-address` tells the two apart.
+ * Chooses the address on which a node in `--peers` listens.
+ *
+ * For example, the node is listed as 10.0.0.5, but no interface has that address at boot. Either
+ * the network is not up yet, or the node is behind NAT and should use another interface, which may
+ * be public. If the file `listen-address` shows that the node has listened on 10.0.0.5 before, it
+ * waits for that address.
  */
 
 import { NodeError } from "../../model/node-error.js";
@@ -41,7 +44,7 @@ export async function chooseListenAddress(
     }
   }
   const placed = await place();
-  // Loopback is never late.
+  // A loopback address is always available, so it needs no record.
   if (isLoopback(placed.grpcAddr)) return placed;
   const ip = hostOf(placed.grpcAddr);
   for (const host of hosts) {

@@ -37,7 +37,7 @@ const identitySchema = z.strictObject({
   member: z.strictObject({ clusterId: z.string().min(1), number: z.int().min(1) }).optional(),
 });
 
-/** Files whose presence is their meaning. Their text is for people. */
+/** Marker files. For most, only their presence matters, and their text is a note for operators. */
 type Marker =
   /** Keeps a node that has left from being started again. */
   | "left-cluster"
@@ -101,7 +101,7 @@ export class NodeDirectory {
   }
 
   /**
-   * It must be called before the log is opened, which would make a missing log anew.
+   * Must be called before the log is opened, because opening recreates a missing log.
    * @throws NodeError `NODE_DATA_OLDER`, `NODE_DATA_NEWER`, `NODE_DATA_DAMAGED`
    */
   async read(): Promise<NodeIdentity | undefined> {
@@ -133,7 +133,7 @@ export class NodeDirectory {
     return this.#inTurn(() => this.#writeIdentity(identity, this.#format));
   }
 
-  /** Keeps release e77ed7d from opening the directory, for good. */
+  /** Permanently prevents release e77ed7d from opening the directory. */
   raiseLayout(): Promise<void> {
     return this.#inTurn(() => this.#raiseLayout());
   }
@@ -151,7 +151,7 @@ export class NodeDirectory {
   }
 
   /**
-   * With one changed digit in its identity, a node would vote in another's name.
+   * Checks the identity against the map. With one corrupt digit, a node would vote as another.
    * @throws NodeError `NODE_DATA_DAMAGED`
    */
   assertMemberOf(map: ClusterMap, { nodeId, joinToken, member }: NodeIdentity): void {
@@ -161,7 +161,7 @@ export class NodeDirectory {
     throw this.#damaged(`${IDENTITY_FILE} and ${MAP_FILE} disagree on this node's identity`);
   }
 
-  /** Notes for good that the node has left its cluster. */
+  /** Records permanently that the node has left its cluster. */
   writeLeft(): Promise<void> {
     const text =
       "This node has left its cluster. The data in this directory is no longer needed, " +
@@ -242,7 +242,7 @@ export class NodeDirectory {
     return this.#nextMapWrite;
   }
 
-  /** @returns undefined when there is none that can be read: then the other nodes know the time */
+  /** @returns undefined if the file is missing or damaged; the time then comes from other nodes */
   async readClock(): Promise<ClockReading | undefined> {
     const bytes = await readSmallFile(this.#fileSystem, this.#join(CLOCK_FILE));
     try {

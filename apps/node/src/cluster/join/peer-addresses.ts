@@ -1,13 +1,19 @@
-/** Tells the transport and clients where the nodes are: by the map, or by what they have announced since. */
+/**
+ * Tracks the nodes' current addresses for the Raft transport and for clients.
+ *
+ * Addresses normally come from the cluster map, but changing the map needs a leader. For example,
+ * node 2 restarts at address B while the map has A, and no leader can be elected without it. It
+ * announces B over gRPC, and this node uses B for as long as the map has A.
+ */
 import { toNodeId } from "@titan/raft";
 import type { Transport } from "@titan/raft/transport";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, type MapNode, presentNodes } from "../../model/map/cluster-map.js";
 
-/** What a node has said of its address while the map could not be changed. */
+/** A Raft address that a node has announced directly, and that the map may lack. */
 interface Told {
   readonly raftAddr: string;
-  /** The told address counts only as long as the map has this one. */
+  /** The announced address applies only while the map has this one. */
   readonly insteadOf: string;
 }
 
@@ -46,7 +52,7 @@ export class PeerAddresses {
     }
   }
 
-  /** Records where a node of the cluster says that it is. */
+  /** Records the addresses that a member has announced. */
   hear(number: number, { grpcAddr, raftAddr }: Pick<MapNode, "grpcAddr" | "raftAddr">): void {
     const insteadOf = this.#mapped.get(number);
     if (insteadOf === undefined) return;
@@ -56,9 +62,9 @@ export class PeerAddresses {
   }
 
   /**
-   * The present nodes, with their current gRPC addresses as far as this node has heard of them. A
-   * node serves before the map has its new address. If it runs on a copy of a disk, the old address
-   * leads to the original. Like the map, this list gives no node the address of another.
+   * The current members, with the latest known gRPC addresses. A moved node serves before the map
+   * has its new address, and if it runs on a copied disk, the old address leads to the original. No
+   * two nodes in the result have the same address.
    */
   locate(map: ClusterMap): MapNode[] {
     const nodes = presentNodes(map);

@@ -41,7 +41,7 @@ export class PeerFinder {
   /** Addresses where another cluster was found. */
   readonly #strange = new Set<string>();
   readonly #stopping = sharedController();
-  /** The members whose address is being asked because another cluster responded there. */
+  /** The members for which a call of `contest` is in progress. */
   readonly #contested = new Set<number>();
   #cancel: () => void = () => undefined;
 
@@ -80,7 +80,7 @@ export class PeerFinder {
     await this.#ask([...this.candidates, ...strange]);
   }
 
-  /** Tells the node of another cluster at a member's address whose place it has taken. */
+  /** Notifies a node of another cluster that it occupies the address of this cluster's member. */
   contest(number: number): void {
     const member = nodeOf(this.#deps.map.current, number);
     if (member === undefined || this.#contested.has(number)) return;
@@ -88,7 +88,7 @@ export class PeerFinder {
     void this.#ask([member.grpcAddr]).then(() => this.#contested.delete(number));
   }
 
-  /** A member that is leaving no longer needs its place. */
+  /** The active member that should be at an address. A draining member no longer needs it. */
   #expectedAt(address: string) {
     const { map, hasLeader } = this.#deps;
     const { clusterId, nodes } = map.current;
@@ -103,7 +103,7 @@ export class PeerFinder {
     });
   }
 
-  /** @returns those that did not say what they belong to. Never rejects. */
+  /** @returns the addresses that did not report a cluster ID. Never rejects. */
   async #ask(addresses: readonly string[]): Promise<readonly string[]> {
     const { self, dialer, logger } = this.#deps;
     const { id: nodeId, joinToken } = self;
@@ -147,7 +147,8 @@ export class PeerFinder {
     if (bytes.length === 0 || Buffer.compare(bytes, encodeMap(known)) === 0) return;
     const newer = decodeMap(bytes);
     const isAt = (one: ClusterMap): boolean => nodeOf(one, number)?.raftAddr === self.raftAddr;
-    // The peer missed this node's move. It answers to the old address, so the log never reaches it.
+    // The peer missed this node's move and still replies to the old address, so it cannot get the
+    // new map through Raft.
     if (newer.epoch < known.epoch && isAt(known) && !isAt(newer)) {
       await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
     }

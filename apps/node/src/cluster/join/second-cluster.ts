@@ -1,6 +1,7 @@
 /**
- * An empty node cannot tell a first start from a lost disk while all other members are down, so it
- * may create a second cluster. It withdraws as soon as the first one finds it in a member's place.
+ * Detects a cluster that was created by mistake. While all other members are down, an empty node
+ * cannot distinguish a lost disk from a first start, and may bootstrap a second cluster. It shuts
+ * down as soon as the first cluster finds it at a member's address.
  */
 
 import type { HelloRequest } from "@titan/proto";
@@ -9,7 +10,7 @@ import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
 import { isLoopback } from "./reserved-port.js";
 
-/** The IDs that `knowSelf` draws. */
+/** Matches the node IDs that `loadIdentity` generates. */
 const DRAWN_ID = /^node-[0-9a-f]{8}$/;
 
 /**

@@ -1,6 +1,11 @@
 /**
- * Keeps a copy of a data directory from running beside its original. The check precedes the Raft
- * transport and all service, so a refused copy has not voted, acknowledged or answered anything.
+ * Keeps a copy of a data directory from running beside its original.
+ *
+ * For example, the disk of `n2` is cloned and started on another machine. The clone calls Hello at
+ * all known addresses. If the original `n2` responds, the clone refuses to start. If the original
+ * is gone, the clone announces its new address and takes over.
+ *
+ * The check runs before the Raft transport starts, so a refused copy has never voted or served.
  */
 
 import type { HelloResponse } from "@titan/proto";
@@ -41,7 +46,8 @@ const ANNOUNCE_MS = 3_000;
 const PAUSES = 5;
 
 /**
- * Resolves once no other process can be found that is, or has since been, this member.
+ * Resolves once no other process is found to run as this member, or to have run as it more
+ * recently.
  * @param seeds the gRPC addresses on the command line
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
  */
@@ -68,14 +74,15 @@ export async function confirmSoleHolder(
     const { answers } = surveyed;
     map = surveyed.map;
     const own = entryOf(map, self);
-    // A lone node has no votes to protect, and a removed one is told so once it runs.
+    // A single node has no votes to protect, and a removed node learns of its removal once it runs.
     if (own.state === "left" || presentNodes(map).length === 1) break;
     if (deps.signal.aborted) throw stopped();
     const twin = [...answers.values()].find((answer) => isMember(answer, own.id, map));
     if (twin !== undefined) throw refused(stillRunning(own.id, (twin.self ?? own).grpcAddr));
     if (claim !== undefined && isSuperseded(own, claim)) throw outdatedCopy(own, directory.path);
     if (!hasMoved(own, self)) break;
-    // A node that was stopped in order and has not run since is being moved, perhaps with the final list.
+    // After a clean shutdown this is a deliberate move, and --peers may already list future
+    // addresses.
     const contradiction = contradictionOf(own, surveyed, { peers, seeds });
     if (contradiction !== undefined && !isForced && !wasStopped) throw refused(contradiction);
     const peer = presentNodes(map).find(({ id, grpcAddr }) =>
@@ -102,7 +109,8 @@ export async function confirmSoleHolder(
 }
 
 /**
- * A member's check of a node that announces new addresses, and may be unable to reach its old ones.
+ * Rejects a node's new addresses if it is still running at its old ones. A member checks this,
+ * because the moved node may be unable to reach them.
  * @throws KvError `NODE_ID_IN_USE`
  */
 export async function assertNotDisplacing(
@@ -121,8 +129,9 @@ export async function assertNotDisplacing(
 }
 
 /**
- * Explains how a moved node's `--peers` describe another set of machines than a running member does.
- * One address in common is enough, since a list is rarely updated when another node moves.
+ * Returns an error message if a moved node's `--peers` have no address in common with a running
+ * member's map. One common address is enough, since the list is rarely updated when another node
+ * moves.
  */
 function contradictionOf(
   own: MapNode,
@@ -138,7 +147,7 @@ function contradictionOf(
   for (const [address, answer] of answers) {
     const listed = others.find(({ id }) => isMember(answer, id, map));
     if (listed === undefined) continue;
-    // Each member is judged by its own map, since other copies may be running by now.
+    // Use each member's own map, since other copies may be running by now.
     const members = presentNodes(answer.map.length > 0 ? decodeMap(answer.map) : map);
     const grpcAddr = answer.self?.grpcAddr ?? address;
     if ([{ id: listed.id, grpcAddr }, ...members].some(isNamed)) continue;
@@ -151,7 +160,7 @@ function contradictionOf(
   return undefined;
 }
 
-/** Greets all known addresses, and again if a newer map has this node at another one. */
+/** Calls Hello at all known addresses, and repeats that if a newer map has moved this node. */
 async function survey(
   map: ClusterMap,
   seeds: readonly string[],
@@ -215,7 +224,10 @@ async function doubtAbout(
     : undefined;
 }
 
-/** Moves the member before it votes, so that the original finds it here. Needs a majority. */
+/**
+ * Commits the new addresses before this node votes, so that the original can find it. Needs a
+ * majority.
+ */
 async function announce(address: string, map: ClusterMap, deps: MembershipDeps): Promise<void> {
   const { self, dialer, clock, signal } = deps;
   const end = endOf(signal);

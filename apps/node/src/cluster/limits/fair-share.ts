@@ -1,7 +1,9 @@
 /**
- * Shares a limit among clients. One client alone may use all of it. Once it is reached, only
- * clients below an equal share are let in, on a reserve of another quarter. The others are refused
- * until the total is below the limit again, so the shares even out as their calls finish.
+ * Shares a limit among clients. A single client may use all of it.
+ *
+ * For example, the limit is 100 and client A holds 100. Client B is still admitted, from a reserve
+ * of another 25 %, because it holds less than an equal share. A is refused until the total falls
+ * below 100, so the shares even out as calls finish.
  */
 const RESERVE = 0.25;
 
@@ -30,7 +32,7 @@ export class FairShare {
     return excess <= reserve / 2 && taken + amount <= this.limit / this.#taken.size;
   }
 
-  /** A negative amount gives back. */
+  /** A negative amount releases capacity. */
   add(client: string, amount: number): void {
     if (amount === 0) return;
     const taken = (this.#taken.get(client) ?? 0) + amount;

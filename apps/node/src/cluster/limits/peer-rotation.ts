@@ -1,6 +1,7 @@
 /**
- * Chooses the peers whose usage a node reads in one round of quotas, so that rounds cost no more in
- * a large cluster. Size limits do not depend on rounds: see the allowance in `quota-gate.ts`.
+ * Chooses the peers whose quota usage a node polls in each round, so that the cost of a round does
+ * not grow with the cluster. Size limits do not depend on this: see the allowance in
+ * `quota-gate.ts`.
  */
 
 const PEERS_PER_ROUND = 8;
@@ -13,7 +14,7 @@ export class PeerRotation {
     this.#next = self * PEERS_PER_ROUND;
   }
 
-  /** Returns each peer in turn. */
+  /** Returns the next peers in round-robin order. */
   take(peers: readonly number[]): ReadonlySet<number> {
     const first = this.#next % Math.max(1, peers.length);
     this.#next = first + PEERS_PER_ROUND;

@@ -1,14 +1,15 @@
 /**
- * Admits the writes that this node proposes to one keyspace with a limit on keys or bytes.
+ * Enforces one keyspace's limits on keys and bytes for the writes that this node proposes.
  *
- * A write reserves its growth until its outcome is known. It is refused only if applied data leaves
- * no room for it. If reservations are in the way it waits, because those writes may add nothing.
- * An overwrite counts on the room of the old value, so if that shrinks first, it reserves more.
+ * For example, the limit is 100 keys and 99 exist. Write A reserves the last key until its outcome
+ * is known. Write B waits, because A may fail or add nothing. B is refused only once applied data
+ * leaves no room for it. An overwrite reserves only its growth, and reserves more if the old value
+ * shrinks first.
  *
  * Other nodes admit writes at the same time. Between two exchanges of usage, each may admit a small
- * allowance, and the allowances together bound the overshoot. For more, a node announces its intent
- * and then asks the others, so of two nodes that want the same room, at least one sees the other.
- * The node with the higher number gives way.
+ * *allowance*, and the sum of the allowances bounds the overshoot. To admit more, a node publishes
+ * its *intent* and then polls the others. If two nodes want the same room, at least one therefore
+ * sees the other, and the one with the higher number yields.
  */
 
 import { backoffMs } from "@titan/platform";
@@ -25,7 +26,7 @@ const BACKOFF = { baseMs: 1, maxMs: 50 };
 const UNITS = ["keys", "bytes"] as const;
 export const NO_USAGE: Readonly<Usage> = { keys: 0, bytes: 0 };
 
-/** The room that a node needs beside applied data. */
+/** The quota that a node has reserved for writes in flight, and wants for waiting ones. */
 export interface Claims {
   readonly reserved: Usage;
   readonly intent: Usage;
@@ -34,7 +35,7 @@ export interface Claims {
 export interface GatedWrite {
   readonly shard: number;
   readonly scope: RequestScope;
-  /** What it adds at most. It asks `sizeOf` for each key that it writes. */
+  /** The most that the write can add. Calls `sizeOf` for each key that it writes. */
   growth(sizeOf: (key: Uint8Array) => number): Usage;
   /** Another shard may use the room that it frees, so `growth` does not show that. */
   readonly isPartOfMove?: boolean;
@@ -201,8 +202,8 @@ export class QuotaGate {
   }
 
   /**
-   * Finds out how much room the overwrites in flight have lost. That reads their keys, so it assumes
-   * the worst instead if plenty of room is left beside that and `wanted`.
+   * Recomputes how much the old values of overwrites in flight have shrunk. That requires reading
+   * their keys, so it assumes the worst case instead if `wanted` would easily fit even then.
    */
   #recount(wanted?: Usage): void {
     this.#lost = this.#reused;
@@ -215,7 +216,9 @@ export class QuotaGate {
     }
   }
 
-  /** What is left beside all reservations, and the intents of the nodes below a number. */
+  /**
+   * The quota that remains after all reservations, and the intents of nodes numbered below `below`.
+   */
   #room(below: number): Usage {
     let taken = add(this.#deps.used(), add(this.#reserved, this.#lost));
     for (const [node, { reserved, intent }] of this.peers) {

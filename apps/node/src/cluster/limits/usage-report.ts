@@ -1,4 +1,4 @@
-/** What nodes tell each other about the keyspaces that have quotas. */
+/** The peer call that reports the usage of keyspaces with quotas. */
 
 import { z } from "zod";
 import { type Codec, json, peerCall } from "../../peer/peer-call.js";
@@ -33,7 +33,7 @@ const EXTENT: Codec<ReportExtent> = {
 };
 export const USAGE = peerCall(30, "usage", "plain", EXTENT, json(reportSchema));
 
-/** A replica that was asked before a write reached it must not hide the write. */
+/** Takes each shard's largest count, because some replicas may not have received a write yet. */
 export function largestSamples(byPeer: ReadonlyMap<number, readonly Sample[]>): Iterable<Sample> {
   const largest = new Map<number, Sample>();
   for (const sample of [...byPeer.values()].flat()) {

@@ -1,4 +1,4 @@
-/** Opens a node's part in its cluster: network, storage, Raft host, meta group and workers. */
+/** Starts a node's cluster components: network, storage, Raft host, meta group and workers. */
 
 import type { RaftHost } from "@titan/raft";
 import { started } from "../../model/kv/kv-error.js";
@@ -53,7 +53,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
     const group = await host.openGroup({
       group: META_GROUP,
       stateMachine: machine,
-      // With a later map there is a group already, which knows this node as a member or soon will.
+      // After epoch 1 the group already exists, and its leader adds this node if necessary.
       ...(setup.map.epoch === 1 && { founders: metaFounders(setup.map) }),
       options: { compaction: { everyEntries: 10_000, keepEntries: 1_000 } },
     });

@@ -1,4 +1,4 @@
-/** Opens the parts by which a node finds the others and shares their map and time. */
+/** Starts the components for peer connections, discovery, the cluster map and the cluster clock. */
 
 import type { RaftHost } from "@titan/raft";
 import { loggerOf, loggingAs } from "../../model/logger.js";

@@ -111,7 +111,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
   return { ...opened, replicas, clones, reports, leaders, keyMemory, memory, quotas, transactions };
 }
 
-/** What this node tells the others of its own state. */
+/** The problems and balancer activity in this node's status report. */
 function findingsOf(
   deps: StorageDeps,
   map: MapView,

@@ -34,7 +34,7 @@ export interface NodeData {
   readonly keys: DataKeys | undefined;
   readonly shard: ShardOptions;
   readonly memory: MemoryPlan;
-  /** Their file system stays with this very directory, even if another one gets its path. */
+  /** The file system is bound to this directory, even if another directory later takes its path. */
   readonly ports: StorePorts;
   readonly close: () => Promise<void>;
 }
@@ -63,6 +63,6 @@ export interface ClusterSetup {
   readonly onForeignCaller: () => void;
 }
 
-/** What is there before the host starts. */
+/** The components that exist before the Raft host starts. */
 export type PeerServices = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "clock"> &
   OpenQuorum & { readonly forks: Pick<Forks, "has"> };

@@ -1,4 +1,4 @@
-/** Runs SWIM over the nodes of the cluster map, by calls between peers. It needs no leader. */
+/** Runs the SWIM failure detector (`swim.ts`) over peer calls. It needs no leader. */
 import type { Random } from "@titan/platform";
 import type { Logger } from "../../../model/logger.js";
 import { type ClusterMap, nodeOf, presentNodes } from "../../../model/map/cluster-map.js";

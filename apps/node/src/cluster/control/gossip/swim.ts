@@ -8,6 +8,10 @@
  *
  * Dead members are still probed, and a probe tells its target what the prober believes. A node
  * therefore recovers from any restart or partition without a stored incarnation.
+ *
+ * For example, node 1 pings node 2 and gets no ack. On the next tick, it asks up to three relays to
+ * ping node 2. If they get no ack either, node 2 becomes suspect. Node 2 can refute that by raising
+ * its incarnation. Otherwise, a failed probe after the suspicion timeout marks it as dead.
  */
 import type { Random } from "@titan/platform";
 import { type Claim, type Message, refutationOf } from "./messages.js";
