@@ -5,7 +5,7 @@ import { hostLookups } from "@titan/platform/host-lookups";
 import { AccessControl } from "../calls/access/access-control.js";
 import { StoreFailure } from "../cluster/control/store-failure.js";
 import { createDialer } from "../cluster/join/cluster-dialer.js";
-import { knowSelf } from "../cluster/join/enter-cluster.js";
+import { loadIdentity } from "../cluster/join/enter-cluster.js";
 import { chooseListenAddress } from "../cluster/join/listen-address.js";
 import { reservePort } from "../cluster/join/reserved-port.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
@@ -48,7 +48,7 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   // The identity is read again, since only now the lock keeps other writers out.
   const found = await directory.read();
   if (found?.member === undefined) directory.assertUnused(log.groupIds());
-  const identity = await knowSelf(directory, found, given.nodeId, random);
+  const identity = await loadIdentity(directory, found, given.nodeId, random);
   const others = await directory.addressesOfOthers(identity);
   const settings = await chooseListenAddress({ ...given, dataDir }, others, {
     clock,

@@ -1,4 +1,4 @@
-/** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
+/** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that fixed them. */
 
 import { BULK_BUGS } from "./bulk-bugs.js";
 import { COLLECTION_BUGS } from "./collection-bugs.js";
@@ -24,7 +24,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       name: "unanswered-join-founds-a-cluster",
       file: "apps/node/src/cluster/join/membership.ts",
       before: "reportWaiting(problems);",
-      after: "return foundAlone(deps);",
+      after: "return bootstrapAlone(deps);",
       appliesTo: ({ founding }) => founding === "join",
     },
     {

@@ -19,9 +19,9 @@ export async function growShards(cluster: ClusterParts, target: number): Promise
   await requireFeatureLevel(cluster, FEATURE_LEVELS.splits, "splitting shards needs");
   // A repeated call, or one that lowers the target, asks for nothing new.
   if (target > (map.current.growth?.target ?? map.current.shards.length)) {
-    const look = async () => growthObstacle(await reports.all(), map.current, target);
+    const findObstacle = async () => growthObstacle(await reports.all(), map.current, target);
     // Check twice, because a single late report is no reason to refuse.
-    const obstacle = (await look()) && (await look());
+    const obstacle = (await findObstacle()) && (await findObstacle());
     if (obstacle !== undefined) throw new KvError({ code: "CLUSTER_STATE", message: obstacle });
   }
   await changeEverywhere(cluster, { type: "grow-shards", target, reason: REQUESTED });

@@ -9,7 +9,7 @@ import type { ClusterParts } from "./cluster.js";
 
 const LIMITS = { timeoutMs: 2_000 };
 const ATTEMPTS = 3;
-const FOUNDING = { withinMs: 10_000, connectMs: 3_000, pauseMs: 100 };
+const BOOTSTRAP = { withinMs: 10_000, connectMs: 3_000, pauseMs: 100 };
 
 /**
  * Raises the level to what all nodes know. It stays while the balancer is paused, a node is silent
@@ -42,11 +42,11 @@ export function whileBootstrapping(
   map: { readonly current: { readonly epoch: number } },
   clock: Clock,
 ): () => Promise<void> {
-  const endMs = clock.monotonicMs() + FOUNDING.withinMs;
+  const endMs = clock.monotonicMs() + BOOTSTRAP.withinMs;
   return async () => {
     await raise();
     while (map.current.epoch === 1 && clock.monotonicMs() < endMs) {
-      await sleep(clock, FOUNDING.pauseMs);
+      await sleep(clock, BOOTSTRAP.pauseMs);
       await raise();
     }
   };
@@ -56,8 +56,8 @@ export function whileBootstrapping(
 async function waitForFounders({ map, calls, clock }: ClusterParts): Promise<void> {
   const isConnecting = () =>
     map.current.epoch === 1 && !map.current.nodes.every(({ number }) => calls.isReachable(number));
-  const endMs = clock.monotonicMs() + FOUNDING.connectMs;
-  while (isConnecting() && clock.monotonicMs() < endMs) await sleep(clock, FOUNDING.pauseMs);
+  const endMs = clock.monotonicMs() + BOOTSTRAP.connectMs;
+  while (isConnecting() && clock.monotonicMs() < endMs) await sleep(clock, BOOTSTRAP.pauseMs);
 }
 
 export function requireOperationsLevel(cluster: ClusterParts, need: string): Promise<void> {

@@ -34,7 +34,7 @@ export interface BalancerPort extends Timers {
 export const BALANCER_DEFAULTS = {
   caughtUpLag: 1000,
   replaceAfterMs: 30 * 60_000,
-  /** The pause between looks when there is nothing to do. */
+  /** The pause between polls when there is nothing to do. */
   idleMs: 3_000,
   /** The pause between steps, which throttles them. */
   stepMs: 100,
@@ -48,7 +48,7 @@ type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 
 /** A step that comes too early this many times in a row is reported as a failure. */
 const MAX_EARLY_STEPS = 5;
-/** The rest of a batch of steps waits for a new look after this time. */
+/** The rest of a batch of steps waits for a new poll after this time. */
 const MAX_FACTS_AGE_MS = 1_000;
 /** Nodes measure their free disk space every second, so a report includes a copy after this time. */
 const MEASURED_MS = 2_500;
@@ -79,18 +79,18 @@ export class Balancer {
   #stalls: readonly string[] = [];
   #blocked: readonly string[] = [];
   #outage = NO_OUTAGE;
-  /** The copies that ended within `MEASURED_MS` before the last look, or since. */
+  /** The copies that ended within `MEASURED_MS` before the last poll, or since. */
   #copies: (Move & { readonly atMs: number })[] = [];
   #plan: Plan | undefined;
   #leaders: LeaderPolicy | undefined;
-  /** The map has changed since the last look began. */
+  /** The map has changed since the last poll began. */
   #isOutdated = false;
   /** Set when leader transfers fail, so that repeating them cannot starve the other steps. */
   #defersLeaders = false;
   #steps = 0;
   /** Steps in a row that came too early. */
   #earlySteps = 0;
-  /** How many looks in a row ended in waiting. */
+  /** How many polls in a row ended in waiting. */
   #waits = 0;
   #failure: string | undefined;
   readonly #loop: BackgroundLoop<number>;
@@ -124,7 +124,7 @@ export class Balancer {
     this.#loop.runIn(0);
   }
 
-  /** As of the last look. It is empty while the balancer is paused or runs on another node. */
+  /** As of the last poll. It is empty while the balancer is paused or runs on another node. */
   get outage(): Outage {
     return this.#outage;
   }
@@ -142,7 +142,7 @@ export class Balancer {
     };
   }
 
-  /** @returns milliseconds until the next look */
+  /** @returns milliseconds until the next poll */
   async #run(): Promise<number> {
     const { idleMs, stepMs, failureMs } = this.#options;
     if (this.#isOutdated) this.#plan = undefined;
@@ -184,7 +184,7 @@ export class Balancer {
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
     if (plan.type === "even") return idleMs;
-    // The pause grows, because each look asks every node and a wait may last for hours.
+    // The pause grows, because each poll asks every node and a wait may last for hours.
     if (plan.type === "wait") return Math.min(idleMs, stepMs * Math.ceil(this.#waits / 2));
     const endMs = this.#port.monotonicMs() + MAX_FACTS_AGE_MS;
     let hasProgressed = false;

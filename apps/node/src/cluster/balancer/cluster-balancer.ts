@@ -15,7 +15,11 @@ import type { ClusterFacts, ShardFacts, Step, Transfer } from "./facts.js";
 import { hasQuorumKeyspaces } from "./quorum-gates.js";
 import { CHANGE_REPLICAS, type ReplicaChange, TRANSFER_LEADER } from "./replica-change.js";
 
-const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
+const TRANSIENT_CODES: ReadonlySet<KvErrorCode> = new Set([
+  "CLUSTER_STATE",
+  "NOT_LEADER",
+  "NO_LEADER",
+]);
 const LIMITS: RequestScope = { timeoutMs: 5_000 };
 const MAX_TRANSFERS_IN_FLIGHT = 64;
 
@@ -25,7 +29,7 @@ interface ClusterPortDeps extends WorkerDeps {
 
 export class ClusterPort implements BalancerPort {
   readonly #deps: ClusterPortDeps;
-  /** The shards as of the last look. */
+  /** The shards as of the last poll. */
   #shards: ClusterFacts["shards"] = new Map();
 
   constructor(deps: ClusterPortDeps) {
@@ -44,9 +48,9 @@ export class ClusterPort implements BalancerPort {
     return this.#deps.clock.schedule(delayMs, callback);
   }
 
-  /** These errors only mean that the cluster has changed since the look. */
+  /** These errors only mean that the cluster has changed since the poll. */
   isPassing(error: unknown): boolean {
-    return error instanceof KvError && PASSING.has(error.code);
+    return error instanceof KvError && TRANSIENT_CODES.has(error.code);
   }
 
   onStep(step: Step, error: unknown): void {

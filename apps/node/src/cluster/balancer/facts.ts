@@ -97,7 +97,7 @@ export type Step =
 
 /** The next step, or the reason for waiting. */
 export type Plan =
-  /** `more` are steps for other shards, which need no new look. */
+  /** `more` are steps for other shards, which need no new poll. */
   | { readonly type: "step"; readonly step: Step; readonly more?: readonly Step[] }
   | { readonly type: "wait"; readonly reason: string }
   /** Everything is where it should be. */

@@ -93,12 +93,12 @@ export function needsSilentNodes(facts: ClusterFacts): boolean {
  * removed.
  */
 export class RemovalDelay {
-  /** A new balancer assumes that they were needed until its first look. */
+  /** A new balancer assumes that they were needed until its first poll. */
   #neededAtMs: number | undefined;
 
   /** Must be called after each poll. */
   isRunning(facts: ClusterFacts, { replaceAfterMs }: PlanOptions, nowMs: number): boolean {
-    // A node that has only missed this look does not start the delay again.
+    // A node that has only missed this poll does not start the delay again.
     const late = silentNodes(facts).filter(({ number }) => !facts.silentMs.has(number));
     const reachable = new Set([...facts.reachable, ...late.map(({ number }) => number)]);
     const areNeeded = facts.silentMs.size > 0 && needsSilentNodes({ ...facts, reachable });

@@ -27,9 +27,9 @@ import { batchOf, dueSteps, waveOf } from "./waves.js";
 const EVEN: Plan = { type: "even" };
 
 /** After this many stalled moves to one node, the cause is the node, and it gets no more. */
-const MOST_STALLED = 3;
+const MAX_STALLED_PER_NODE = 3;
 /** The urgency of a move that only balances the load. */
-const EVENING = 3;
+const REBALANCING = 3;
 
 /** One split or one wave of moves runs at a time, apart from splits and moves that have stalled. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
@@ -51,7 +51,7 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const placement = placementOf(facts, outage.lost);
   if (placement === undefined) return { type: "wait", reason: "no node is active" };
   const { target, moves, staying } = placement;
-  const isRepair = (move: Move): boolean => urgency(move, staying) < EVENING;
+  const isRepair = (move: Move): boolean => urgency(move, staying) < REBALANCING;
   // A shard that has just been split still has the other half's keys, which need not be copied.
   const isEarly = (move: Move): boolean => isChanging(facts, move.shard, isRepair(move));
   const possible = moves.filter((move) => !isEarly(move) && isPossible(move, facts));
@@ -59,7 +59,7 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const splitsFirst = split?.type === "step" && !possible.some(isRepair);
   return (
     (splitsFirst ? undefined : batchOf(waveOf(byUrgency(possible, facts, staying), facts), map)) ??
-    nodeThatMayGo(facts) ??
+    nextDeparture(facts) ??
     (splitsFirst ? split : undefined) ??
     batchOf(preferences(map, target), map) ??
     batchOf(transfers(facts), map) ??
@@ -87,7 +87,7 @@ export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
 /** Whether the move could finish now. One that could not would block the others. */
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
-  if (stalledOnTarget(move, facts) >= MOST_STALLED) return false;
+  if (stalledOnTarget(move, facts) >= MAX_STALLED_PER_NODE) return false;
   if (group === undefined) return false;
   // When lowering the replication factor, do not remove a working replica while another is down.
   const isSurplus = move.add === undefined && isWorking(facts, move.remove);
@@ -119,8 +119,8 @@ function byUrgency(
   const ranked = moves
     .map((move) => ({ move, stalled: stalledOnTarget(move, facts), rank: urgency(move, staying) }))
     .sort((a, b) => a.stalled - b.stalled || a.rank - b.rank || a.move.shard - b.move.shard);
-  const isUrgent = (ranked[0]?.rank ?? EVENING) < EVENING;
-  return ranked.filter(({ rank }) => !isUrgent || rank < EVENING).map(({ move }) => move);
+  const isUrgent = (ranked[0]?.rank ?? REBALANCING) < REBALANCING;
+  return ranked.filter(({ rank }) => !isUrgent || rank < REBALANCING).map(({ move }) => move);
 }
 
 function waitForReplicas([move]: readonly Move[]): Plan | undefined {
@@ -148,7 +148,7 @@ function waitForRoom({ blocked: [move] }: Placement): Plan | undefined {
 /** A lower number is more urgent. */
 function urgency({ add, remove }: Move, staying: ReadonlySet<number>): number {
   if (remove !== undefined && !staying.has(remove)) return add === undefined ? 1 : 0;
-  return remove === undefined ? 2 : EVENING;
+  return remove === undefined ? 2 : REBALANCING;
 }
 
 function waitForHandover(facts: ClusterFacts): Plan | undefined {
@@ -166,7 +166,7 @@ function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
  * Finds a draining node that has no replica and no vote in the meta group. A node exits as soon as
  * it has left, so a meta group that still needed its vote could never elect a leader again.
  */
-function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
+function nextDeparture(facts: ClusterFacts): Plan | undefined {
   const { map, metaVoters = [] } = facts;
   const node = map.nodes.find(
     ({ state, number }) =>

@@ -34,7 +34,7 @@ export class SplitProgress {
     this.#attempt = { shard, count };
   }
 
-  /** Takes the facts of each look. */
+  /** Takes the facts of each poll. */
   assess(facts: Omit<ClusterFacts, "settling">, nowMs: number): SplitAssessment {
     const before = this.#since;
     const stalled = new Map<number, string>();

@@ -25,10 +25,10 @@ interface Progress {
 type Facts = Omit<ClusterFacts, "settling">;
 
 export class StalledMoves {
-  /** By shard; only moves that were in the map at the last look. */
+  /** By shard; only moves that were in the map at the last poll. */
   readonly #moves = new Map<number, Progress>();
 
-  /** Takes the facts of each look. */
+  /** Takes the facts of each poll. */
   assess(facts: Facts, nowMs: number): Pick<ClusterFacts, "stalled" | "postponed"> {
     const stalled = new Set<number>();
     const postponed = new Map<number, string>();

@@ -26,41 +26,41 @@ interface DroppedKeyspacesDeps extends Pick<WorkerDeps, "map" | "clock"> {
   readonly longestCallMs: number;
 }
 
-/** The least time between looks, in which the leaders remove the keys that they have. */
-const LEAST_LOOK_MS = 60_000;
+/** The least time between polls, in which the leaders remove the keys that they have. */
+const MIN_POLL_MS = 60_000;
 /** This long after a call's deadline, whatever it wrote is visible. */
 const SLACK_MS = 10_000;
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
 
 export class DroppedKeyspaces {
   readonly #deps: DroppedKeyspacesDeps;
-  /** The keyspaces that the last look found empty. */
+  /** The keyspaces that the last poll found empty. */
   #empty: ReadonlySet<number> = new Set();
   readonly #loop: BackgroundLoop<void>;
-  readonly #lookMs: number;
+  readonly #pollMs: number;
 
   constructor(deps: DroppedKeyspacesDeps) {
     this.#deps = deps;
-    this.#lookMs = Math.max(LEAST_LOOK_MS, deps.longestCallMs + SLACK_MS);
-    const look = () =>
-      this.#look().catch((error: unknown) => {
+    this.#pollMs = Math.max(MIN_POLL_MS, deps.longestCallMs + SLACK_MS);
+    const poll = () =>
+      this.#poll().catch((error: unknown) => {
         // A KvError means that leadership or the majority was lost. The next leader will check
         // again.
         if (error instanceof KvError) return;
         deps.logger.warn({ error }, "could not remove a dropped keyspace from the cluster map");
       });
-    this.#loop = new BackgroundLoop(deps.clock, look, () => this.#lookMs);
+    this.#loop = new BackgroundLoop(deps.clock, poll, () => this.#pollMs);
   }
 
   start(): void {
-    this.#loop.runIn(this.#lookMs);
+    this.#loop.runIn(this.#pollMs);
   }
 
   stop(): Promise<void> {
     return this.#loop.stop();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { map, meta, reports } = this.#deps;
     const before = this.#empty;
     this.#empty = new Set();

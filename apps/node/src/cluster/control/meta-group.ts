@@ -32,7 +32,7 @@ const RETRY_MS = { least: 25, spread: 75 };
 /** Quorum calls may wait for this, and must not depend on the meta group. */
 const CATCH_UP = { timeoutMs: 250 };
 /** With these codes another node, or a later attempt, may succeed. */
-const PASSING: ReadonlySet<KvErrorCode> = new Set([
+const TRANSIENT_CODES: ReadonlySet<KvErrorCode> = new Set([
   "NOT_LEADER",
   "NO_LEADER",
   "PEER_UNREACHABLE",
@@ -81,7 +81,7 @@ export class MetaGroup {
     if (map.isForked === true) throw forkedMap();
     const endMs = clock.monotonicMs() + scope.timeoutMs;
     const body = encodeJson(command);
-    const { epoch, number } = await this.#done(body, endMs, scope.signal);
+    const { epoch, number } = await this.#commit(body, endMs, scope.signal);
     // The change is done even if this node does not hear of it in time.
     await map.reach(epoch, clock, Math.max(1, endMs - clock.monotonicMs()), this.#closing.signal);
     return { epoch, number };
@@ -94,7 +94,7 @@ export class MetaGroup {
       // A caller may have used up its time, and Raft refuses a timeout of 0 as a programming error.
       await this.#deps.group.readIndex({ timeoutMs: Math.max(1, scope.timeoutMs) });
     } catch (error) {
-      throw ofMap(toShardError(error, this.leader));
+      throw asMapError(toShardError(error, this.leader));
     }
   }
 
@@ -113,14 +113,14 @@ export class MetaGroup {
   }
 
   /** Repeats a command that came before the first map. */
-  async #done(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
+  async #commit(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
     for (;;) {
       const answer = await this.#propose(body, endMs, signal);
       const result = decodeJson(mapResultSchema, answer);
       if (result.type === "done") return result;
       const { code, message, metadata } = result;
       const isTooEarly = code === "NO_LEADER" && this.#deps.clock.monotonicMs() < endMs;
-      if (!isTooEarly || this.#isGivenUp(signal)) throw new KvError({ code, message, metadata });
+      if (!isTooEarly || this.#isAborted(signal)) throw new KvError({ code, message, metadata });
       await this.#pause();
     }
   }
@@ -133,12 +133,12 @@ export class MetaGroup {
       const scope = { timeoutMs: Math.max(1, timeoutMs), ...(signal && { signal }) };
       const to = this.isLeader ? self : (hint ?? this.leader);
       try {
-        if (to === undefined) throw ofMap(notLeader(undefined));
+        if (to === undefined) throw asMapError(notLeader(undefined));
         return await calls.call(to, CHANGE_MAP, body, scope);
       } catch (error) {
-        if (!(error instanceof KvError) || !PASSING.has(error.code)) throw error;
+        if (!(error instanceof KvError) || !TRANSIENT_CODES.has(error.code)) throw error;
         const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;
-        if (error.outcome !== "not-applied" || isLate || this.#isGivenUp(signal)) throw error;
+        if (error.outcome !== "not-applied" || isLate || this.#isAborted(signal)) throw error;
         const named = Number(error.metadata["leader"] ?? "");
         // A peer's hint is good for one try; after that our own group knows better.
         hint = error.code === "NOT_LEADER" && named > 0 && named !== hint ? named : undefined;
@@ -147,7 +147,7 @@ export class MetaGroup {
     }
   }
 
-  #isGivenUp(signal: AbortSignal | undefined): boolean {
+  #isAborted(signal: AbortSignal | undefined): boolean {
     return signal?.aborted === true || this.#closing.signal.aborted;
   }
 
@@ -158,13 +158,13 @@ export class MetaGroup {
   async serve(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
     decodeCall(mapCommandSchema, command, "malformed or unsupported cluster map change");
     const { group } = this.#deps;
-    if (!this.isLeader) throw ofMap(notLeader(this.leader));
+    if (!this.isLeader) throw asMapError(notLeader(this.leader));
     try {
       // Changes of the map are small, and moving replicas away is what helps a full disk.
       const { result } = await group.propose(command, { timeoutMs, freesSpace: true });
       return result;
     } catch (error) {
-      throw ofMap(toShardError(error, this.leader));
+      throw asMapError(toShardError(error, this.leader));
     }
   }
 
@@ -175,7 +175,7 @@ export class MetaGroup {
 }
 
 /** Rewords an error about a shard as one about the map. */
-function ofMap(error: unknown): unknown {
+function asMapError(error: unknown): unknown {
   if (!(error instanceof KvError)) return error;
   const { code, outcome, metadata } = error;
   const message = `the cluster map could not be changed or read: ${error.message.replaceAll("the shard", "its group")}`;

@@ -32,7 +32,7 @@ interface MetaReconcilerDeps extends WorkerDeps {
  * Raft resets its record of active members once per election timeout. An uneven interval keeps the
  * polls from always falling just after that reset.
  */
-const LOOK_MS = 430;
+const POLL_MS = 430;
 const CALL = { timeoutMs: 5_000 };
 /** A learner may become a voter if it is at most this many entries behind. */
 const MAX_LAG = 500;
@@ -44,14 +44,14 @@ export class MetaReconciler {
 
   constructor(deps: MetaReconcilerDeps) {
     this.#deps = deps;
-    const look = () =>
-      this.#look().catch((error: unknown) => {
+    const poll = () =>
+      this.#poll().catch((error: unknown) => {
         // Raft refuses while another change is in progress, or after a loss of leadership.
         if (isRaftError(error) || isRaftHostError(error) || this.#loop.isStopped) return false;
         deps.logger.warn({ error }, "the members of the meta group could not be changed");
         return false;
       });
-    this.#loop = new BackgroundLoop(deps.clock, look, (hasChanged) => (hasChanged ? 0 : LOOK_MS));
+    this.#loop = new BackgroundLoop(deps.clock, poll, (hasChanged) => (hasChanged ? 0 : POLL_MS));
     this.#endListening = deps.map.onChange(() => this.#loop.runIn(0));
     this.#loop.runIn(0);
   }
@@ -61,7 +61,7 @@ export class MetaReconciler {
     return this.#loop.stop();
   }
 
-  async #look(): Promise<boolean> {
+  async #poll(): Promise<boolean> {
     const { group, machine, meta, map, logger } = this.#deps;
     if (!meta.isLeader) return false;
     const status = group.status();
@@ -160,38 +160,38 @@ export function nextMetaChange(
 function chooseVoters(map: ClusterMap, candidates: readonly number[]): readonly number[] {
   const hosts = new Map(map.nodes.map((node) => [node.number, hostOfNode(node)]));
   const usesHosts = separatesHosts(map);
-  const byHost = (nodes: readonly number[]): readonly Turn[] =>
-    inTurns(nodes, (node) => (usesHosts ? hosts.get(node) : `${node}`));
-  const byZone = inTurns(numbersOf(byHost(candidates)), (node) => zoneOf(map, node));
+  const byHost = (nodes: readonly number[]): readonly RankedNode[] =>
+    roundRobin(nodes, (node) => (usesHosts ? hosts.get(node) : `${node}`));
+  const byZone = roundRobin(numbersOf(byHost(candidates)), (node) => zoneOf(map, node));
   const chosen = byZone.slice(0, metaVoterCount(candidates.length));
   // Three voters in three domains survive the loss of one; five with three in one domain do not.
   const lopsided = [chosen, byHost(numbersOf(chosen))].find(
-    (turns) => turns[2]?.turn === 0 && turns[4]?.turn === 2 && map.replicationFactor <= 3,
+    (ranked) => ranked[2]?.rank === 0 && ranked[4]?.rank === 2 && map.replicationFactor <= 3,
   );
   return numbersOf(lopsided?.slice(0, 3) ?? chosen);
 }
 
-interface Turn {
+interface RankedNode {
   readonly number: number;
-  readonly turn: number;
+  readonly rank: number;
 }
 
-function numbersOf(turns: readonly Turn[]): readonly number[] {
-  return turns.map(({ number }) => number);
+function numbersOf(ranked: readonly RankedNode[]): readonly number[] {
+  return ranked.map(({ number }) => number);
 }
 
 /** The first node of each domain, then the second of each, and so on. */
-function inTurns(
+function roundRobin(
   nodes: readonly number[],
   domainOf: (node: number) => string | undefined,
-): readonly Turn[] {
+): readonly RankedNode[] {
   const domains = nodes.map(domainOf);
   return nodes
     .map((number, at) => ({
       number,
-      turn: domains.slice(0, at).filter((domain) => domain === domains[at]).length,
+      rank: domains.slice(0, at).filter((domain) => domain === domains[at]).length,
     }))
-    .sort((a, b) => a.turn - b.turn);
+    .sort((a, b) => a.rank - b.rank);
 }
 
 function voteChanges(

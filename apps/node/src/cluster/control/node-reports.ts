@@ -78,12 +78,12 @@ export class NodeReports {
   readonly #placements = new Map<number, LeaderPlacement>();
   readonly #keyIds = new Map<number, number | undefined>();
   /** Set while peers are about to be asked for their memory. */
-  #cancelAsking: (() => void) | undefined;
+  #cancelPolling: (() => void) | undefined;
   /** Set while this node checks whether it must tell the others of its pressure. */
-  #cancelTelling: (() => void) | undefined;
+  #cancelNotifying: (() => void) | undefined;
   #wasUnderPressure = false;
   /** Where the next round of a large cluster begins among the peers. */
-  #turn = 0;
+  #rotation = 0;
   readonly #stopping = sharedController();
 
   constructor(deps: NodeReportsDeps) {
@@ -109,8 +109,8 @@ export class NodeReports {
   stop(): void {
     this.#stopping.abort();
     this.#cancel();
-    this.#cancelAsking?.();
-    this.#cancelTelling?.();
+    this.#cancelPolling?.();
+    this.#cancelNotifying?.();
   }
 
   /**
@@ -118,7 +118,7 @@ export class NodeReports {
    * asked once a second.
    */
   hasFullPeer(shard: number): boolean {
-    if (this.#cancelAsking === undefined) this.#askSoon();
+    if (this.#cancelPolling === undefined) this.#askSoon();
     if (this.#fullPeers.size === 0) return false;
     const place = this.#deps.map.current.shards[shard];
     return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
@@ -126,7 +126,7 @@ export class NodeReports {
 
   /** The lowest write rate that a peer asks for. Polls the peers as `hasFullPeer` does. */
   peerWriteRate(): number {
-    if (this.#cancelAsking === undefined) this.#askSoon();
+    if (this.#cancelPolling === undefined) this.#askSoon();
     return Math.min(...this.#others().map((peer) => this.#writeRates.get(peer) ?? Infinity));
   }
 
@@ -148,21 +148,21 @@ export class NodeReports {
   /** Peers are asked after a delay, so that their answers include the writes under way. */
   #askSoon(): void {
     if (this.#stopping.signal.aborted) return;
-    this.#cancelAsking = this.#deps.clock.schedule(ROUND_MS.often, () => {
-      this.#cancelAsking = undefined;
+    this.#cancelPolling = this.#deps.clock.schedule(ROUND_MS.often, () => {
+      this.#cancelPolling = undefined;
       const peers = this.#isLarge ? this.#peersUnderPressure() : this.#others();
       for (const peer of peers) void this.ask(peer, "clock");
     });
   }
 
   #reportIfLarge(): void {
-    const isDue = this.#cancelTelling === undefined && !this.#stopping.signal.aborted;
+    const isDue = this.#cancelNotifying === undefined && !this.#stopping.signal.aborted;
     if (isDue && this.#isLarge) this.#notifySoon();
   }
 
   /** Tells all peers once a second while this node is under pressure, and once more after it. */
   #notifySoon(): void {
-    this.#cancelTelling = this.#deps.clock.schedule(ROUND_MS.often, () => {
+    this.#cancelNotifying = this.#deps.clock.schedule(ROUND_MS.often, () => {
       this.#notifySoon();
       const { isMemoryFull, isDiskLow, writeRate } = this.#pressure();
       const isUnderPressure = isMemoryFull || isDiskLow === true || writeRate !== undefined;
@@ -273,9 +273,9 @@ export class NodeReports {
   #peersOfRound(peers: readonly number[]): readonly number[] {
     const { clusterClock, self } = this.#deps;
     if (!this.#isLarge || clusterClock.isGuess || this.#silentRounds > 0) return peers;
-    const first = self + FAN_OUT * this.#turn++;
-    const inTurn = Array.from({ length: FAN_OUT }, (_, at) => peers[(first + at) % peers.length]);
-    return [...new Set([...(inTurn as number[]), ...this.#peersUnderPressure()])];
+    const first = self + FAN_OUT * this.#rotation++;
+    const selected = Array.from({ length: FAN_OUT }, (_, at) => peers[(first + at) % peers.length]);
+    return [...new Set([...(selected as number[]), ...this.#peersUnderPressure()])];
   }
 
   async #round(): Promise<void> {

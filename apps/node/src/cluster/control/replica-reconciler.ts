@@ -41,7 +41,7 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
 class Slot {
   replica: OpenShardReplica | undefined;
   /** The work in progress. */
-  turn: Promise<void> | undefined;
+  task: Promise<void> | undefined;
   failures = 0;
   /** Why the last attempt to open the replica failed. */
   failure: unknown;
@@ -50,7 +50,7 @@ class Slot {
 
 const RETRY = { baseMs: 100, maxMs: 10_000 };
 /** How many replicas open or close concurrently, so that the first ones are ready early. */
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 /** A replica that takes twice as long to open or close no longer holds up the next one. */
 const EXPECTED_MS = 30_000;
 /** The delay doubles while replicas keep failing, and is reset after `calmMs` without a failure. */
@@ -80,8 +80,8 @@ export class ReplicaReconciler {
   /** @param present the shards of which there is something on disk */
   start(present: Iterable<number>): void {
     for (const shard of present) this.#leftOver.add(shard);
-    this.#endListening = this.#deps.map.onChange((map) => this.#look(map));
-    this.#look(this.#deps.map.current);
+    this.#endListening = this.#deps.map.onChange((map) => this.#reconcileAll(map));
+    this.#reconcileAll(this.#deps.map.current);
     void this.#findDivergent();
   }
 
@@ -118,9 +118,9 @@ export class ReplicaReconciler {
   /** Reconciles a shard now, without waiting for its next retry. */
   nudge(shard: number): void {
     if (shard >= this.#deps.map.current.shards.length) return;
-    const turn = this.#slots.get(shard)?.turn;
-    if (turn === undefined) this.#wake(shard);
-    else void turn.then(() => this.#wake(shard));
+    const task = this.#slots.get(shard)?.task;
+    if (task === undefined) this.#wake(shard);
+    else void task.then(() => this.#wake(shard));
   }
 
   /** Opens a replica that has stopped for a transient reason again, after a pause. */
@@ -139,10 +139,10 @@ export class ReplicaReconciler {
     this.#reopenings.get(shard)?.();
     const cancel = this.#deps.clock.schedule(delayMs, () => {
       const slot = this.#slots.get(shard);
-      if (slot?.turn !== undefined) return this.#reopenIn(RETRY.baseMs, shard);
+      if (slot?.task !== undefined) return this.#reopenIn(RETRY.baseMs, shard);
       if (slot?.replica?.group.state !== "failed") return;
-      slot.turn = this.#closeReplica(slot).then(() => {
-        slot.turn = undefined;
+      slot.task = this.#closeReplica(slot).then(() => {
+        slot.task = undefined;
         this.#wake(shard);
       });
     });
@@ -174,15 +174,15 @@ export class ReplicaReconciler {
     this.#endListening();
     for (const cancel of this.#reopenings.values()) cancel();
     for (const slot of this.#slots.values()) slot.cancel?.();
-    for (const slot of this.#slots.values()) await slot.turn;
+    for (const slot of this.#slots.values()) await slot.task;
     // Each replica syncs its own files, which a disk does best several at a time.
     const close = (slot: Slot) => this.#inQueue(() => this.#closeReplica(slot));
     await Promise.all([...this.#slots.values()].map(close));
   }
 
-  /** Runs `work` in the next of {@link AT_ONCE} queues. */
+  /** Runs `work` in the next of {@link CONCURRENCY} queues. */
   #inQueue<Result>(work: () => Promise<Result>): Promise<Result> {
-    const turn = this.#queues.join([String(this.#queued++ % AT_ONCE)], EXPECTED_MS);
+    const turn = this.#queues.join([String(this.#queued++ % CONCURRENCY)], EXPECTED_MS);
     return turn.begun.then(work).finally(() => turn.end());
   }
 
@@ -197,24 +197,24 @@ export class ReplicaReconciler {
     }
   }
 
-  #look(map: ClusterMap): void {
+  #reconcileAll(map: ClusterMap): void {
     for (const { shard } of map.shards) this.#wake(shard);
   }
 
   #wake(shard: number): void {
     const slot = this.#slots.get(shard);
-    if (this.#isStopped || this.#deps.storeFailure.hasFailed || slot?.turn !== undefined) return;
+    if (this.#isStopped || this.#deps.storeFailure.hasFailed || slot?.task !== undefined) return;
     if (slot === undefined && !this.#isWanted(shard) && !this.#leftOver.has(shard)) return;
     const known = slot ?? new Slot();
     this.#slots.set(shard, known);
     known.cancel?.();
-    known.turn = this.#work(shard, known)
+    known.task = this.#work(shard, known)
       .then(
         (isDone) => (isDone ? undefined : RETRY.maxMs / 10),
         (error: unknown) => this.#onFailure(shard, known, error),
       )
       .then((pauseMs) => {
-        known.turn = undefined;
+        known.task = undefined;
         if (this.#isStopped) return;
         if (pauseMs !== undefined) {
           known.cancel = this.#deps.clock.schedule(pauseMs, () => this.#wake(shard));

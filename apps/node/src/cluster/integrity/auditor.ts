@@ -30,7 +30,7 @@ const LIMITS: RequestScope = { timeoutMs: 10 * 60_000 };
 /** A request is repeated after this time, because its response may have been lost silently. */
 const ASK_MS = 10_000;
 /** The peer is still reading its state, or catching up with the log. */
-const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
+const BUSY_CODES: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
 /** The fractional parts of its multiples are spread evenly, however many there are. */
 const GOLDEN_RATIO = 1.618;
@@ -179,8 +179,8 @@ export class Auditor {
       try {
         return await calls.call(node, CHECKSUM, { shard, index }, deadline.scope(ASK_MS));
       } catch (error) {
-        const isAtWork = error instanceof KvError && AT_WORK.has(error.code);
-        if (!isAtWork || !calls.isReachable(node)) break;
+        const isBusy = error instanceof KvError && BUSY_CODES.has(error.code);
+        if (!isBusy || !calls.isReachable(node)) break;
       }
     }
     return {};
@@ -205,7 +205,7 @@ export class Auditor {
     // After a fork that Raft could not detect, it is the majority that has lost writes.
     if (node === self) await markDivergent(shard);
     else await calls.call(node, CHECKSUM, { shard, index, isDivergent: true }, CHANGE);
-    await this.#takeOut(shard, node);
+    await this.#moveAway(shard, node);
   }
 
   /** @param whole the nodes whose replicas are fully readable and identical */
@@ -218,7 +218,7 @@ export class Auditor {
     const { shard, group } = replica;
     if (whole.includes(self)) {
       logger.error({ shard, nodes: damaged }, "audit: replacing a damaged replica with a snapshot");
-      await this.#takeOut(shard, damaged[0]);
+      await this.#moveAway(shard, damaged[0]);
       return;
     }
     // Snapshots come from the leader, so an undamaged replica has to lead.
@@ -227,7 +227,7 @@ export class Auditor {
   }
 
   /** Moves the replica away, to a node without one of this shard if there is such a node. */
-  async #takeOut(shard: number, remove: number | undefined): Promise<void> {
+  async #moveAway(shard: number, remove: number | undefined): Promise<void> {
     const { map, meta, calls } = this.#deps;
     const place = map.current.shards[shard];
     // Only one move runs at a time, and the next audit finds what is left.

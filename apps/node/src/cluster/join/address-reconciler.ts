@@ -81,11 +81,13 @@ export class AddressReconciler {
     if (this.#stopping.signal.aborted) return true;
     await finder.look();
     if (this.#stopping.signal.aborted) return true;
-    const reported = await Promise.all(finder.candidates.map((address) => this.#tell(address)));
-    return reported.includes(true);
+    const accepted = await Promise.all(
+      finder.candidates.map((address) => this.#announceTo(address)),
+    );
+    return accepted.includes(true);
   }
 
-  async #tell(address: string): Promise<boolean> {
+  async #announceTo(address: string): Promise<boolean> {
     const { self, map, dialer } = this.#deps;
     try {
       await dialer.join(address, joinRequest(self, map.current.clusterId), this.#stopping.signal);

@@ -13,7 +13,7 @@ import {
   bootstrapMap,
   describeMissing,
   greet,
-  isUnexpected,
+  isUnknownToClusters,
   joinCluster,
   type MembershipDeps,
   pause,
@@ -66,7 +66,7 @@ export async function autoJoin(
       return bootstrapMap(greetings, deps);
     } else {
       // Listening takes seconds, so another round of greetings follows it.
-      isUnclaimed = await isUnexpected(deps, reportWaiting);
+      isUnclaimed = await isUnknownToClusters(deps, reportWaiting);
     }
     await pause(deps);
   }

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../model/logger.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
-import { bootstrapMap, foundAlone } from "./membership.js";
+import { bootstrapAlone, bootstrapMap } from "./membership.js";
 
 const nodeOf = (id: string) => {
   return { id, joinToken: id, zone: "", weight: 1, grpcAddr: `${id}:1`, raftAddr: `${id}:2` };
@@ -30,7 +30,7 @@ test.each([
     logger: { warn },
     formerCaller: async () => undefined,
   };
-  await foundAlone(deps as never);
+  await bootstrapAlone(deps as never);
   bootstrapMap([], deps as never);
   expect(warn.mock.calls.filter(([, text]) => text.includes("locate()"))).toHaveLength(count);
 });

@@ -10,8 +10,8 @@ import type { NodeTls } from "../../security/tls/node-tls.js";
 import { autoJoin } from "./auto-join.js";
 import type { StoredClaim } from "./identity-claim.js";
 import {
-  foundAlone,
-  foundWithPeers,
+  bootstrapAlone,
+  bootstrapWithPeers,
   joinCluster,
   type MembershipDeps,
   refused,
@@ -28,7 +28,7 @@ const ID_DIGITS = 8;
  * Returns the node's identity, which is drawn and stored at its first start.
  * @throws NodeError `NODE_CONFIG_INVALID`, and as `NodeDirectory.read`
  */
-export async function knowSelf(
+export async function loadIdentity(
   directory: NodeDirectory,
   found: NodeIdentity | undefined,
   nodeId: string | undefined,
@@ -152,7 +152,7 @@ async function firstMap(
   if (settings.autoJoin) return autoJoin(settings, await directory.has("join-only"), deps);
   const { peers, join } = settings;
   if (join.length > 0) return joinCluster(join, deps);
-  return peers.length > 1 ? foundWithPeers(peers, deps) : foundAlone(deps);
+  return peers.length > 1 ? bootstrapWithPeers(peers, deps) : bootstrapAlone(deps);
 }
 
 function toMember({ clusterId, nodes }: ClusterMap, { joinToken, id }: Self): Membership {

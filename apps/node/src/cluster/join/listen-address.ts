@@ -48,7 +48,7 @@ export async function chooseListenAddress(
   if (isLoopback(placed.grpcAddr)) return placed;
   const ip = hostOf(placed.grpcAddr);
   for (const host of hosts) {
-    if ((await standsFor(host, ip, deps)) !== true) continue;
+    if ((await resolvesTo(host, ip, deps)) !== true) continue;
     await writeRecord({ host, ip, advertised }, deps);
     return placed;
   }
@@ -71,7 +71,7 @@ async function waitForAddress(
     "waiting until this machine has the node's address in --peers",
     deps,
   );
-  for (let round = 0; (await standsFor(host, ip, deps)) !== false; round++) {
+  for (let round = 0; (await resolvesTo(host, ip, deps)) !== false; round++) {
     if (routes.isOwn(ip)) return true;
     if (round === 0) {
       // Without any route, the start fails as that of every other node does.
@@ -90,7 +90,11 @@ async function waitForAddress(
 }
 
 /** @returns undefined if `host` cannot be resolved, as while the network is coming up */
-async function standsFor(host: string, ip: string, deps: ListenDeps): Promise<boolean | undefined> {
+async function resolvesTo(
+  host: string,
+  ip: string,
+  deps: ListenDeps,
+): Promise<boolean | undefined> {
   const ips = await deps.resolve(host).catch(() => undefined);
   return ips?.includes(ip);
 }

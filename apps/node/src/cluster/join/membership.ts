@@ -41,7 +41,7 @@ export interface MembershipDeps {
   /** The address of a node that takes this one for a member of its cluster, if any calls. */
   readonly formerCaller: () => Promise<string | undefined>;
   /** Sets whether this node tells its peers that it is ready to create a cluster with them. */
-  readonly setBootstrapping: (isFounding: boolean) => void;
+  readonly setBootstrapping: (isBootstrapping: boolean) => void;
   /** Is called after each attempt that has to be repeated because of other nodes. */
   readonly onWaitingForPeers?: (() => void) | undefined;
 }
@@ -56,7 +56,7 @@ const REPORT_MS = 10_000;
  * Founds a cluster of this node alone.
  * @throws NodeError `NODE_CLUSTER_REFUSED` at the address of a member of another cluster
  */
-export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
+export async function bootstrapAlone(deps: MembershipDeps): Promise<ClusterMap> {
   const { self, shape, random, formerCaller } = deps;
   const caller = await formerCaller();
   if (caller === undefined) {
@@ -78,7 +78,7 @@ export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
  * @returns the first map, or the present one of the cluster that was founded with this node
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
  */
-export async function foundWithPeers(
+export async function bootstrapWithPeers(
   peers: readonly StaticPeer[],
   deps: MembershipDeps,
 ): Promise<ClusterMap> {
@@ -99,7 +99,7 @@ export async function foundWithPeers(
       return bootstrapMap(answers, deps);
     } else {
       // Listening takes seconds, so another round of greetings follows it.
-      isUnclaimed = await isUnexpected(deps, reportWaiting);
+      isUnclaimed = await isUnknownToClusters(deps, reportWaiting);
       if (isUnclaimed) continue;
     }
     // Every founder greets every other, so the rounds of a large cluster are further apart.
@@ -108,7 +108,7 @@ export async function foundWithPeers(
 }
 
 /** Whether no cluster dials this node. One that has outgrown its founders can outlive them all. */
-export async function isUnexpected(
+export async function isUnknownToClusters(
   { formerCaller }: MembershipDeps,
   reportWaiting: (missing: readonly object[]) => void,
 ): Promise<boolean> {

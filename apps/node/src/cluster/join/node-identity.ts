@@ -130,12 +130,12 @@ export class NodeDirectory {
   }
 
   write(identity: NodeIdentity): Promise<void> {
-    return this.#inTurn(() => this.#writeIdentity(identity, this.#format));
+    return this.#enqueue(() => this.#writeIdentity(identity, this.#format));
   }
 
   /** Permanently prevents release e77ed7d from opening the directory. */
   raiseLayout(): Promise<void> {
-    return this.#inTurn(() => this.#raiseLayout());
+    return this.#enqueue(() => this.#raiseLayout());
   }
 
   /** The newest map that was saved. @throws NodeError `NODE_DATA_DAMAGED`, `NODE_DATA_NEWER` */
@@ -166,7 +166,7 @@ export class NodeDirectory {
     const text =
       "This node has left its cluster. The data in this directory is no longer needed, " +
       "unless other nodes were rolled back: see docs/operate/runbooks.md#forked-history.\n";
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#replace("left-cluster", Buffer.from(text));
       this.#hasWrittenLeft = true;
     });
@@ -182,7 +182,7 @@ export class NodeDirectory {
   }
 
   mark(marker: Marker, text = ""): Promise<void> {
-    return this.#inTurn(() => this.#replace(marker, Buffer.from(text)));
+    return this.#enqueue(() => this.#replace(marker, Buffer.from(text)));
   }
 
   async has(marker: Marker): Promise<boolean> {
@@ -195,7 +195,7 @@ export class NodeDirectory {
   }
 
   unmark(marker: Marker): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       if (!(await this.has(marker))) return;
       await this.#fileSystem.unlink(this.#join(marker));
       await syncNames(this.#fileSystem, this.path);
@@ -214,7 +214,7 @@ export class NodeDirectory {
 
   writeClaim(claim: Claim): Promise<void> {
     const content = withChecksum(Buffer.from(`${JSON.stringify(claim)}\n`));
-    return this.#inTurn(() => this.#replace(CLAIM_FILE, content));
+    return this.#enqueue(() => this.#replace(CLAIM_FILE, content));
   }
 
   /** The gRPC addresses of the other nodes in the saved map. */
@@ -229,7 +229,7 @@ export class NodeDirectory {
   writeMap(map: ClusterMap): Promise<void> {
     // A rebalancing cluster can change its map faster than a disk syncs, so waiting calls share a write.
     this.#latestMap = map;
-    this.#nextMapWrite ??= this.#inTurn(async () => {
+    this.#nextMapWrite ??= this.#enqueue(async () => {
       const latest = this.#latestMap ?? map;
       this.#nextMapWrite = undefined;
       // The map that describes the remaining replicas is needed to read them.
@@ -254,7 +254,7 @@ export class NodeDirectory {
 
   writeClock(reading: ClockReading): Promise<void> {
     const content = withChecksum(Buffer.from(`${JSON.stringify(reading)}\n`));
-    return this.#inTurn(() => replaceFile(this.#fileSystem, this.path, CLOCK_FILE, content));
+    return this.#enqueue(() => replaceFile(this.#fileSystem, this.path, CLOCK_FILE, content));
   }
 
   /** Waits for the writes in progress and takes no more, as another process may get the lock. */
@@ -263,7 +263,7 @@ export class NodeDirectory {
     return this.#writing;
   }
 
-  #inTurn(write: () => Promise<void>): Promise<void> {
+  #enqueue(write: () => Promise<void>): Promise<void> {
     if (this.#isClosed) return Promise.reject(new Error("the data directory is closed"));
     const written = this.#writing.then(write);
     this.#writing = written.catch(() => undefined);

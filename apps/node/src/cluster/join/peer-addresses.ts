@@ -11,7 +11,7 @@ import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, type MapNode, presentNodes } from "../../model/map/cluster-map.js";
 
 /** A Raft address that a node has announced directly, and that the map may lack. */
-interface Told {
+interface RaftOverride {
   readonly raftAddr: string;
   /** The announced address applies only while the map has this one. */
   readonly insteadOf: string;
@@ -23,9 +23,9 @@ export class PeerAddresses {
   readonly #self: Pick<MapNode, "number" | "grpcAddr">;
   readonly #transport: Pick<Transport, "setPeer" | "removePeer">;
   readonly #logger: Logger;
-  readonly #known = new Map<number, string>();
-  readonly #mapped = new Map<number, string>();
-  readonly #told = new Map<number, Told>();
+  readonly #raftAddrsInUse = new Map<number, string>();
+  readonly #raftAddrsInMap = new Map<number, string>();
+  readonly #raftOverrides = new Map<number, RaftOverride>();
 
   constructor(
     self: Pick<MapNode, "number" | "grpcAddr">,
@@ -41,24 +41,24 @@ export class PeerAddresses {
     for (const { number, raftAddr, state } of map.nodes) {
       if (number === this.#self.number) continue;
       if (state === "left") {
-        this.#mapped.delete(number);
+        this.#raftAddrsInMap.delete(number);
         this.announced.delete(number);
-        if (this.#known.delete(number)) this.#transport.removePeer(toNodeId(number));
+        if (this.#raftAddrsInUse.delete(number)) this.#transport.removePeer(toNodeId(number));
         continue;
       }
-      this.#mapped.set(number, raftAddr);
-      const told = this.#told.get(number);
-      this.#use(number, told?.insteadOf === raftAddr ? told.raftAddr : raftAddr);
+      this.#raftAddrsInMap.set(number, raftAddr);
+      const override = this.#raftOverrides.get(number);
+      this.#setRaftAddr(number, override?.insteadOf === raftAddr ? override.raftAddr : raftAddr);
     }
   }
 
   /** Records the addresses that a member has announced. */
   hear(number: number, { grpcAddr, raftAddr }: Pick<MapNode, "grpcAddr" | "raftAddr">): void {
-    const insteadOf = this.#mapped.get(number);
+    const insteadOf = this.#raftAddrsInMap.get(number);
     if (insteadOf === undefined) return;
     this.announced.set(number, grpcAddr);
-    this.#told.set(number, { raftAddr, insteadOf });
-    this.#use(number, raftAddr);
+    this.#raftOverrides.set(number, { raftAddr, insteadOf });
+    this.#setRaftAddr(number, raftAddr);
   }
 
   /**
@@ -79,15 +79,15 @@ export class PeerAddresses {
   #grpcAddrOf({ number, grpcAddr, raftAddr }: MapNode): string {
     if (number === this.#self.number) return this.#self.grpcAddr;
     // An announcement can be older than the map, so it counts only while the transport follows it.
-    const hasMoved = this.#known.get(number) !== raftAddr;
+    const hasMoved = this.#raftAddrsInUse.get(number) !== raftAddr;
     return hasMoved ? (this.announced.get(number) ?? grpcAddr) : grpcAddr;
   }
 
-  #use(number: number, raftAddr: string): void {
-    if (this.#known.get(number) === raftAddr) return;
+  #setRaftAddr(number: number, raftAddr: string): void {
+    if (this.#raftAddrsInUse.get(number) === raftAddr) return;
     try {
       this.#transport.setPeer(toNodeId(number), raftAddr);
-      this.#known.set(number, raftAddr);
+      this.#raftAddrsInUse.set(number, raftAddr);
     } catch (error) {
       this.#logger.error({ error, number, raftAddr }, "a node's address is not usable");
     }

@@ -31,15 +31,15 @@ export interface PeerFinderDeps {
 }
 
 /** Nodes that start together know no cluster at first, so they are asked at doubling intervals. */
-const FIRST_LOOK_MS = 500;
+const FIRST_POLL_MS = 500;
 /** How long a peer's map waits for the meta group's leader, whose log is the better source. */
 const LEADER_MS = 1_000;
-const LAST_LOOK_MS = 32_000;
+const LAST_POLL_MS = 32_000;
 
 export class PeerFinder {
   readonly #deps: PeerFinderDeps;
   /** Addresses where another cluster was found. */
-  readonly #strange = new Set<string>();
+  readonly #foreignAddresses = new Set<string>();
   readonly #stopping = sharedController();
   /** The members for which a call of `contest` is in progress. */
   readonly #contested = new Set<number>();
@@ -53,7 +53,7 @@ export class PeerFinder {
   start(): void {
     const { seeds, self } = this.#deps;
     this.#askIn(
-      FIRST_LOOK_MS,
+      FIRST_POLL_MS,
       seeds.filter((address) => address !== self.grpcAddr),
     );
   }
@@ -70,14 +70,14 @@ export class PeerFinder {
     const all = new Set([...known.map(({ grpcAddr }) => grpcAddr), ...seeds]);
     for (const address of this.#deps.addresses.announced.values()) all.add(address);
     all.delete(self.grpcAddr);
-    return [...all].filter((address) => !this.#strange.has(address));
+    return [...all].filter((address) => !this.#foreignAddresses.has(address));
   }
 
   /** Asks all candidates where they are, and for a newer map. Never rejects. */
   async look(): Promise<void> {
     // An address of another cluster may belong to this one by now.
-    const strange = [...this.#strange];
-    await this.#ask([...this.candidates, ...strange]);
+    const foreignAddresses = [...this.#foreignAddresses];
+    await this.#ask([...this.candidates, ...foreignAddresses]);
   }
 
   /** Notifies a node of another cluster that it occupies the address of this cluster's member. */
@@ -97,7 +97,7 @@ export class PeerFinder {
   }
 
   #askIn(delayMs: number, addresses: readonly string[]): void {
-    if (addresses.length === 0 || delayMs > LAST_LOOK_MS || this.#stopping.signal.aborted) return;
+    if (addresses.length === 0 || delayMs > LAST_POLL_MS || this.#stopping.signal.aborted) return;
     this.#cancel = this.#deps.clock.schedule(delayMs, () => {
       void this.#ask(addresses).then((silent) => this.#askIn(2 * delayMs, silent));
     });
@@ -115,7 +115,7 @@ export class PeerFinder {
         const answer = await dialer.hello(address, request, signal);
         if (answer.clusterId === "" || signal.aborted) return;
         silent.delete(address);
-        await this.#take(address, answer);
+        await this.#handleResponse(address, answer);
       } catch (error) {
         // Another candidate may answer.
         if (error instanceof DialFailure) return;
@@ -126,13 +126,13 @@ export class PeerFinder {
     return [...silent];
   }
 
-  async #take(address: string, answer: HelloResponse): Promise<void> {
+  async #handleResponse(address: string, answer: HelloResponse): Promise<void> {
     const { clusterId, nodeId, map: bytes, self: there } = answer;
     const { self, map, number, addresses, dialer, logger } = this.#deps;
     const known = map.current;
     if (clusterId !== known.clusterId) {
-      if (this.#strange.has(address)) return;
-      this.#strange.add(address);
+      if (this.#foreignAddresses.has(address)) return;
+      this.#foreignAddresses.add(address);
       logger.error(
         { address, itsCluster: clusterId, clusterId: known.clusterId },
         "a node of another cluster responds at an address from the cluster map, --join or --peers: this node remains in the " +
@@ -140,7 +140,7 @@ export class PeerFinder {
       );
       return;
     }
-    this.#strange.delete(address);
+    this.#foreignAddresses.delete(address);
     const node = nodeById(known, nodeId);
     if (node !== undefined && there !== undefined) addresses.hear(node.number, there);
     // Most peers have the same map, and a large one takes milliseconds to decode.

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../model/logger.js";
 import { genesisMap } from "../../model/map/genesis.js";
 import { digestOfPeers } from "./cluster-dialer.js";
-import { foundWithPeers } from "./membership.js";
+import { bootstrapWithPeers } from "./membership.js";
 import { secondClusterRefusal } from "./second-cluster.js";
 
 const SHAPE = { shards: 1, replicationFactor: 3, virtualNodes: 4 };
@@ -59,7 +59,7 @@ test("empty founders create no cluster while a member of their former one dials 
   const peers = [nodeAt("10.0.0.1", "n1"), nodeAt("10.0.0.2", "n2")];
   const answer = { nodeId: "n2", joinToken: "t".repeat(32), peersDigest: digestOfPeers(peers) };
   const formerCaller = vi.fn().mockResolvedValueOnce("10.0.0.9").mockResolvedValueOnce("10.0.0.9");
-  const map = await foundWithPeers(peers, {
+  const map = await bootstrapWithPeers(peers, {
     self: peers[0],
     shape: SHAPE,
     dialer: { hello: async () => HelloResponse.fromPartial(answer), reaches: async () => true },

@@ -11,7 +11,7 @@ import { NodeError } from "../../model/node-error.js";
 import { isLoopback } from "./reserved-port.js";
 
 /** Matches the node IDs that `loadIdentity` generates. */
-const DRAWN_ID = /^node-[0-9a-f]{8}$/;
+const GENERATED_ID = /^node-[0-9a-f]{8}$/;
 
 /**
  * A cluster of several nodes yields only to one that has a majority, so that the survivor of an
@@ -31,7 +31,7 @@ export function secondClusterRefusal(
   // Without --node-id, a node that has lost its disk has also lost its ID. One that brought its
   // data from other addresses is unrelated.
   const mayBeRenamed =
-    isAlone && !hasMovedAlone && DRAWN_ID.test(self.id) && !isLoopback(self.raftAddr);
+    isAlone && !hasMovedAlone && GENERATED_ID.test(self.id) && !isLoopback(self.raftAddr);
   if (expected.nodeId !== self.id && !mayBeRenamed) return undefined;
   if (!isAlone && hasLeader !== true) return undefined;
   return new NodeError(

@@ -89,7 +89,7 @@ export async function confirmSoleHolder(
       isMember(answers.get(grpcAddr), id, map),
     );
     const mayReturn = peer !== undefined && clock.monotonicMs() < graceEndMs;
-    const problem = isForced ? undefined : await doubtAbout(own, answers, mayReturn, deps);
+    const problem = isForced ? undefined : await reasonToWait(own, answers, mayReturn, deps);
     if (problem === undefined) {
       if (contradiction !== undefined)
         deps.logger.warn({ contradiction }, "moving although --peers contradict the members");
@@ -197,7 +197,7 @@ async function survey(
 }
 
 /** Why the process at this node's previous addresses may still act as the member. */
-async function doubtAbout(
+async function reasonToWait(
   { grpcAddr, raftAddr }: Addresses,
   answers: Answers,
   mayReturn: boolean,

@@ -36,7 +36,7 @@ interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replic
   readonly quorumUsage: QuorumUsage;
 }
 
-interface Limited {
+interface LimitedKeyspace {
   readonly name: string;
   readonly number: number;
   readonly isQuorum: boolean;
@@ -58,8 +58,8 @@ const COUNT_PAUSE_MS = 4;
 
 export class Quotas {
   readonly #deps: QuotasDeps;
-  #byNumber = new Map<number, Limited>();
-  #byName = new Map<string, Limited>();
+  #byNumber = new Map<number, LimitedKeyspace>();
+  #byName = new Map<string, LimitedKeyspace>();
   /** The peers whose last answer failed. Writes do not wait for them. */
   readonly #silent = new Set<number>();
   readonly #rotation: PeerRotation;
@@ -185,7 +185,7 @@ export class Quotas {
   }
 
   /** This node's count for a shard. Quorum replicas have no log, so their index is always 0. */
-  #ownCount({ number, isQuorum }: Limited, { shard, replicas: nodes }: MapShard) {
+  #ownCount({ number, isQuorum }: LimitedKeyspace, { shard, replicas: nodes }: MapShard) {
     const { self, map, replicas, quorumUsage } = this.#deps;
     const layout = layoutOf(map.current);
     const generation = layout.generationOf(shard);
@@ -200,7 +200,7 @@ export class Quotas {
     return { own, index: replica?.appliedIndex ?? 0, generation, isAhead: ahead > 0 };
   }
 
-  #usageOf(limited: Limited): Usage & { isCounted: boolean } {
+  #usageOf(limited: LimitedKeyspace): Usage & { isCounted: boolean } {
     const total = { keys: 0, bytes: 0, isCounted: true };
     const { shards } = this.#deps.map.current;
     const before = limited.lastCounted;
@@ -231,7 +231,7 @@ export class Quotas {
 
   #followMap(): void {
     const { keyspaces, standby } = this.#deps.map.current;
-    const all = keyspaces.flatMap((keyspace): Limited[] => {
+    const all = keyspaces.flatMap((keyspace): LimitedKeyspace[] => {
       const { number, quota } = keyspace;
       // A standby must take whatever its primary has admitted.
       if (quota === undefined || standby !== undefined) return [];
@@ -245,7 +245,7 @@ export class Quotas {
     if (this.#cancel === undefined) this.#round();
   }
 
-  #createLimited({ name, number, quorum }: MapKeyspace, quota: Quota): Limited {
+  #createLimited({ name, number, quorum }: MapKeyspace, quota: Quota): LimitedKeyspace {
     const { self, clock, map, replicas } = this.#deps;
     const gate = new QuotaGate({
       self,
@@ -257,7 +257,7 @@ export class Quotas {
       exchange: () => this.refresh(this.#silent),
       refusal: (unit) => quotaExceeded(limited, unit, this.#usageOf(limited)[unit]),
     });
-    const limited: Limited = {
+    const limited: LimitedKeyspace = {
       name,
       number,
       isQuorum: quorum !== undefined,
@@ -434,7 +434,7 @@ function growthOf(body: CommandBody): GatedWrite["growth"] {
   return (sizeOf) => (isKeyWrite(body) ? keyWriteOf(body).growth(body, sizeOf) : NO_USAGE);
 }
 
-function quotaExceeded({ name, quota }: Limited, unit: keyof Usage, used: number): KvError {
+function quotaExceeded({ name, quota }: LimitedKeyspace, unit: keyof Usage, used: number): KvError {
   const limit = String(unit === "keys" ? quota.maxKeys : quota.maxBytes);
   return new KvError({
     code: "QUOTA_EXCEEDED",

@@ -34,7 +34,7 @@ const PARENT_WAIT_MS = 5_000;
 export class ShardClones {
   readonly #deps: ShardClonesDeps;
   /** The last work on each child's directory. */
-  readonly #turns = new Map<number, Promise<unknown>>();
+  readonly #queues = new Map<number, Promise<unknown>>();
   /** Children that may have a clone which no replica uses. */
   readonly #unused = new Set<number>();
   readonly #opened = new Set<number>();
@@ -57,14 +57,14 @@ export class ShardClones {
     this.#isStopped = true;
     this.#endListening();
     await this.#listing;
-    await Promise.all(this.#turns.values());
+    await Promise.all(this.#queues.values());
   }
 
   /** Resolves when the clone is durable. @throws KvError if none is needed; what the disk throws */
   keep(parent: number, seal: Seal, copy: (path: string) => Promise<void>): Promise<void> {
     const { child, epoch, revision } = seal;
     const note = { parent, epoch, revision };
-    return this.#inTurn(child, async () => {
+    return this.#enqueue(child, async () => {
       if (this.#isInUse(child) || !this.#isNeeded(child, note)) throw outdated();
       const found = await this.#read(child);
       if (found.note === undefined && found.hasStore) throw outdated();
@@ -101,12 +101,12 @@ export class ShardClones {
    * @returns whether it has a clone with which to found its group. Otherwise it joins empty.
    */
   claim(child: number): Promise<boolean> {
-    return this.#inTurn(child, async () => {
+    return this.#enqueue(child, async () => {
       this.#opened.add(child);
       this.#waitingSinceMs.delete(child);
       if (this.#deps.isInLog(child)) return false;
       const { note, hasStore } = await this.#read(child);
-      if (note !== undefined && hasStore && this.#founds(child, note)) return true;
+      if (note !== undefined && hasStore && this.#canBootstrap(child, note)) return true;
       // Without a log, the replica has acknowledged nothing.
       await this.#remove(child);
       return false;
@@ -144,7 +144,7 @@ export class ShardClones {
 
   #sweep(): void {
     for (const child of this.#isStopped ? [] : this.#unused) {
-      this.#inTurn(child, () => this.#removeIfStray(child)).catch((error: unknown) =>
+      this.#enqueue(child, () => this.#removeIfStray(child)).catch((error: unknown) =>
         this.#warn(error),
       );
     }
@@ -168,10 +168,10 @@ export class ShardClones {
     const map: ClusterMap = this.#deps.map.current;
     const isUnderWay =
       map.epoch < note.epoch || map.shards[note.parent]?.split?.epoch === note.epoch;
-    return isUnderWay || this.#founds(child, note);
+    return isUnderWay || this.#canBootstrap(child, note);
   }
 
-  #founds(child: number, { parent, revision }: Note): boolean {
+  #canBootstrap(child: number, { parent, revision }: Note): boolean {
     const { map, self } = this.#deps;
     const place = map.current.shards[child];
     if (place?.origin?.parent !== parent || place.origin.revision !== revision) return false;
@@ -193,9 +193,9 @@ export class ShardClones {
     return new ShardDirectory(fileSystem, fileSystem.join(shardsPath, String(child)));
   }
 
-  #inTurn<Result>(child: number, work: () => Promise<Result>): Promise<Result> {
-    const done = Promise.resolve(this.#turns.get(child)).then(work);
-    this.#turns.set(
+  #enqueue<Result>(child: number, work: () => Promise<Result>): Promise<Result> {
+    const done = Promise.resolve(this.#queues.get(child)).then(work);
+    this.#queues.set(
       child,
       done.catch(() => undefined),
     );

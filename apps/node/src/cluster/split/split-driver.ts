@@ -89,7 +89,7 @@ export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void
 }
 
 /** A timeout that doubles whenever it cancels a split, so that a slow cluster can still grow. */
-class Patience {
+class GrowingTimeout {
   readonly #bounds: { readonly firstMs: number; readonly mostMs: number };
   #last = { child: 0, epoch: 0, ms: 0 };
 
@@ -104,7 +104,7 @@ class Patience {
     return last.epoch === epoch ? last.ms : Math.min(mostMs, 2 * last.ms);
   }
 
-  ranOut(intent: Intent): void {
+  noteExpired(intent: Intent): void {
     this.#last = { child: intent.child, epoch: intent.epoch, ms: this.msFor(intent) };
   }
 }
@@ -113,10 +113,10 @@ export class SplitDriver {
   readonly #deps: WorkerDeps;
   readonly #loop: BackgroundLoop<void>;
   readonly #stopping = sharedController();
-  readonly #patience = {
-    drain: new Patience(DRAIN),
-    clone: new Patience(CLONE),
-    intent: new Patience(ABANDON),
+  readonly #timeouts = {
+    drain: new GrowingTimeout(DRAIN),
+    clone: new GrowingTimeout(CLONE),
+    intent: new GrowingTimeout(ABANDON),
   };
   /** The intent that was seen last, and since when by the monotonic clock. */
   #seen = { epoch: 0, sinceMs: 0 };
@@ -170,9 +170,9 @@ export class SplitDriver {
     if (split === undefined) return;
     const nowMs = clock.monotonicMs();
     if (split.epoch !== this.#seen.epoch) this.#seen = { epoch: split.epoch, sinceMs: nowMs };
-    const patience = this.#patience.intent;
-    if (!meta.isLeader || nowMs - this.#seen.sinceMs < patience.msFor(split)) return;
-    patience.ranOut(split);
+    const timeout = this.#timeouts.intent;
+    if (!meta.isLeader || nowMs - this.#seen.sinceMs < timeout.msFor(split)) return;
+    timeout.noteExpired(split);
     // The next round tries again.
     await this.#cancel(shard, split, "the shard's leader did not finish it").catch(() => undefined);
   }
@@ -207,7 +207,7 @@ export class SplitDriver {
     const { child, epoch } = intent;
     const range = { ...layout.rangeOf(shard), middle: parseToken(intent.start) };
     replica.split.problem = "waiting for prepared transactions";
-    const drainMs = this.#patience.drain.msFor(intent);
+    const drainMs = this.#timeouts.drain.msFor(intent);
     await propose({ type: "gate", id: GATE_ID, closeMs: drainMs + DRAIN.gateMarginMs });
     const endMs = clock.monotonicMs() + drainMs;
     do {
@@ -217,7 +217,7 @@ export class SplitDriver {
         if (answer.type === "seal" && answer.isSealed) return;
       }
     } while (clock.monotonicMs() < endMs && !this.#loop.isStopped);
-    this.#patience.drain.ranOut(intent);
+    this.#timeouts.drain.noteExpired(intent);
     await propose({ type: "gate", id: GATE_ID, closeMs: 0 });
     await this.#cancel(shard, intent, "prepared transactions did not finish");
   }
@@ -227,9 +227,9 @@ export class SplitDriver {
     const { shard } = replica;
     const { epoch, index, revision } = seal;
     const founders = map.current.shards[shard]?.replicas ?? [];
-    const patience = this.#patience.clone;
+    const timeout = this.#timeouts.clone;
     replica.split.problem = "waiting for a majority of the replicas to clone their stores";
-    let endMs = clock.monotonicMs() + patience.msFor(intent);
+    let endMs = clock.monotonicMs() + timeout.msFor(intent);
     for (let failures = 0; ; ) {
       const stepMs = Math.max(POLL_MS, Math.min(STEP_MS, endMs - clock.monotonicMs()));
       const stepEndMs = clock.monotonicMs() + stepMs;
@@ -239,11 +239,11 @@ export class SplitDriver {
       if (map.current.shards[shard]?.split?.epoch !== epoch) return;
       const nowMs = clock.monotonicMs();
       // The unseal waits for this replica's clone, so cancelling would not shorten the pause.
-      if (replica.split.isCloning) endMs = nowMs + patience.msFor(intent);
+      if (replica.split.isCloning) endMs = nowMs + timeout.msFor(intent);
       // Peers end their waits a little before the deadline, which is no failure.
       if (nowMs < stepEndMs - stepMs / 2) failures += 1;
       const isLate = nowMs + POLL_MS >= endMs;
-      if (isLate) patience.ranOut(intent);
+      if (isLate) timeout.noteExpired(intent);
       if (isLate || failures >= CLONE.rounds) {
         return this.#cancel(shard, intent, `no majority could clone its store: ${failure}`);
       }
