@@ -6,7 +6,7 @@
  * `npm test` or `test:long` runs it. It is also left out if it has just run unchanged for a later
  * release. If only some of its tests have changed, the others are left out. The quick tests of the
  * oldest release always run, to cover the build as well as the source. `--all` runs everything, and
- * `--release` selects one release.
+ * `--release` selects one release. `comparable-code.mjs` defines what counts as a change.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
@@ -23,8 +23,8 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { parseArgs } from "node:util";
-import ts from "typescript";
 import { canBuildRelease } from "./build-release.mjs";
+import { partsOf } from "./comparable-code.mjs";
 import { EXCLUSIONS } from "./exclusions.mjs";
 
 const ROOT = join(import.meta.dirname, "..", "..");
@@ -35,12 +35,16 @@ const MOVED_SOURCES = {
   "src/services/join/enter-cluster.ts": "src/cluster/join/enter-cluster.ts",
   "scripts/published.mjs": "scripts/release/published.mjs",
 };
-/** Folders of released tests, and the folders to which their files have moved. */
+/** Folders and files of released tests, and where they have moved. */
 const MOVED_TESTS = [
   ["examples/test/", "packages/backend-tests/test/"],
   ["examples/test/", "packages/client/test/"],
   ["examples/test/collections/", "packages/collections/test/"],
   ["examples/test/collections/", "examples/test/issue-tracker/"],
+  ["apps/node/test/histories/judges", "apps/node/test/histories/checkers"],
+  ["apps/node/test/history-judges", "apps/node/test/history-checkers"],
+  ["apps/node/test/cluster/founding", "apps/node/test/cluster/bootstrap"],
+  ["packages/bitcask/test/behaviour/bench-store", "packages/bitcask/test/behaviour/store-fixture"],
 ];
 const { values: flags, positionals: filters } = parseArgs({
   options: { all: { type: "boolean" }, release: { type: "string" } },
@@ -83,21 +87,6 @@ function unpack({ folders, tools, standIns, files }, root) {
     linkMissing(join(root, part), join(ROOT, part));
 }
 
-/** Imports and `ROOT` change when a file moves, and a type alias has no effect on a run. */
-const IGNORED = /^(import [^;]* from "[^"]*"|const ROOT = .*|(export )?type \w+ = .*);\n/gm;
-const DOC_COMMENTS = /^ *\/\*\*[^]*?\*\/\n?/gm;
-
-/**
- * The statements of a file and of its `describe` blocks, in groups that blank lines separate, and
- * the cases of its lists.
- */
-const blocksOf = (text) =>
-  text
-    .replaceAll(DOC_COMMENTS, "")
-    .replaceAll(IGNORED, "")
-    .trim()
-    .split(/\n\n+(?= {0,2}\S)|\n(?= {2}\{\n {4}title: )/);
-
 /** The paths that a released file may have in a later commit, starting with its own. */
 function laterPaths(path) {
   const moves = MOVED_TESTS.filter(([before]) => path.startsWith(before));
@@ -110,14 +99,15 @@ function readToday(path) {
   return found && readFileSync(join(ROOT, found), "latin1");
 }
 
-/** Tests, cases and functions that were added to a file do not count as a change. */
+/** The parts of a released file that a later copy lacks. Additions do not count as a change. */
+function changedParts(text, laterText = "") {
+  if (text === laterText) return [];
+  const later = new Set(partsOf(laterText).map(({ code }) => code));
+  return partsOf(text).filter(({ code }) => !later.has(code));
+}
+
 function isUnchanged(paths, files, readLater) {
-  return paths.every((path) => {
-    const text = readLater(path);
-    if (text === undefined) return false;
-    const later = new Set(blocksOf(text));
-    return blocksOf(files[path]).every((block) => later.has(block));
-  });
+  return paths.every((path) => changedParts(files[path], readLater(path)).length === 0);
 }
 
 /** The later releases that were checked, each with its files and the test files that ran. */
@@ -135,37 +125,17 @@ function isCovered(test, { tests, files }) {
   return laterReaders(test).some((read) => isUnchanged(tests[test], files, read));
 }
 
-/** The statements that declare tests. A key also has the first line of each enclosing statement. */
-function declarationsIn(text) {
-  const file = ts.createSourceFile("test.ts", text, ts.ScriptTarget.Latest);
-  const found = [];
-  const visit = (node, context) => {
-    const code = ts.isStatement(node) ? node.getText(file) : "";
-    if (/^(test|it)[(.]/.test(code))
-      found.push({ key: context + code, start: node.getStart(file), end: node.end });
-    else ts.forEachChild(node, (child) => visit(child, context + code.split("\n", 1)[0]));
-  };
-  visit(file, "");
-  return found;
-}
-
-const without = (text, declarations) =>
-  declarations
-    .reduceRight((rest, { start, end }) => rest.slice(0, start) + rest.slice(end), text)
-    .replaceAll(/^ +$/gm, "");
-
 /** The text of a test file, without the tests that a later copy runs in the same surroundings. */
 function uncoveredPart(test, { tests, files }) {
-  const own = declarationsIn(files[test]);
-  const around = { ...files, [test]: without(files[test], own) };
-  const later = laterReaders(test).flatMap((read) => {
-    const text = read(test) ?? "";
-    const declarations = declarationsIn(text);
-    const readAround = (path) => (path === test ? without(text, declarations) : read(path));
-    return isUnchanged(tests[test], around, readAround) ? declarations : [];
-  });
-  const covered = own.filter(({ key }) => later.some((one) => one.key === key));
-  return without(files[test], covered);
+  const text = files[test];
+  const support = tests[test].filter((path) => path !== test);
+  const changesByCopy = laterReaders(test)
+    .filter((read) => isUnchanged(support, files, read))
+    .map((read) => changedParts(text, read(test)))
+    .filter((changes) => changes.every(({ isTest }) => isTest));
+  return partsOf(text)
+    .filter((part) => part.isTest && changesByCopy.some((changes) => !changes.includes(part)))
+    .reduceRight((rest, { start, end }) => rest.slice(0, start) + rest.slice(end), text);
 }
 
 function testsOf(release) {
