@@ -23,7 +23,7 @@ function newBurst(random: SeededRandom, round: number, maxKeys: number) {
   return { keys, prefix: `r${round}/`, reverse, limit, shown };
 }
 
-test("under the service: the pages of a scan hold all that was acknowledged, and the last says so", async () => {
+test("without gRPC, a scan returns all acknowledged writes and marks its last page", async () => {
   process.stdout.write(`TITAN_SEED=${seed}\n`);
   const random = new SeededRandom(seed);
   for (let round = 0; round < rounds / 4; round += 1) {
@@ -55,7 +55,7 @@ test("under the service: the pages of a scan hold all that was acknowledged, and
   }
 });
 
-test("what nobody touches is in every scan once, whatever is written around it meanwhile", async () => {
+test("every scan returns each unchanged key once, despite concurrent writes", async () => {
   process.stdout.write(`TITAN_SEED=${seed}\n`);
   const random = new SeededRandom(seed);
   const keyOf = (n: number) => `k${String(n).padStart(4, "0")}`;
@@ -95,7 +95,7 @@ test("what nobody touches is in every scan once, whatever is written around it m
   }
 });
 
-test("over gRPC: a scan right behind Promise.all shows every put of it", async () => {
+test("over gRPC, a scan right after Promise.all returns all of its puts", async () => {
   process.stdout.write(`TITAN_SEED=${seed}\n`);
   const random = new SeededRandom(seed);
   await withTitan(

@@ -49,7 +49,7 @@ for (const [what, cases] of BEHAVIOURS) {
   });
 }
 
-test("random calls come to the same on a node and on the server for tests", async () => {
+test("random calls give the same results on a node and on the test server", async () => {
   const ofServer = server.client();
   let run = 0;
   const asBoth = async (some: readonly Call[]): Promise<void> => {

@@ -18,7 +18,7 @@ async function keysOf(client: TitanClient, prefix = ""): Promise<string[]> {
 }
 
 describe("values", () => {
-  test("text, bytes and JSON come back as they went in, by get and by scan", () =>
+  test("text, bytes and JSON round-trip through get and scan", () =>
     withTitan(async ({ client }) => {
       const everyByte = Uint8Array.from({ length: 256 }, (_, byte) => byte);
       const json = { name: "Ada", tags: ["a", ""], nested: { n: -0.5, nothing: null } };
@@ -49,7 +49,7 @@ describe("values", () => {
       ]);
     }));
 
-  test("keys of any bytes need a client that takes them as bytes", () =>
+  test("binary keys need a client that is configured for byte keys", () =>
     withTitan(async ({ client, address }) => {
       const keys = [Uint8Array.of(0), Uint8Array.of(0xfe, 0xff), Uint8Array.of(0xff, 0xff)];
       for (const key of keys) await client.put(key, "v");
@@ -61,7 +61,7 @@ describe("values", () => {
       expect(found).toEqual(keys.map((key) => Buffer.from(key)));
     }));
 
-  test("a value over the server's limit is refused unapplied, with what the limit is", () =>
+  test("an oversized value is refused as not applied, and the error gives the limit", () =>
     withTitan(async ({ client }) => {
       const overLimit = client.put("k", "v".repeat(1_048_577));
       await expect(overLimit).rejects.toMatchObject({
@@ -103,7 +103,7 @@ class SkippingClock extends SystemClock {
   }
 }
 
-test("a time to live is told, kept through a restart, and ends for every kind of call", () => {
+test("a TTL is reported, survives a restart, and expires for every kind of call", () => {
   const clock = new SkippingClock();
   const body = async ({ client, restart }: Parameters<Parameters<typeof withTitan>[0]>[0]) => {
     const ttlMs = async (): Promise<number> => (await client.getEntry("session"))?.ttlMs ?? 0;
@@ -129,7 +129,7 @@ test("a time to live is told, kept through a restart, and ends for every kind of
 });
 
 describe("transactions, keyspaces and stale reads", () => {
-  test("a transaction does one list or the other, and says what came of each operation", () =>
+  test("a transaction runs one of its two branches, and returns each operation's result", () =>
     withTitan(async ({ client }) => {
       const [x, y] = ["{t}x", "{t}y"];
       const claim = {
@@ -165,7 +165,7 @@ describe("transactions, keyspaces and stale reads", () => {
       expect(compared).toMatchObject({ succeeded: true, answers: [] });
     }));
 
-  test("what is wrong with a transaction is said before it is sent", () =>
+  test("an invalid transaction is rejected before it is sent", () =>
     withTitan(async ({ client }) => {
       const good = { type: "put", key: "k", value: "v" };
       const bad: readonly [object, RegExp][] = [
@@ -180,7 +180,7 @@ describe("transactions, keyspaces and stale reads", () => {
       }
     }));
 
-  test("keyspaces are made, hold keys by themselves, and are dropped", () =>
+  test("keyspaces can be created and dropped, and keep their keys separate", () =>
     withTitan(async ({ client }) => {
       await client.admin.createKeyspace("sessions", { defaultTtlMs: 60_000 });
       await expect(client.admin.createKeyspace("sessions")).rejects.toMatchObject({
@@ -207,7 +207,7 @@ describe("transactions, keyspaces and stale reads", () => {
       expect(() => client.keyspace("")).toThrow("name is required");
     }));
 
-  test("a read may be stale, within bounds that make sense", () =>
+  test("stale reads work, and their bounds are validated", () =>
     withTitan(async ({ client }) => {
       await client.put("k", "v");
       expect(await client.get("k", { consistency: "stale", maxStalenessMs: 10_000 })).toBe("v");
@@ -222,7 +222,7 @@ describe("transactions, keyspaces and stale reads", () => {
 });
 
 describe(`${CALLERS} callers at once`, () => {
-  test("count without losing one, and none sees the count of another", () =>
+  test("lose no increment, and each gets a distinct result", () =>
     withTitan(
       async ({ client }) => {
         const seen = await callers(async () => {
@@ -237,7 +237,7 @@ describe(`${CALLERS} callers at once`, () => {
       { sync: "always" },
     ));
 
-  test("compare and set from one state, and one wins; the others are told who", () =>
+  test("race in a compare-and-set: one wins, and the others get its value", () =>
     withTitan(
       async ({ client }) => {
         let expected: "absent" | { readonly revision: number } | { readonly value: string } =
@@ -262,7 +262,7 @@ describe(`${CALLERS} callers at once`, () => {
 });
 
 describe("a node that goes away", () => {
-  test("in an orderly restart costs no write and doubles none", () =>
+  test("in a graceful restart neither loses nor duplicates a write", () =>
     withTitan(
       async ({ client, connect, restart }) => {
         const patient = connect({
@@ -308,7 +308,7 @@ describe("a node that goes away", () => {
       { shutdownTimeout: 0 },
     ));
 
-  test("without a word gives each call under way an outcome that holds", () =>
+  test("in a crash gives each call in flight a correct outcome", () =>
     withDirectory(async (directory) => {
       const args = ["--data-dir", directory, "--log-level", "warn"];
       const sums = { applied: 0, "not-applied": 0, unknown: 0 };

@@ -57,7 +57,7 @@ const silentIo: ProcessIo = {
 const key = bytes("k");
 const value = bytes("v");
 
-test("acknowledged writes survive a power cut, revisions go on growing", async () => {
+test("acknowledged writes survive a power cut, and revisions keep increasing", async () => {
   const disk = new MemoryFileSystem();
   let after = disk;
   let last = 0;
@@ -75,7 +75,7 @@ test("acknowledged writes survive a power cut, revisions go on growing", async (
   await withDisk(after, check, machine.start(2));
 });
 
-test("after a failed sync nothing is acknowledged any more, and the node says that it is over", async () => {
+test("after a failed sync, the node acknowledges nothing more and reports its failure", async () => {
   const disk = new MemoryFileSystem();
   await withDisk(disk, async ({ kv, channel, node }) => {
     await kv.put({ key, value });
@@ -97,7 +97,7 @@ test("after a failed sync nothing is acknowledged any more, and the node says th
   });
 });
 
-test("a failed read that stops the meta group ends the node, and is not called a failed write", async () => {
+test("a failed read in the meta group stops the node, and is not reported as a failed write", async () => {
   await withDisk(new MemoryFileSystem(), async ({ kv, node }) => {
     const apply = vi.spyOn(MetaMachine.prototype, "apply").mockImplementation(() => {
       throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO" });
@@ -114,7 +114,7 @@ test("a failed read that stops the meta group ends the node, and is not called a
   });
 });
 
-test("with little room left writes are refused with a retry hint, reads and deletes go on, and space heals it", async () => {
+test("on a nearly full disk, writes are refused with a retry hint until space is freed, but reads and deletes work", async () => {
   const disk = new MemoryFileSystem();
   await withDisk(disk, async ({ kv, channel }) => {
     await kv.put({ key, value });
@@ -142,7 +142,7 @@ test("with little room left writes are refused with a retry hint, reads and dele
   });
 });
 
-test("a store that is full holds up its shard, and loses and doubles nothing", async () => {
+test("a full store blocks its shard, without losing or duplicating a write", async () => {
   const disk = new MemoryFileSystem();
   await withDisk(disk, async ({ kv }) => {
     await kv.put({ key, value: bytes("0") });
@@ -167,7 +167,7 @@ test("a store that is full holds up its shard, and loses and doubles nothing", a
   });
 });
 
-test("a damaged record is named, and the others are served", async () => {
+test("a damaged record is reported, and the others are served", async () => {
   const disk = new MemoryFileSystem();
   await withDisk(disk, async ({ kv }) => {
     const damaged = Buffer.from("the damaged value");
@@ -191,7 +191,7 @@ test("a damaged record is named, and the others are served", async () => {
   });
 });
 
-test("a failed read is told as such, and the next one may succeed", async () => {
+test("a failed read is reported, and the next one may succeed", async () => {
   const disk = new MemoryFileSystem();
   await withDisk(disk, async ({ kv }) => {
     const stored = Buffer.from("the stored value");
@@ -207,7 +207,7 @@ test("a failed read is told as such, and the next one may succeed", async () => 
   });
 });
 
-test("the command ends with 8 when the disk fails while serving", async () => {
+test("the process exits with code 8 when the disk fails while serving", async () => {
   const fileSystem = new MemoryFileSystem();
   let listening: (address: string) => void = () => undefined;
   const address = new Promise<string>((resolve) => {
@@ -226,7 +226,7 @@ test("the command ends with 8 when the disk fails while serving", async () => {
   expect(await ended).toBe(8);
 });
 
-test("where the names of files cannot be made durable a node serves, and says so when it starts", async () => {
+test("a node serves on a file system that cannot sync directories, and warns at startup", async () => {
   const warnings: string[] = [];
   const nothing = () => undefined;
   const warn = (_fields: object, message: string) => void warnings.push(message);
@@ -250,7 +250,7 @@ test("where the names of files cannot be made durable a node serves, and says so
 });
 
 test.each(["sync", "sync-directory"] as const)(
-  "a failed %s while a replica opens ends the start, and is not tried again",
+  "a failed %s while a replica opens aborts the start, without a retry",
   async (kind) => {
     const fileSystem = new MemoryFileSystem();
     fileSystem.faults.add({ kind, path: /shards\/0/, fault: { type: "error", code: "EIO" } });

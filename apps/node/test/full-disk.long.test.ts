@@ -23,7 +23,7 @@ async function mountSmallDisk(directory: string): Promise<string | undefined> {
 }
 
 test(
-  "on a disk that is really full, writes are refused, reads go on, and space heals it",
+  "on a real full disk, reads work, and writes are refused until space is freed",
   (context) =>
     withDirectory(async (directory) => {
       const disk = await mountSmallDisk(directory);

@@ -8,7 +8,7 @@ const MIB = 1024 * 1024;
 /** Long ones fill the memory soon. */
 const keyOf = (at: number): Uint8Array => bytes(String(at).padStart(30_000, "k"));
 
-test("when keys take all the memory that they may, none is added; the rest goes on, and deletes make room", () =>
+test("full key memory refuses only new keys, and deletes free it", () =>
   withNode(
     async ({ kv, node }) => {
       const value = bytes("v");
@@ -36,7 +36,7 @@ test("when keys take all the memory that they may, none is added; the rest goes 
     { shards: 1, maxKeyMemory: MIB },
   ));
 
-test("no keys are added while those of a follower take all its memory, unless it is down", () =>
+test("new keys are refused while a follower's key memory is full, unless that follower is down", () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(["ada", "bob", "cleo"]))];
     const [ada, , cleo] = await Promise.all([

@@ -29,7 +29,7 @@ function begun(stream: ClientHttp2Stream): Promise<string> {
   });
 }
 
-test("requests that never become whole hold no more memory than is set, and disturb no others", () =>
+test("incomplete requests stay within the memory limit, and do not disturb others", () =>
   withNode(
     async ({ kv, node }) => {
       const session = connect(`http://${node.address}`, { maxSessionMemory: 100 });

@@ -38,7 +38,7 @@ async function expectServing({ kv }: TestClient): Promise<void> {
 
 const METHODS = ["Put", "Get", "Delete", "Batch", "CompareAndSet", "Increment", "Txn"];
 
-test("bytes that are no message are an invalid argument, not a failure of the server", () =>
+test("a malformed message is an invalid argument, not a server failure", () =>
   withNode(async (client) => {
     const truncated = Buffer.from([0x0a, 0x7f, 0x01]);
     for (const method of METHODS) {
@@ -49,7 +49,7 @@ test("bytes that are no message are an invalid argument, not a failure of the se
     await expectServing(client);
   }));
 
-test("random bytes never stop the server and are never its fault", () =>
+test("random bytes never stop the server or cause an internal error", () =>
   withNode(async (client) => {
     process.stdout.write(`TITAN_SEED=${seed}\n`);
     const property = fc.asyncProperty(
@@ -71,7 +71,7 @@ test("random bytes never stop the server and are never its fault", () =>
     await expectServing(client);
   }));
 
-test("a message beyond what the server reads is refused with a reason, and the connection goes on", () =>
+test("an oversized message is refused with a reason, and the connection stays usable", () =>
   withNode(async (client) => {
     const value = Buffer.alloc(16 * 1024 * 1024);
     const put = await failureOf(client.kv.put({ key: bytes("k"), value }));
@@ -87,7 +87,7 @@ test("a message beyond what the server reads is refused with a reason, and the c
     await expectServing(client);
   }));
 
-test("a message that only unpacks to more than the server reads is refused likewise", () =>
+test("a message that is oversized only after decompression is refused too", () =>
   withNode(async (client) => {
     const packed = gzipSync(Buffer.alloc(16 * 1024 * 1024));
     const session = connectHttp2(`http://${client.node.address}`);

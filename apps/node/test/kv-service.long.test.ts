@@ -14,7 +14,7 @@ test("puts and gets keys and values of any bytes", () =>
     expect(await kv.get({ key: bytes("missing") })).toMatchObject({ found: false });
   }));
 
-test("an empty value is a value; the largest key and value are taken", () =>
+test("an empty value and the largest key and value are accepted", () =>
   withNode(async ({ kv }) => {
     await kv.put({ key: bytes("empty") });
     expect(await kv.get({ key: bytes("empty") })).toMatchObject({ found: true });
@@ -67,7 +67,7 @@ test("delete, batch, compare-and-set, increment and transaction", () =>
     });
   }));
 
-test("a time to live is told and kept", () =>
+test("a TTL is reported and preserved", () =>
   withNode(async ({ kv }) => {
     const key = bytes("k");
     await kv.put({ key, value: bytes("v"), ttlMs: 60_000 });
@@ -101,7 +101,7 @@ const put = (key: Uint8Array, value = bytes("v")) => ({
   operation: { $case: "put" as const, value: { key, value } },
 });
 
-test("what is wrong with a request is told with a stable reason and that nothing was written", () =>
+test("an invalid request fails as not applied, with a stable reason", () =>
   withNode(async ({ kv }) => {
     const key = bytes("k");
     const expected = { $case: "absent", value: true } as const;
@@ -139,7 +139,7 @@ test("what is wrong with a request is told with a stable reason and that nothing
     expect(await kv.get({ key })).toMatchObject({ found: false });
   }));
 
-test("limits are told as numbers", () =>
+test("errors report limits as numbers", () =>
   withNode(async ({ kv }) => {
     const failure = await failureOf(kv.get({ key: Buffer.alloc(65_536) }));
     expect(failure.metadata).toEqual({ limit: "65535", actual: "65536" });
@@ -185,7 +185,7 @@ test("a batch over several shards has a position for each, atomic or not", () =>
     expect(await kv.txn({ compares })).toMatchObject({ succeeded: true });
   }));
 
-test("in a session a repeated write is applied once; outside of it, or behind its end, it is refused", () =>
+test("a repeated write is applied once in a session, and refused if the session is unknown or closed", () =>
   withNode(async ({ kv }) => {
     const key = bytes("n");
     const { sessionId, idleTimeoutMs } = await kv.openSession({});
@@ -207,7 +207,7 @@ test("in a session a repeated write is applied once; outside of it, or behind it
     expect(Buffer.from((await kv.get({ key })).value).toString()).toBe("2");
   }));
 
-test("a write id that cannot be one is refused", () =>
+test("a malformed write ID is refused", () =>
   withNode(async ({ kv }) => {
     const sessionId = bytes("s");
     const ids = {
@@ -229,7 +229,7 @@ test("a write id that cannot be one is refused", () =>
     });
   }));
 
-test("a watch tells changes of its range as they come, and goes on where it was left", () =>
+test("a watch streams the changes in its range, and resumes from its last position", () =>
   withNode(async ({ kv }) => {
     const range = { prefix: bytes("w") };
     const first = kv.watch({ range })[Symbol.asyncIterator]();
@@ -277,7 +277,7 @@ test("a read may ask for a revision that it must include", () =>
     });
   }));
 
-test("not a counter, and an answer too large, are told apart from bad arguments", () =>
+test("a non-numeric counter and an oversized response are distinguished from bad arguments", () =>
   withNode(
     async ({ kv }) => {
       const key = bytes("k");
@@ -297,7 +297,7 @@ test("not a counter, and an answer too large, are told apart from bad arguments"
     { maxResponseBytes: "1KiB" },
   ));
 
-test("status tells who the node is, what it bounds and how full its store is", () =>
+test("status reports the node's identity, limits and store usage", () =>
   withNode(
     async ({ kv, cluster, node }) => {
       await kv.put({ key: bytes("k") });

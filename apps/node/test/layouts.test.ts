@@ -251,14 +251,14 @@ function variantsOf(bytes: Uint8Array): Uint8Array[] {
   ]);
 }
 
-test.each(CASES)("%s keeps its bytes and its refusals", (name, bytes, read) => {
+test.each(CASES)("the encoding and validation of %s are unchanged", (name, bytes, read) => {
   const outcomes = variantsOf(bytes).map((variant) => outcomeOf(read, variant));
   const label = `${name} ${hex(bytes)}`;
   const digest = hash("sha256", outcomes.join("\n")).slice(0, 16);
   expect(digest, `"${label}": "${digest}"`).toBe(GOLDEN[label]);
 });
 
-test.each(Object.keys(KEY_WRITES))("the write %s has a body and a result above", (type) => {
+test.each(Object.keys(KEY_WRITES))("the write %s has a sample body and result in this file", (type) => {
   expect(BODIES.map((body) => body.type)).toContain(type);
   expect(RESULTS.map((result) => result.type)).toContain(type);
 });

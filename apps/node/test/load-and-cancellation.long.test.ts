@@ -22,7 +22,7 @@ async function fill(kv: TestClient["kv"], count: number): Promise<void> {
 const inFlight = async (client: TestClient) =>
   (await client.cluster.getStatus({})).requestsInFlight;
 
-test("requests beyond the bound are refused with a retry hint, and nothing was done", () =>
+test("requests beyond the limit are refused as not applied, with a retry hint", () =>
   withNode(
     async (client) => {
       const puts = Array.from({ length: 200 }, (_, i) =>
@@ -47,7 +47,7 @@ test("requests beyond the bound are refused with a retry hint, and nothing was d
     { maxConcurrentRequests: 2, sync: "always" },
   ));
 
-test("bytes under way are bounded, but one request alone always goes in", () =>
+test("bytes in flight are bounded, but a single request is always admitted", () =>
   withNode(
     async (client) => {
       await client.kv.put({ key: bytes("alone"), value: VALUE });
@@ -72,7 +72,7 @@ test("calls beyond the streams of one connection wait in the client and succeed"
     { maxStreamsPerConnection: 10 },
   ));
 
-test("scans are bounded, and a client that leaves one frees its place", () =>
+test("concurrent scans are bounded, and an abandoned scan frees its slot", () =>
   withNode(
     async (client) => {
       await fill(client.kv, 5000);
@@ -127,7 +127,7 @@ test("a client that vanishes in the middle of calls leaves nothing behind", () =
     { sync: "always" },
   ));
 
-test("health is told for the node and each service, watched, and ends with the node", () =>
+test("health is reported for the node and each service, and can be watched until the node stops", () =>
   withNode(async (client) => {
     const health = createClient(HealthDefinition, client.channel);
     for (const service of ["", "titan.v1.KvService", "titan.v1.ClusterService"]) {

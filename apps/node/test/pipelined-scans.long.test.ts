@@ -65,7 +65,7 @@ test("a page and the stream that continues it are one call toward a quota", () =
   expect([charges("scan"), charges("scan")]).toEqual([0, 1]);
 });
 
-test("nodes take turns as coordinator, and scans go on when one has crashed", async () => {
+test("the coordinator of scans rotates, and scans continue when one node has crashed", async () => {
   await using cluster = await TestCluster.start({ nodes: 4, shards: 4 });
   const endpoints = cluster.running.map((id) => cluster.endpoint(id));
   await using client = new TitanClient({ endpoints, timeoutMs: 60_000 });

@@ -25,7 +25,7 @@ async function withClient<T>(
   }
 }
 
-test("--help, --version and --print-config print and end with 0", async () => {
+test("--help, --version and --print-config print their output and exit with code 0", async () => {
   expect(await endOf(["--help"])).toMatchObject({ code: 0, stdout: /Usage: titan-node/ });
   expect(await endOf(["--version"])).toMatchObject({ code: 0, stdout: /^\d+\.\d+\.\d+\n$/ });
   const printed = await endOf(["--print-config", "--sync", "never"], {
@@ -35,13 +35,13 @@ test("--help, --version and --print-config print and end with 0", async () => {
   expect(JSON.parse(printed.stdout)).toMatchObject({ sync: "never", dataDir: "/somewhere" });
 });
 
-test("a flag that is not understood ends with 2 and says what was meant", async () => {
+test("an unknown flag exits with code 2 and suggests a correction", async () => {
   const { code, stderr } = await endOf(["--data-dri", "x"]);
   expect(code).toBe(2);
   expect(stderr).toContain('unknown flag --data-dri; did you mean "--data-dir"?');
 });
 
-test.each(["SIGTERM", "SIGINT"] as const)("%s stops it with 0, and the data stays", (signal) =>
+test.each(["SIGTERM", "SIGINT"] as const)("%s stops the node with code 0, and keeps the data", (signal) =>
   withDirectory(async (directory) => {
     const args = ["--data-dir", directory];
     await withSpawnedNode(args, async ({ child, listening, ended, output }) => {
@@ -69,7 +69,7 @@ async function holdOpen({ kv }: ReturnType<typeof connect>): Promise<void> {
 test.each([
   ["SIGTERM", 143],
   ["SIGINT", 130],
-] as const)("a second %s ends at once with %i", (signal, code) =>
+] as const)("a second %s exits at once with code %i", (signal, code) =>
   withDirectory((directory) => {
     const args = ["--data-dir", directory, "--shutdown-timeout", "1h"];
     return withSpawnedNode(args, async ({ child, listening, ended, output }) => {
@@ -86,7 +86,7 @@ test.each([
   }),
 );
 
-test("when nobody reads its log any more, it serves on and still stops cleanly", () =>
+test("a node whose log pipe is closed keeps serving, and stops cleanly", () =>
   withDirectory((directory) =>
     withSpawnedNode(["--data-dir", directory], async ({ child, listening, ended, output }) => {
       await withClient(await listening, async ({ kv }) => {
@@ -102,7 +102,7 @@ test("when nobody reads its log any more, it serves on and still stops cleanly",
     }),
   ));
 
-test("calls under way are cut off after the shutdown timeout, and the end is still clean", () =>
+test("calls in flight are aborted after the shutdown timeout, and the exit is still clean", () =>
   withDirectory((directory) => {
     const args = ["--data-dir", directory, "--shutdown-timeout", "200ms"];
     return withSpawnedNode(args, async ({ child, listening, ended, output }) => {
@@ -115,7 +115,7 @@ test("calls under way are cut off after the shutdown timeout, and the end is sti
     });
   }));
 
-test("when the parent that listens is gone, it stops", () =>
+test("a node stops when its parent process disconnects", () =>
   withDirectory((directory) =>
     withSpawnedNode(["--data-dir", directory], async ({ child, listening, ended }) => {
       await listening;
@@ -124,7 +124,7 @@ test("when the parent that listens is gone, it stops", () =>
     }),
   ));
 
-test("a directory in use ends with 3 and names the holder; the holder goes on", () =>
+test("a directory in use exits with code 3 and names the owner, which keeps running", () =>
   withDirectory((directory) => {
     const args = ["--data-dir", directory];
     return withSpawnedNode(args, async (holder: SpawnedNode) => {
@@ -137,7 +137,7 @@ test("a directory in use ends with 3 and names the holder; the holder goes on", 
     });
   }));
 
-test("an address in use ends with 7 and says so, and lets go of the data", () =>
+test("an address in use is reported with exit code 7, and the data directory is released", () =>
   withDirectory((directory) =>
     withSpawnedNode(["--data-dir", join(directory, "a")], async ({ listening }) => {
       const second = ["--data-dir", join(directory, "b")];
@@ -157,7 +157,7 @@ test("an address in use ends with 7 and says so, and lets go of the data", () =>
     }),
   ));
 
-test("a directory that may not be written ends with 6 and says what to do", () =>
+test("a read-only directory exits with code 6 and says what to do", () =>
   withDirectory(async (directory) => {
     const readOnly = join(directory, "read-only");
     await chmod(directory, 0o755);
@@ -170,7 +170,7 @@ test("a directory that may not be written ends with 6 and says what to do", () =
     expect(stderr).toContain("--data-dir");
   }));
 
-test("a data directory that is a file ends with a message, not a stack", () =>
+test("a data directory that is a file gives a message, not a stack trace", () =>
   withDirectory(async (directory) => {
     const file = join(directory, "file");
     await writeFile(file, "");
@@ -181,7 +181,7 @@ test("a data directory that is a file ends with a message, not a stack", () =>
     expect(stderr).not.toContain("    at ");
   }));
 
-test("data of a newer version ends with 5 and is not touched", () =>
+test("data of a newer version exits with code 5 and is left unchanged", () =>
   withDirectory(async (directory) => {
     const path = join(directory, "node.json");
     const content = JSON.stringify({ format: 99, nodeId: "n1", somethingNew: true });
@@ -192,7 +192,7 @@ test("data of a newer version ends with 5 and is not touched", () =>
     expect(await readFile(path, "utf8")).toBe(content);
   }));
 
-test("data of the server that had one node ends with 5 and is not touched", () =>
+test("data of the old single-node server exits with code 5 and is left unchanged", () =>
   withDirectory(async (directory) => {
     const store = join(directory, "store");
     await (await Bitcask.open(store)).close();
@@ -217,7 +217,7 @@ test.each([
     pattern: /storeId/u,
     replacement: "st0reId",
   },
-])("a shard's store $what ends a node that is alone with $exitCode", (row) =>
+])("a shard's store $what makes a single node exit with code $exitCode", (row) =>
   withDirectory(async (directory) => {
     const { exitCode, pattern, replacement, advice } = row;
     const args = ["--data-dir", directory];

@@ -58,7 +58,7 @@ test("a signal that is delivered twice at once is one request, and stops gracefu
   expect(exits).toEqual([]);
 });
 
-test("a second request ends at once", async () => {
+test("a second stop signal exits at once", async () => {
   const { ended, exits, send, pass } = await servingCommand();
   send("SIGTERM");
   pass(300);

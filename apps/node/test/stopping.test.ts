@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { startNode } from "../src/index.js";
 import { withDirectory } from "./support/test-node.js";
 
-test("a stop cuts off who began a call and never ended it, and leaves no connection open", () =>
+test("stopping aborts calls that were never completed, and leaves no connection open", () =>
   withDirectory(async (dataDir) => {
     const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
     const node = await startNode({ ...addresses, dataDir, shards: 1, shutdownTimeout: 0 });

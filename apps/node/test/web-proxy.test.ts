@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { createDialer } from "../src/cluster/join/cluster-dialer.js";
 import { withNode } from "./support/test-node.js";
 
-test("a proxy for the way out of the network does not come between nodes", async () => {
+test("an outbound web proxy is not used between nodes", async () => {
   const asked = vi.fn();
   const proxy = createServer((socket) => {
     asked();

@@ -19,7 +19,7 @@ function connectionsWith(
   return { connect, warn };
 }
 
-test("clients get what files and peers leave, and the log says why others are refused", () => {
+test("clients get the descriptors that files and peers do not need, and refusals are logged", () => {
   const { connect, warn } = connectionsWith(512, 4);
   const open = connect(300);
   expect(open).toHaveLength(512 - 160 - 4 * 36 - 2 * 8);
@@ -30,7 +30,7 @@ test("clients get what files and peers leave, and the log says why others are re
   expect(connect(1, { makeRoom: () => true })).toHaveLength(1);
 });
 
-test("clients get what the stores do not use, less some headroom", () => {
+test("clients get the descriptors that the stores do not use, less some headroom", () => {
   // The descriptors are counted when the connections that always fit, a quarter, are open.
   const { connect } = connectionsWith(1024, 18, () => 256 + 75);
   expect(connect(1000)).toHaveLength(1024 - 75 - 128 - 18 * 4 - 2 * 8);

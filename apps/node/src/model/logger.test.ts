@@ -20,7 +20,7 @@ test("json lines are objects with level, time, message and fields", () => {
   });
 });
 
-test("pretty lines are for people, with the stack of an error below", () => {
+test("pretty log lines are human-readable, with an error's stack below them", () => {
   const { lines, logger } = linesOf("pretty");
   logger.warn({ requests: 3, error: new Error("disk") }, "stopping");
   expect(lines[0]).toMatch(/^\d\d:\d\d:\d\d\.\d{3} warn {2}stopping requests=3\n {2}Error: disk\n/);

@@ -49,7 +49,7 @@ test("reads in several steps all finish, and exceed the limit by one of them at 
   expect(budget.heldBytes).toBe(0);
 });
 
-test("one owner leaves half to the others, and small reads pass a full budget", () => {
+test("one owner may use half of the budget, and small reads are admitted when it is full", () => {
   const { hold } = setUp(8 * MIB);
   hold("greedy", 4 * MIB);
   expect(hold("greedy").take(MIB)).toBe(false);
@@ -58,7 +58,7 @@ test("one owner leaves half to the others, and small reads pass a full budget", 
   expect(hold("greedy").take(1024)).toBe(true);
 });
 
-test("an owner that holds nothing passes a full budget with one call, but no equal that waits", () => {
+test("an owner without memory gets one call past a full budget, unless a similar owner is waiting", () => {
   const { hold } = setUp(32 * MIB);
   for (const owner of ["a", "b"]) hold(owner, 16 * MIB);
   void hold("a").reserve(MIB, SOON);
@@ -76,7 +76,7 @@ test("the owner that holds least is served first", () => {
   expect(waiting.map(({ bytes }) => bytes)).toEqual([0, MIB]);
 });
 
-test("a call that waits in vain is refused as not applied", async () => {
+test("a call that times out waiting for memory is refused as not applied", async () => {
   const { budget, hold, pass } = setUp(2 * MIB);
   const holder = hold("a", MIB);
   const turn = hold("a").reserve(MIB, SOON);

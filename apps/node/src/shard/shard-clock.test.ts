@@ -16,7 +16,7 @@ function timeAt(nowMs: number, isAgreed: boolean) {
   });
 }
 
-test("a shard's clock goes on from the log's latest time by what has passed, and never back", () => {
+test("a shard's clock advances from the log's latest time by the elapsed time, and never goes back", () => {
   const time = timeAt(1_000, true);
   const clock = new ShardClock(time, 5_000);
   expect(clock.nowMs()).toBe(5_000);
@@ -42,7 +42,7 @@ test("the time for which a replica was closed counts once nodes agree on it, and
   expect(clock.nowMs()).toBe(9_010);
 });
 
-test("a guess of the cluster's time does not count", () => {
+test("a shard's clock ignores an unconfirmed cluster time", () => {
   const time = Object.assign(timeAt(9_000_000, true), { isGuess: true });
   const clock = new ShardClock(time, 5_000);
   expect(clock.nowMs()).toBe(5_000);
@@ -50,7 +50,7 @@ test("a guess of the cluster's time does not count", () => {
   expect(clock.nowMs()).toBe(6_000);
 });
 
-test.each([true, false])("time that the machine lost counts once (heard first: %s)", (isHeard) => {
+test.each([true, false])("time that the machine's clock missed is counted once (learned from peers first: %s)", (isHeard) => {
   const time = Object.assign(timeAt(5_000, true), { driftMs: 0 });
   const clock = new ShardClock(time, 5_000);
   expect(clock.nowMs()).toBe(5_000);

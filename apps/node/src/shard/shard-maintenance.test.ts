@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ShardMaintainer } from "./shard-maintenance.js";
 
 test.each([0, 1])(
-  "idle shards look at the same moments, with timers %d ms early",
+  "idle shards run their checks at the same moments, with timers %d ms early",
   async (earlyMs) => {
     const clock = new ManualClock();
     const timersMs = clock.monotonicMs.bind(clock);

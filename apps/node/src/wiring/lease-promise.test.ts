@@ -2,7 +2,7 @@ import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { waitOutEarlierPromises } from "./open-data.js";
 
-test("a node that restarts with shorter leases, or none, waits out what it has promised", async () => {
+test("a node that restarts with shorter leases, or none, waits until its earlier leases have expired", async () => {
   const waits: number[] = [];
   const schedule = (delayMs: number, callback: () => void) => {
     waits.push(delayMs);

@@ -134,13 +134,13 @@ function alone(client: RawClient, method: string, request: unknown): Promise<str
   return statusOf(call(request));
 }
 
-test("founders with a root token close the cluster for nodes without one too", async () => {
+test("initial members with a root token enable access control on nodes without one too", async () => {
   const { map } = partsOf(cluster.node("n1")).cluster;
   await expect.poll(() => map.current.access?.mode).toBe("on");
 });
 
 test.each(Object.entries<readonly Case[]>(CASES))(
-  "%s lets in exactly those who may",
+  "%s admits exactly the authorized callers",
   async (method, cases) => {
     const wrong: string[] = [];
     for (const send of PIPELINED.has(method) ? [alone, pipelined] : [alone]) {

@@ -3,7 +3,7 @@ import { createStorage } from "unstorage";
 import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 
-test("what one storage changes another one is told", async () => {
+test("one storage is notified of another's changes", async () => {
   await using cluster = await TestCluster.start();
   const [writing, watching] = [cluster.client(), cluster.client()].map((client) =>
     createStorage({ driver: titanDriver({ client, base: "app" }) }),

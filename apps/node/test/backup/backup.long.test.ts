@@ -65,7 +65,7 @@ function interrupt(): never {
 const refused = (work: Promise<unknown>, code: string) =>
   expect(work).rejects.toMatchObject({ code });
 
-test("a chain brings back changes, deletions and keyspaces that were made anew", async () => {
+test("a backup chain restores changes, deletions and recreated keyspaces", async () => {
   const [source, target] = [await single(), await single({ shards: 3 })];
   await source.admin.createKeyspace("shop");
   await source.keyspace("shop").put("old", "1");
@@ -157,7 +157,7 @@ test("an interrupted restore continues from its checkpoint", async () => {
   expect(await contents(target)).toEqual(await contents(source));
 });
 
-test("quotas, users, roles and tokens come back", async () => {
+test("quotas, users, roles and tokens are restored", async () => {
   const [source, target] = [await single(), await single()];
   await source.putMany(["a", "b"].map((key) => ({ key, value: key })));
   await source.quotas.set("default", { maxKeys: 1 });
@@ -225,7 +225,7 @@ describe("with three nodes", () => {
       "interrupted",
     );
 
-  test("a backup keeps its moment through writes, a new leader and a torn file", async () => {
+  test("a backup stays at one point in time despite writes, a new leader and a torn file", async () => {
     await begin("torn");
     const interruptedMs = Date.now();
     const data = at("torn/data.titan");
@@ -256,7 +256,7 @@ describe("with three nodes", () => {
     await writer.compare(next, readBackup([at("crash"), at("next")]));
   });
 
-  test("the last node gives a stale backup, also after a restart, and no other", async () => {
+  test("the last surviving node allows only a stale backup, also after a restart", async () => {
     await cluster.caughtUp();
     for (const id of cluster.running) if (id !== "n3") await cluster.crash(id);
     await cluster.stop("n3");

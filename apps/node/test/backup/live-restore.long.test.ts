@@ -52,7 +52,7 @@ const KINDS = [
   ["quorum", { quorum: {} }],
 ] as const;
 
-test.each(KINDS)("%s: missing keys come back, and all others stay", async (kind, settings) => {
+test.each(KINDS)("%s: missing keys are restored, and all others are kept", async (kind, settings) => {
   const { run } = await damaged(`keep-${kind}`, settings);
   await expect(run({})).rejects.toThrow(/^[^-]*-\w+"[^-]*--only-missing.*--into.*--replace/);
   expect((await run({ existing: "keep" })).changes).toEqual({ ...NONE, created: 1, kept: 2 });
@@ -101,7 +101,7 @@ test.each(KINDS)("%s: a key that is written during the restore is kept", async (
   for (const key of kept) expect(await view.get(key)).toBe("new");
 });
 
-test.each(KINDS)("%s: a keyspace is restored beside itself", async (kind, settings) => {
+test.each(KINDS)("%s: a keyspace is restored under another name in the same cluster", async (kind, settings) => {
   const { run } = await damaged(`beside-${kind}`, settings);
   const into = `copy-${kind}`;
   await run({ into, dryRun: true });
@@ -113,7 +113,7 @@ test.each(KINDS)("%s: a keyspace is restored beside itself", async (kind, settin
   expect((await run({ into, resume: true })).changes).toEqual({ ...NONE, kept: 3 });
 });
 
-test("unclear choices are refused, and change nothing", async () => {
+test("ambiguous options are refused, and change nothing", async () => {
   const { run } = await damaged("unclear");
   const refusals: [RestoreOptions, string][] = [
     [{ existing: "replace", keyspaces: undefined }, "choose with --keyspace"],
@@ -416,7 +416,7 @@ test("every kind of restore names the grants that its keyspace lacks", async () 
   await client.access.setMode("off");
 });
 
-test("protected keys do not go into an open cluster unasked, and its users stay", async () => {
+test("protected keys are restored into an unprotected cluster only on request, and its users are kept", async () => {
   const { token } = await client.access
     .createUser("admin", { roles: ["admin"] })
     .then(() => client.access.createToken("admin"));

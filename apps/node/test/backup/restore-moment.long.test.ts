@@ -86,7 +86,7 @@ afterAll(async () => {
 
 const BEFORE = { "o/1": "base", "o/2": "delta", "u/1": "base" };
 
-test("a moment comes back with its keyspaces, and a resumed restore keeps that moment", async () => {
+test("a point in time is restored with its keyspaces, and a resumed restore keeps that point", async () => {
   const target = await start(3);
   const planned = await restore(target, feed, { at: before, dryRun: true });
   expect(planned).toMatchObject({ keys: 5, dryRun: true });

@@ -54,7 +54,7 @@ async function expectRefusal(work: Promise<unknown>, pattern: RegExp): Promise<v
   await expect(work).rejects.toMatchObject({ outcome: "not-applied" });
 }
 
-test("every node is closed while a restore is unfinished, and tokens survive a failover", async () => {
+test("every node enforces access control during a restore, and tokens survive a failover", async () => {
   const token = await protectedBackup();
   await using cluster = await TestCluster.start({ shards: 2, waitTimeoutMs: 120_000 });
   const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
@@ -78,7 +78,7 @@ test("every node is closed while a restore is unfinished, and tokens survive a f
   await admin.close();
 });
 
-test("a partial restore closes an unused cluster, and exposes keys only on request", async () => {
+test("a partial restore enables access control on an unused cluster, and exposes keys only on request", async () => {
   const token = await protectedBackup();
   const [unused, used] = [await start(), await start()];
   await restore(unused.as(token), at("b"), { prefix: "s" });

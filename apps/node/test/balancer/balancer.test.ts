@@ -73,7 +73,7 @@ function grown(): ToyCluster {
 }
 
 describe("Balancer", () => {
-  test("does one step at a time until all is even, then looks now and then", async () => {
+  test("performs one step at a time until the cluster is balanced, and then polls periodically", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);
     balancer.start();
@@ -97,7 +97,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("does not call things even that it has not looked at since they changed", async () => {
+  test("does not report balance after a change until it has polled again", async () => {
     const { port, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);
     balancer.start();
@@ -109,7 +109,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("looks again soon after a turn during which something changed", async () => {
+  test("polls again soon if something changed during a run", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(
       {
@@ -137,7 +137,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("calls a step that comes too early again and again a failure", async () => {
+  test("reports a failure when a step repeatedly comes too early", async () => {
     const { port, advance } = rig(grown());
     const balancer = new Balancer(
       {
@@ -156,7 +156,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("says why a step failed, and tries again from a fresh look", async () => {
+  test("reports why a step failed, and retries after a new poll", async () => {
     const { port, state, advance } = rig(grown());
     state.failNext = true;
     const balancer = new Balancer(port, OPTIONS);
@@ -207,7 +207,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("ends after the step under way", async () => {
+  test("stops after the step in progress", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);
     balancer.start();
@@ -281,7 +281,7 @@ describe("a move that cannot finish", () => {
     ["node node4 has not opened its new replica", neverOpens, 20_000],
     ["refused", stepFails, 20_000],
     ["damaged", copyFails, 20_000],
-  ])("lets the others pass, stays visible, and ends with its cause: %s", async (why, fault, ms) => {
+  ])("does not block other moves, is reported, and finishes once its cause is gone: %s", async (why, fault, ms) => {
     const cluster = replacing(4);
     const { port, advance } = rig(cluster);
     let isBroken = true;
@@ -301,7 +301,7 @@ describe("a move that cannot finish", () => {
     await balancer.stop();
   });
 
-  test("does not make the balancer start every move to a node that takes none", async () => {
+  test("does not cause unlimited further moves to the same failing node", async () => {
     const cluster = replacing(8);
     const { port, advance } = rig(cluster);
     copyFails(cluster, port, () => true);

@@ -105,7 +105,7 @@ describe("placement by load", () => {
     expect(hour()).toBeLessThanOrEqual(4);
   });
 
-  test("undoes a spread that loses, and tries less and less often", () => {
+  test("reverts a spread of leaders that lowers capacity, and backs off", () => {
     const cluster = new LoadedCluster(undefined, 2);
     cluster.overhead = 1;
     expect(cluster.run(3_600, 2)).toEqual([2, 0, 0]);

@@ -51,7 +51,7 @@ function loads(cluster: ToyCluster): Map<number, number> {
 }
 
 describe("planNext", () => {
-  test("evens replicas and leaders when nodes join", () => {
+  test("balances replicas and leaders when nodes join", () => {
     const cluster = new ToyCluster(
       [1, 2, 3].map((number) => toyNode(number)),
       16,
@@ -73,7 +73,7 @@ describe("planNext", () => {
     }
   });
 
-  test("empties a node that is to leave, and lets it go then", () => {
+  test("drains a leaving node, and then removes it", () => {
     const cluster = new ToyCluster(
       [1, 2, 3, 4].map((number) => toyNode(number)),
       8,
@@ -88,7 +88,7 @@ describe("planNext", () => {
     expect(cluster.shards.every(({ voters }) => voters.length === 3)).toBe(true);
   });
 
-  test("replaces a node that is gone for too long, no earlier", () => {
+  test("replaces an unreachable node only after the timeout", () => {
     const cluster = new ToyCluster(
       [1, 2, 3, 4].map((number) => toyNode(number)),
       8,
@@ -104,7 +104,7 @@ describe("planNext", () => {
     expect(cluster.shards.flatMap(({ voters }) => voters)).not.toContain(2);
   });
 
-  test("keeps a node that is gone when nobody can take its replicas", () => {
+  test("keeps an unreachable node if no other can take its replicas", () => {
     const cluster = new ToyCluster(
       [1, 2, 3].map((number) => toyNode(number)),
       4,
@@ -118,7 +118,7 @@ describe("planNext", () => {
     expect(cluster.shards.every(({ voters }) => voters.includes(3))).toBe(true);
   });
 
-  test("has a leader hand over before it is removed, as long as another voter can lead", () => {
+  test("transfers leadership before removing a leader, if another voter can lead", () => {
     const cluster = new ToyCluster(
       [1, 2, 3, 4].map((number) => toyNode(number)),
       1,
@@ -136,7 +136,7 @@ describe("planNext", () => {
     expect(removal).toBeGreaterThan(handOver);
   });
 
-  test("waits for a hand-over under way instead of asking again, and removes a leader that has no heir", () => {
+  test("waits for a leadership transfer in progress, and removes a leader that has no successor", () => {
     const cluster = new ToyCluster(
       [1, 2, 3, 4].map((number) => toyNode(number)),
       1,
@@ -160,7 +160,7 @@ describe("planNext", () => {
     });
   });
 
-  test("gives a move up when its node goes away before it votes", () => {
+  test("cancels a move if its target fails before becoming a voter", () => {
     const cluster = new ToyCluster(
       [1, 2, 3].map((number) => toyNode(number)),
       1,
@@ -184,7 +184,7 @@ describe("planNext", () => {
     expect(planNext(cluster.facts(), OPTIONS)).toMatchObject({ step: { type: "finish-move" } });
   });
 
-  test("gives up a move that only takes a replica away when too few of the others answer", () => {
+  test("cancels a replica's removal if too few of the others respond", () => {
     const cluster = new ToyCluster(
       [1, 2, 3].map((number) => toyNode(number)),
       2,
@@ -205,7 +205,7 @@ describe("planNext", () => {
     expect(members).toEqual([new Set([1, 2, 4]), new Set([1, 2, 4])]);
   });
 
-  test("does not begin to take a replica away while too few of the others answer, and says so", () => {
+  test("does not start a replica's removal while too few of the others respond, and reports why", () => {
     const cluster = new ToyCluster(
       [1, 2, 3].map((number) => toyNode(number)),
       1,
@@ -239,7 +239,7 @@ describe("planNext", () => {
     expect(planNext(cluster.facts(), OPTIONS).type).toBe("wait");
   });
 
-  test("comes to rest and never breaks a majority, whatever joins, leaves, dies and comes back", () => {
+  test("converges and never loses a majority under random joins, departures, crashes and restarts", () => {
     const event = fc.record({
       kind: fc.constantFrom("join", "leave", "die", "return", "part"),
       pick: fc.nat(1000),
@@ -289,7 +289,7 @@ function happen(
   } else if (kind === "return") cluster.down.clear();
 }
 
-test("new features are let in once all nodes answer and know them, unless the balancer is paused", () => {
+test("the feature level rises once all nodes respond and support it, unless the balancer is paused", () => {
   const cluster = new ToyCluster([toyNode(1), toyNode(2)], 2, 2);
   cluster.commonLevel = undefined;
   settle(cluster);

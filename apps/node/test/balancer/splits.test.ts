@@ -73,7 +73,7 @@ describe("the balancer", () => {
     [6, 1, 16],
     [5, 3, 7],
     [7, 5, 23],
-  ])("on %i nodes, grows from %i to %i shards and comes to rest", (nodes, from, to) => {
+  ])("on %i nodes, grows from %i to %i shards and converges", (nodes, from, to) => {
     const cluster = new SplittingCluster(nodes, from);
     cluster.grow(to);
     expect(cluster.settle()).toEqual({ type: "even" });

@@ -21,7 +21,7 @@ test("a small cluster moves one shard at a time", () => {
   expect(nextSteps(grown(4, 3))).toHaveLength(1);
 });
 
-test("a large one fills all new nodes at once, and no node takes part in two copies", () => {
+test("a large cluster fills all new nodes at once, and no node takes part in two copies", () => {
   const cluster = grown(30, 3);
   const moves = nextMoves(cluster);
   expect(new Set(moves.map(({ add }) => add))).toEqual(new Set([31, 32, 33]));
@@ -44,7 +44,7 @@ test("the moves of a wave advance together, and no other begins meanwhile", () =
   expect(nextSteps(cluster)).toEqual(learners);
 });
 
-test("a wave that empties a node has no moves that only even the load", () => {
+test("a wave that drains a node has no moves that only balance the load", () => {
   const cluster = grown(30, 3);
   cluster.apply({ type: "set-node-state", node: 1, state: "draining" });
   expect(new Set(nextMoves(cluster).map(({ remove }) => remove))).toEqual(new Set([1]));

@@ -52,7 +52,7 @@ test("nodes that all moved to new addresses find each other by --peers", () =>
     }
   }));
 
-test("nodes that all moved find each other by --join, though the first one names nobody", () =>
+test("nodes that all moved find each other by --join, although the first has no seeds", () =>
   withNodes(async (nodes) => {
     const before = await nodes.startAll(await nodes.peers(IDS), { shards: 1 });
     await Promise.all(before.map((node) => node.close()));
@@ -78,7 +78,7 @@ test("nodes that all moved find each other by --join, though the first one names
     }
   }));
 
-test("a node that is told to join another cluster than that of its data says so, and stays", () =>
+test("a node whose --join names another cluster logs that, and stays in its own", () =>
   withNodes(async (nodes) => {
     const other = await nodes.start({ nodeId: "bob", shards: 1 });
     const clusterId = await clusterIdOf(other);
@@ -92,7 +92,7 @@ test("a node that is told to join another cluster than that of its data says so,
     expect(await clusterIdOf(ada)).not.toBe(clusterId);
   }));
 
-test("--peers that names nodes which the cluster does not know says so", () =>
+test("unknown nodes in --peers are reported", () =>
   withNodes(async (nodes) => {
     const [ada, bob] = await nodes.peers(["ada", "bob"]);
     if (ada === undefined || bob === undefined) throw new Error("two peers");
@@ -102,7 +102,7 @@ test("--peers that names nodes which the cluster does not know says so", () =>
     expect(reported.join("\n")).toMatch(/error --peers lists nodes .*"unknown":\["bob"\]/);
   }));
 
-test("a node is not admitted until it is reached at its address for other nodes", () =>
+test("a node is not admitted until its Raft address is reachable", () =>
   withNodes(async (nodes) => {
     const ada = await nodes.start({ nodeId: "ada", shards: 1 });
     const [nobody] = await nodes.peers(["nobody"]);
@@ -118,7 +118,7 @@ test("a node is not admitted until it is reached at its address for other nodes"
     await nodes.start(bob);
   }));
 
-test("no cluster is founded with a node that is not reached at its address for other nodes", () =>
+test("a cluster is not bootstrapped while a node's Raft address is unreachable", () =>
   withNodes(async (nodes) => {
     const stop = new AbortController();
     const both = {

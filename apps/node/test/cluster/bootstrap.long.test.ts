@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { withNodes } from "./support/nodes.js";
 
-test("a node alone founds a cluster, leads every shard, and is the same node after a restart", () =>
+test("a single node bootstraps a cluster, leads every shard, and keeps its identity after a restart", () =>
   withNodes(async (nodes) => {
     const first = await nodes.start({ bootstrap: true, shards: 4 });
     const { cluster } = await first.status();
@@ -13,7 +13,7 @@ test("a node alone founds a cluster, leads every shard, and is the same node aft
     expect(again.nodeId).toBe(first.nodeId);
   }));
 
-test("three nodes that know each other found one cluster, and serve again after a restart of all", () =>
+test("three peers bootstrap one cluster, and serve again after all have restarted", () =>
   withNodes(async (nodes) => {
     const peers = await nodes.peers(["ada", "bob", "cleo"]);
     const started = await nodes.startAll(peers, { shards: 8 });
@@ -36,7 +36,7 @@ test("three nodes that know each other found one cluster, and serve again after 
     }
   }));
 
-test("a fourth node joins, and knows the map and its group", () =>
+test("a fourth node joins, receives the map and enters the meta group", () =>
   withNodes(async (nodes) => {
     const peers = await nodes.peers(["ada", "bob", "cleo"]);
     const [ada] = await nodes.startAll(peers, { shards: 4 });

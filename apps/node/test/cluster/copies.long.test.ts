@@ -45,7 +45,7 @@ function listen() {
   return { logger: { ...silentLogger, info }, hears };
 }
 
-test("a copy is refused while its original runs, and for good once that has restarted", () =>
+test("a copied directory is refused while its original runs, and permanently once that has restarted", () =>
   withNodes(async (nodes) => {
     const { ada, bob, peers, original, copy, claimed } = await withCopy(nodes);
     const cleo = await nodes.start(original);

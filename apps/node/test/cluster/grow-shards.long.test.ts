@@ -4,7 +4,7 @@ import { TestCluster } from "../../src/testing/test-cluster.js";
 const WAIT_MS = 180_000;
 const KEYS = Array.from({ length: 40 }, (_, at) => `key ${at}`);
 
-test("a cluster grows on request, once that is possible, and restarts with its founding count", {
+test("a cluster adds shards on request when it can, and restarts with its original --shards", {
   timeout: 300_000,
 }, async () => {
   await using cluster = await TestCluster.start({ shards: 2, waitTimeoutMs: WAIT_MS });

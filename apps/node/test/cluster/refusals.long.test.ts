@@ -17,7 +17,7 @@ async function refusalOf(start: Promise<unknown>): Promise<{ code: string; messa
   throw new Error("it started");
 }
 
-test("a founder that has lost its disk is told how to come back, and is not let in as it was", () =>
+test("an initial member that has lost its disk is refused, with instructions for rejoining", () =>
   withNodes(async (nodes) => {
     const peers = await nodes.peers(["ada", "bob", "cleo"]);
     const [ada, bob] = await nodes.startAll(peers, { shards: 2 });
@@ -33,7 +33,7 @@ test("a founder that has lost its disk is told how to come back, and is not let 
     expect(joining.message).toContain("with another --node-id");
   }));
 
-test("a node whose log alone is gone is refused, with the procedure", () =>
+test("a node whose log is missing is refused, with recovery instructions", () =>
   withNodes(async (nodes) => {
     const node = await nodes.start({ shards: 1 });
     await node.close();
@@ -43,7 +43,7 @@ test("a node whose log alone is gone is refused, with the procedure", () =>
     expect(message).toContain("titan leave");
   }));
 
-test("a node whose identity alone is gone is refused", () =>
+test("a node whose identity file is missing is refused", () =>
   withNodes(async (nodes) => {
     const node = await nodes.start({ shards: 1 });
     await node.close();
@@ -52,13 +52,13 @@ test("a node whose identity alone is gone is refused", () =>
     expect(code).toBe("NODE_DATA_DAMAGED");
   }));
 
-test("data of the server that had one node is refused, and not touched", () =>
+test("data of the old single-node server is refused and left unchanged", () =>
   withNodes(async (nodes) => {
     await mkdir(join(nodes.dataDir("alone"), "store"), { recursive: true });
     expect((await refusalOf(nodes.start({}))).code).toBe("NODE_DATA_OLDER");
   }));
 
-test("two that were each founded alone do not become one by being told of each other", () =>
+test("two separately bootstrapped nodes do not merge when given each other's address", () =>
   withNodes(async (nodes) => {
     const peers = await nodes.peers(["ada", "bob"]);
     const [first, second] = peers;
@@ -96,7 +96,7 @@ test("two that were each founded alone do not become one by being told of each o
     }
   }));
 
-test("a directory of one cluster stays with it, whatever the command line says", () =>
+test("a data directory stays in its cluster, regardless of the command line", () =>
   withNodes(async (nodes) => {
     const other = await nodes.start({ nodeId: "other", shards: 1 });
     const ada = await nodes.start({ nodeId: "ada", shards: 1 });
@@ -111,7 +111,7 @@ test("a directory of one cluster stays with it, whatever the command line says",
     expect(code).toBe("NODE_DATA_IN_USE");
   }));
 
-test("peers with different lists wait for each other, and a start that waits can be ended", () =>
+test("peers with different lists wait for each other, and the wait can be aborted", () =>
   withNodes(async (nodes) => {
     const peers = await nodes.peers(["ada", "bob"]);
     const strangers = await nodes.peers(["nobody"]);
@@ -135,7 +135,7 @@ test("peers with different lists wait for each other, and a start that waits can
     expect((await ada?.status())?.cluster?.nodes).toHaveLength(2);
   }));
 
-test("a node that describes itself badly is not taken in, and is told which field is wrong", () =>
+test("an invalid join request is refused, and the error names the field", () =>
   withNodes(async (nodes) => {
     const ada = await nodes.start({ nodeId: "ada", shards: 1 });
     const client = connect(ada.address);
@@ -162,7 +162,7 @@ test("a node that describes itself badly is not taken in, and is told which fiel
     }
   }));
 
-test("a node that says that it is where another one answers, or nobody, is not taken in", () =>
+test("a node is not admitted if its advertised address is unreachable or belongs to another node", () =>
   withNodes(async (nodes) => {
     const ada = await nodes.start({ nodeId: "ada", shards: 1 });
     const client = connect(ada.address);

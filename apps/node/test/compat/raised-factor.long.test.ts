@@ -9,7 +9,7 @@ import {
   withRetries,
 } from "./rig.js";
 
-test("flags for R and W that a raised factor has outgrown give way to majorities", async () => {
+test("R and W flags that are too low for a raised replication factor fall back to majorities", async () => {
   const addresses = (await consecutiveAddresses()).slice(0, 2);
   const peers = addresses.map((address, at) => `n${at}=${address}`).join(",");
   const nodes = addresses.map((address, at) => {

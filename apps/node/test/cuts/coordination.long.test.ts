@@ -44,7 +44,7 @@ test("a marked shard blocks all commands, in order, until the last shard is mark
   expect(await cluster.contents(await cluster.take(), 0)).toEqual({ a: "2", t: "1" });
 });
 
-test("a freeze ends by itself, and its cut is replaced, since it would have only the later write", async () => {
+test("a write freeze times out, and its cut is retaken because it could be inconsistent", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { reached, resume } = cluster.pauseAt("markShard 1");

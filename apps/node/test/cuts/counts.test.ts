@@ -128,7 +128,7 @@ async function withTagOnShard1() {
   return { cluster, tag, take };
 }
 
-test("the cut for a tag involves no other shard, and serves again until a write", async () => {
+test("a hash tag's cut involves no other shard, and is reused until a write", async () => {
   const { cluster, tag, take } = await withTagOnShard1();
   await cluster.run(1, prepare([put("elsewhere", "1")], { home: 0 }));
   const first = await take();

@@ -23,7 +23,7 @@ async function shareOf(cluster: CutWorld, cuts: number): Promise<number> {
   return frozenMs / (clock.monotonicMs() - startedMs);
 }
 
-test("an unchanged cluster serves its last cut again at once, and logs nothing", async () => {
+test("an unchanged cluster reuses its last cut at once, without a log entry", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   await cluster.run(1, put("a", "1"));
@@ -52,7 +52,7 @@ test.each<[string, (cluster: CutWorld) => Promise<unknown>]>([
       await cluster.run(1, { type: "mark", forBackup: false });
     },
   ],
-])("a cut does not serve again after %s", async (_, change) => {
+])("a cut is not reused after %s", async (_, change) => {
   const cluster = await CutWorld.start();
   await cluster.run(1, put("a", "1", 300));
   const first = await cluster.take();
@@ -60,7 +60,7 @@ test.each<[string, (cluster: CutWorld) => Promise<unknown>]>([
   expect((await cluster.take()).id).not.toBe(first.id);
 });
 
-test("a cut does not serve again after a second, or for a backup", async () => {
+test("a cut is not reused after a second, or for a backup", async () => {
   const cluster = await CutWorld.start();
   await cluster.take();
   await cluster.world.run(1_000);
@@ -91,7 +91,7 @@ test("a caller that never pauses delays a writer for a tenth of the time, after 
   await cluster.world.settled(writing);
 });
 
-test("at feature level 7 no cut serves again, and a whole freeze counts as a delay", async () => {
+test("at feature level 7 no cut is reused, and a whole freeze counts as a delay", async () => {
   const cluster = await CutWorld.start();
   cluster.map = { ...cluster.map, featureLevel: 7 };
   expect((await cluster.take()).id).not.toBe((await cluster.take()).id);

@@ -119,7 +119,7 @@ test("a decision that was blocked is not in the cut, although the release comes 
   expect([verdicts, (await deciding).status]).toEqual([[undefined], "committed"]);
 });
 
-test("a part whose verdict is forgotten gives no cut", async () => {
+test("a cut fails if the decision for a prepared transaction is no longer known", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
   assert(prepared.status === "voted");
@@ -128,7 +128,7 @@ test("a part whose verdict is forgotten gives no cut", async () => {
   await expect(cluster.take(1, { timeoutMs: 90 })).rejects.toThrow("no longer has the decision");
 });
 
-test("expiry is judged at the cut, but waits for an undecided part that has read the key", async () => {
+test("expiry is evaluated at the cut, but waits for an undecided transaction that has read the key", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   await cluster.run(0, put("gone", "1", 20));
   await cluster.run(0, put("guard", "1", 20));

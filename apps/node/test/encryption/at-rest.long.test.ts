@@ -91,7 +91,7 @@ test("encryption that is interrupted at any step goes on at the next start", LON
   }),
 );
 
-test("checkpoints leave nothing in the clear, and take a new key", LONG_TIMEOUT, () =>
+test("checkpoints contain no plaintext, and support key rotation", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const directory = nodes.dataDir("n1");
     const options = await withKeys(nodes, OLD);

@@ -134,7 +134,7 @@ test("every kind of write is restored, across a split, a crash and a pause of th
   }
 });
 
-test("a rollback is a gap even if the term and the revisions come again, and a restart is none", async () => {
+test("a rollback causes a gap in the backup even if terms and revisions repeat, but a restart does not", async () => {
   const options = { nodes: 1, shards: 1, storage: "temporary", waitTimeoutMs: 120_000 } as const;
   await using cluster = await TestCluster.start(options);
   await using client = connect(cluster);

@@ -107,7 +107,7 @@ test("a start before the mount warns, and leaves the real backup alone", () =>
     expect(namesIn(host.feed)).toEqual(names);
   }));
 
-test.runIf(process.geteuid?.() === 0)("what root adds to a backup keeps its owner", () =>
+test.runIf(process.geteuid?.() === 0)("files that root adds to a backup get the backup's owner", () =>
   withHost(async (host) => {
     await (await host.follow()).stop();
     for (const name of namesIn(host.feed)) chownSync(join(host.feed, name), NOBODY, NOBODY);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { SEED, SwimNetwork } from "./swim-network.js";
 
 describe(`scale, TITAN_SEED=${SEED}`, () => {
-  test("probe traffic per node with 100 members is that with 10", () => {
+  test("probe traffic per node is the same with 100 members as with 10", () => {
     const trafficOf = (size: number) => {
       const network = new SwimNetwork(size);
       network.run(30);
@@ -83,7 +83,7 @@ describe(`a faulty node condemns nobody, TITAN_SEED=${SEED}`, () => {
     expect(hasDead).toBe(delayMs === Infinity);
   });
 
-  test("nor does the loss of one message in ten", () => {
+  test("losing one message in ten gets no member declared dead", () => {
     const network = new SwimNetwork(10);
     network.isLost = () => network.random.isChance(10);
     network.run(200);

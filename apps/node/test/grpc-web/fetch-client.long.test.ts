@@ -108,7 +108,7 @@ test.each([1, 3])("a write that is resent among %i nodes runs once", async (node
   expect(await client.get(`resent-${nodes}/later`)).toBe("v");
 });
 
-test("a copy that is not recognized adds no sibling, and its refusal is unknown", async () => {
+test("an unrecognized resend adds no sibling, and fails with an unknown outcome", async () => {
   await using client = resending(undefined, false);
   const create = () => client.admin.createKeyspace("copied", { quorum: true });
   await expect(create()).rejects.toMatchObject({ reason: "KEYSPACE_EXISTS", outcome: "unknown" });

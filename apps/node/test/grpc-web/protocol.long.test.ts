@@ -108,7 +108,7 @@ test.each([
   expect(message).toMatch(cause);
 });
 
-test("other protocols on these paths are told what to send", async () => {
+test("requests in other protocols get an error that says what to send", async () => {
   const headers = { "content-type": "application/json" };
   const connect = await fetch(`${url}${GET}`, { method: "POST", headers, body: "{}" });
   expect([connect.status, await connect.text()]).toEqual([415, expect.stringMatching(/grpcweb/)]);
@@ -127,7 +127,7 @@ test("a request beyond the node's limit is not applied", async () => {
   });
 });
 
-test("arbitrary bytes get a status that is no defect, and the node goes on", async () => {
+test("arbitrary bytes cause no internal error, and the node keeps serving", async () => {
   // An administrative write that happens to be valid could close the node to this test.
   const paths = Object.values(SERVICES).flatMap(({ fullName, methods }) =>
     Object.entries<{ name: string }>(methods)

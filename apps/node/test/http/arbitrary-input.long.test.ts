@@ -94,7 +94,7 @@ const body = fc.oneof(
   fc.record({ if: fc.array(condition, { maxLength: 1 }), then: steps }),
 );
 
-test.each(ROUTES)("$method $path answers arbitrary parameters without a defect", async (route) => {
+test.each(ROUTES)("$method $path answers arbitrary parameters without an internal error", async (route) => {
   const some = (names: string[], value: fc.Arbitrary<string>) =>
     fc.dictionary(fc.constantFrom("other", ...names), value, { maxKeys: 3 });
   const inUrl = fc.oneof(

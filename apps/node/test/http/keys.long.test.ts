@@ -89,7 +89,7 @@ describe("one key", () => {
     expect(await api.send(`GET ${path}`)).toMatchObject({ status: 200, text: "" });
   });
 
-  test("never runs as a page", async () => {
+  test("is never rendered as a web page", async () => {
     await api.send("PUT /v1/kv/page.html", "<script></script>", { "content-type": "text/html" });
     const { headers } = await api.send("GET /v1/kv/page.html", undefined, { accept: "text/html" });
     expect(headers).toMatchObject({
@@ -440,7 +440,7 @@ test("a quorum keyspace has siblings and contexts instead of ETags", async () =>
 });
 
 describe("a connection", () => {
-  test("is asked for a body only if that is wanted", async () => {
+  test("gets 100 Continue only if its body will be read", async () => {
     const expecting = (length: number) =>
       head("PUT /v1/kv/continue", "expect: 100-continue", `content-length: ${length}`);
     using refused = new RawConnection(node.apiAddress, expecting(2 * MiB));
@@ -467,7 +467,7 @@ describe("a connection", () => {
     expect(await client.get("cut")).toBeUndefined();
   });
 
-  test("is not told that a write has failed because of what follows it", async () => {
+  test("gets no error for a write because of the data that follows it", async () => {
     const put = `${head("PUT /v1/kv/followed", "content-length: 1")}v\0\0\0`;
     using connection = new RawConnection(node.apiAddress, put);
     expect((await connection.closed()).match(/HTTP\/1.1 \d+/g)).toEqual(["HTTP/1.1 200"]);

@@ -3,7 +3,7 @@ import { compareDigests } from "../../src/cluster/integrity/auditor.js";
 
 const digests = (...all: readonly (readonly [number, string])[]) => new Map(all);
 
-test("replicas that agree are the same, however many answered", () => {
+test("equal digests count as agreement, however few replicas responded", () => {
   expect(compareDigests(digests([1, "a"], [2, "a"], [3, "a"]), 3)).toEqual({
     type: "same",
     compared: 3,
@@ -12,14 +12,14 @@ test("replicas that agree are the same, however many answered", () => {
   expect(compareDigests(digests(), 3)).toEqual({ type: "same", compared: 0 });
 });
 
-test("a majority of all replicas tells which are wrong", () => {
+test("a majority of all replicas determines which ones are divergent", () => {
   const verdict = compareDigests(digests([1, "b"], [2, "a"], [3, "a"]), 3);
   expect(verdict).toEqual({ type: "divergent", nodes: [1] });
   const five = digests([1, "b"], [2, "a"], [3, "a"], [4, "c"], [5, "a"]);
   expect(compareDigests(five, 5)).toEqual({ type: "divergent", nodes: [1, 4] });
 });
 
-test("half of them, or a majority of those that answered alone, decide nothing", () => {
+test("half of the replicas, or a majority of only the responding ones, decide nothing", () => {
   expect(compareDigests(digests([1, "b"], [2, "a"]), 2).type).toBe("undecided");
   expect(compareDigests(digests([1, "b"], [2, "a"], [3, "a"]), 5).type).toBe("undecided");
   expect(compareDigests(digests([1, "a"], [2, "b"], [3, "c"]), 3)).toEqual({

@@ -61,7 +61,7 @@ async function setUp(size: number, quota: { maxKeys?: number; maxRate?: number }
   return { nodes, keys, down, second };
 }
 
-test.each([12, 20])("each of %i nodes asks eight peers a second, and all in turn", async (size) => {
+test.each([12, 20])("each of %i nodes polls eight peers per second, in rotation", async (size) => {
   const { nodes, keys, second } = await setUp(size, { maxKeys: 1_000 });
   expect(nodes.every((node) => node.list()[0]?.isCounted)).toBe(true);
   keys.fill(1);

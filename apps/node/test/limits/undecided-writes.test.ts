@@ -43,7 +43,7 @@ async function setUp() {
   return { world, leader, id: leader.leader ?? 0, write };
 }
 
-test("a write that has timed out keeps its room until it is applied", async () => {
+test("a write that has timed out keeps its quota reservation until it is applied", async () => {
   const { world, leader, id, write } = await setUp();
   world.isolate(id);
   expect(await world.settled(write(leader, "a", 10))).toBe("TIMED_OUT unknown");
@@ -54,7 +54,7 @@ test("a write that has timed out keeps its room until it is applied", async () =
   expect(await world.get(leader, "a")).toBe("v");
 });
 
-test("the room is free again once another leader has replaced the write", async () => {
+test("a reservation is released once another leader has replaced the write", async () => {
   const { world, leader, id, write } = await setUp();
   world.isolate(id);
   expect(await world.settled(write(leader, "a", 10))).toBe("TIMED_OUT unknown");

@@ -43,7 +43,7 @@ test.each([
   expect(await send(line)).toMatch(answer);
 });
 
-test("silent connections and half requests keep nobody out, and are closed", async () => {
+test("idle connections and incomplete requests block no other client, and are closed", async () => {
   const closed: Promise<unknown>[] = [];
   for (let count = 0; count < MAX_CONNECTIONS + 20; count += 1) {
     const socket = dial().resume();
@@ -57,6 +57,6 @@ test("silent connections and half requests keep nobody out, and are closed", asy
   await Promise.all(closed);
 });
 
-test("a port that is taken names the flag", async () => {
+test("the error for a port in use names the flag", async () => {
   await expect(openHttpPort(port.address, deps)).rejects.toThrow("another --http-addr");
 });

@@ -74,7 +74,7 @@ function text(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 
-test("calls go both ways, and their answers find them in whatever order they come", async () => {
+test("calls work in both directions, and responses may arrive in any order", async () => {
   const { first, second } = await startNodes(2);
   const waiting: (() => void)[] = [];
   second.peers.serve(SCAN, async (body) => {
@@ -113,7 +113,7 @@ test("a silent peer counts as unreachable, can still be called, and recovers by 
   expect(first.peers.isReachable(2)).toBe(true);
 });
 
-test("a node calls itself without a way", async () => {
+test("a node calls itself without a connection", async () => {
   const { first } = await startNodes(2);
   expect(text(await first.peers.call(1, READ, Buffer.from("x"), LIMITS))).toBe("1<1:x");
 });
@@ -128,7 +128,7 @@ test("frames and other streams go through to the host", async () => {
   expect(second.streams).toEqual(["headbody"]);
 });
 
-test("bodies larger than a piece of the stream arrive whole", async () => {
+test("bodies larger than one stream chunk arrive intact", async () => {
   const { first } = await startNodes(2);
   const bodies = Array.from({ length: 5 }, (_, at) => Buffer.alloc(700_000, at + 1));
   const answers = await Promise.all(bodies.map((body) => first.peers.call(2, READ, body, LIMITS)));
@@ -137,7 +137,7 @@ test("bodies larger than a piece of the stream arrive whole", async () => {
   }
 });
 
-test("a known error comes out with code, outcome, words and metadata; a defect only with its code", async () => {
+test("a known error keeps its code, outcome, message and metadata, and an internal one only its code", async () => {
   const { first, second } = await startNodes(2);
   const errors: unknown[] = [
     new KvError({
@@ -176,7 +176,7 @@ test("a method that the peer does not serve is refused", async () => {
   });
 });
 
-test("a call whose time is over fails, and the peer is told that nobody waits", async () => {
+test("a call that times out fails, and is cancelled on the peer", async () => {
   const { first, second, clock } = await startNodes(2);
   const seen: AbortSignal[] = [];
   second.peers.serve(SCAN, (_body, { signal, timeoutMs }) => {
@@ -191,7 +191,7 @@ test("a call whose time is over fails, and the peer is told that nobody waits", 
   await vi.waitFor(() => expect(seen[0]?.aborted).toBe(true), 120_000);
 });
 
-test("a call that is taken back fails with the reason of its signal", async () => {
+test("an aborted call fails with its signal's reason", async () => {
   const { first, second } = await startNodes(2);
   const seen: AbortSignal[] = [];
   second.peers.serve(SCAN, (_body, { signal }) => {
@@ -216,7 +216,7 @@ test("a call to a node that cannot be reached is certainly not applied", async (
   });
 });
 
-test("a peer lost under a call leaves its outcome open; back again, it is called again", async () => {
+test("losing a peer during a call gives an unknown outcome, and calls work again after it returns", async () => {
   const { first, second, start } = await startNodes(2);
   second.peers.serve(SCAN, () => new Promise(() => undefined));
   const call = first.peers.call(2, SCAN, Buffer.of(), LIMITS);
@@ -233,7 +233,7 @@ test("a peer lost under a call leaves its outcome open; back again, it is called
   expect(text(await first.peers.call(2, READ, Buffer.of(), LIMITS))).toBe("2<1:");
 });
 
-test("a node that stops answers what it was asked, and is asked no more", async () => {
+test("a stopping node finishes the calls in progress, and receives no new ones", async () => {
   const { first, second, start } = await startNodes(2);
   const waiting: (() => void)[] = [];
   second.peers.serve(SCAN, async (body) => {
@@ -259,7 +259,7 @@ test("a node that stops answers what it was asked, and is asked no more", async 
   expect(text(await first.peers.call(2, READ, Buffer.from("x"), LIMITS))).toBe("2<1:x");
 });
 
-test("a node that stops does not wait for ever for what it was asked, nor for peers that are lost", async () => {
+test("a stopping node does not wait forever for calls in progress or lost peers", async () => {
   const { first, second, clock } = await startNodes(2);
   second.peers.serve(SCAN, () => new Promise(() => undefined));
   const called = first.peers.call(2, SCAN, Buffer.of(), LIMITS);
@@ -273,7 +273,7 @@ test("a node that stops does not wait for ever for what it was asked, nor for pe
   expect(await first.peers.drain(1_000)).toBe(true);
 });
 
-test("a way that was cut opens again after a pause, within which calls are refused at once", async () => {
+test("a broken connection reopens after a delay, during which calls fail at once", async () => {
   const { first, clock } = await startNodes(2);
   const call = () => first.peers.call(2, READ, Buffer.from("x"), LIMITS);
   await call();
@@ -287,7 +287,7 @@ test("a way that was cut opens again after a pause, within which calls are refus
   expect(text(await call())).toBe("2<1:x");
 });
 
-test("answers that cannot be sent back fail the call with an open outcome", async () => {
+test("a call whose response cannot be sent fails with an unknown outcome", async () => {
   const { first, second } = await startNodes(2);
   await first.peers.call(2, READ, Buffer.of(), LIMITS);
   let answer = (): void => undefined;
@@ -308,7 +308,7 @@ test("answers that cannot be sent back fail the call with an open outcome", asyn
   await lost;
 });
 
-test("too many calls to a peer are refused here, too many of a peer there; the others are served", async () => {
+test("both the caller and the peer refuse calls beyond their limit, and the rest are served", async () => {
   const { first, second } = await startNodes(2, { calls: 3, incomingCalls: 2 });
   const waiting: (() => void)[] = [];
   second.peers.serve(SCAN, async (body) => {
@@ -337,7 +337,7 @@ test("too many calls to a peer are refused here, too many of a peer there; the o
   });
 });
 
-test("more bytes than may wait are refused, but one call alone may be as large as it is", async () => {
+test("queued bytes are bounded, but a single call may exceed the bound", async () => {
   const { first } = await startNodes(2, { queuedBytes: 1_000 });
   const call = (bytes: number) => first.peers.call(2, READ, Buffer.alloc(bytes), LIMITS);
   const [large, refused] = [call(5_000), call(10)];
@@ -345,7 +345,7 @@ test("more bytes than may wait are refused, but one call alone may be as large a
   expect((await large).length).toBe(5_004);
 });
 
-test("bytes that are no call end the stream, are counted, and harm no other", async () => {
+test("a malformed call ends only its own stream, and is counted", async () => {
   const { first, second } = await startNodes(2, { recordBytes: 100_000 });
   const request = (epoch: number, sequence: number, size = 14, kind = 1): Buffer => {
     const bytes = Buffer.alloc(4 + size);
@@ -371,7 +371,7 @@ test("bytes that are no call end the stream, are counted, and harm no other", as
   expect(text(await first.peers.call(2, READ, Buffer.from("x"), LIMITS))).toBe("2<1:x");
 });
 
-test("answers to nobody are counted and dropped", async () => {
+test("responses without a matching call are counted and dropped", async () => {
   const { first, second } = await startNodes(2);
   const answer = Buffer.alloc(13);
   answer.writeUInt32LE(9, 0);

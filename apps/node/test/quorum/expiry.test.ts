@@ -32,7 +32,7 @@ async function reboot(world: QuorumNodes, aheadMs: number): Promise<void> {
   Object.assign(world.node(1).time, { aheadMs, isGuess: true });
 }
 
-test.each(["get", "scan"])("what a %s found expired stays so after a reboot", async (call) => {
+test.each(["get", "scan"])("a value that a %s found expired stays expired after a reboot", async (call) => {
   const world = await loneNode();
   await world.pass(1_000);
   if (call === "get") expect(await world.node(1).values("brief")).toEqual([]);

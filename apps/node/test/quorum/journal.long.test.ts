@@ -16,7 +16,7 @@ async function start() {
   return { world, read, entries };
 }
 
-test("it starts at the first read, and keeps a collected delete through a power cut", async () => {
+test("the journal starts at the first read, and keeps a collected delete through a power cut", async () => {
   const { world, read, entries } = await start();
   await world.node(1).put("old", "1", ALL);
   expect(entries()).toEqual([]);
@@ -31,7 +31,7 @@ test("it starts at the first read, and keeps a collected delete through a power 
   expect(await read(page.position)).toMatchObject({ lost: false, more: false, keys: ["new"] });
 });
 
-test("a position of another history, or one before a missing entry, is lost", async () => {
+test("a journal position from another history, or before a missing entry, is reported as lost", async () => {
   const { world, read, entries } = await start();
   const { position } = await read();
   const other = await world.node(2).quorum.disk.readJournal(new Uint8Array(0), 1);
@@ -49,7 +49,7 @@ test("a position of another history, or one before a missing entry, is lost", as
   expect((await read(position)).lost).toBe(true);
 });
 
-test("it keeps 32 MiB, and tells a reader that is further behind", async () => {
+test("the journal keeps 32 MiB, and reports a gap to a reader that is further behind", async () => {
   const { world, read, entries } = await start();
   const { position } = await read();
   const { store } = world.node(1).quorum;
@@ -65,7 +65,7 @@ test("it keeps 32 MiB, and tells a reader that is further behind", async () => {
   expect((await read(recent, Infinity)).keys).toHaveLength(64);
 });
 
-test("it is removed once it has overflowed unread, and the next read starts it again", async () => {
+test("a journal that overflows unread is removed, and the next read restarts it", async () => {
   const { world, read, entries } = await start();
   const { position } = await read();
   const { store } = world.node(1).quorum;

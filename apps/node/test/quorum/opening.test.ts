@@ -10,7 +10,7 @@ import { SCOPE } from "../support/quorum-nodes.js";
 
 const MAX_WAITING = 256;
 
-test("only so many calls wait for the store to open, and a failed opening frees their places", async () => {
+test("the calls that wait for the store to open are bounded, and a failed open frees their slots", async () => {
   const map = new MapSource(new ToyCluster([toyNode(1), toyNode(2)], 1, 1).map);
   const handlers = new Map<string, PeerHandler>();
   const calls = fakePeers({ serve: (method, handler) => handlers.set(method, handler) });

@@ -10,7 +10,7 @@ describe.each(["e77ed7d", "2b353c36", "9eb556e5", "9c69d673", "2d6265e2", "b4920
     test.each([
       ["stopped", "value 1", 5],
       ["killed", "written after a restart", 6],
-    ] as const)("that was %s has every key, and goes on", (end, one, counter) =>
+    ] as const)("that was %s has every key, and keeps working", (end, one, counter) =>
       withNodes(async (nodes) => {
         await unpackRelease(release, end, nodes.dataDir("n1"));
         for (const start of ["first", "second"]) {

@@ -22,7 +22,7 @@ async function restarted(holders: readonly number[]): Promise<Rig> {
   return rig;
 }
 
-test("a damaged record is not absent after a restart, until it is repaired", async () => {
+test("a damaged record is not reported as absent after a restart, until it is repaired", async () => {
   const rig = await restarted([1, 2]);
   expect(() => read(rig)).toThrow(/awaits repair/);
   rig.away.clear();
@@ -67,7 +67,7 @@ test("a damaged record that no other holder has is absent after a minute", async
   expect(notes(rig)).toEqual([]);
 });
 
-test("no damaged record is absent, however many there are, and all notes end with the repair", async () => {
+test("no damaged record is reported as absent, however many there are, and repair clears their markers", async () => {
   const rig = new Rig();
   const keys = manyKeys(1_100);
   rig.away.add(1);

@@ -32,7 +32,7 @@ describe("anti-entropy", () => {
     [500, "k"],
     [5_000, "k"],
     [2_000, "{tag}"],
-  ])("traffic follows the difference among %i keys named %s", async (count, prefix) => {
+  ])("traffic is proportional to the difference among %i keys named %s", async (count, prefix) => {
     // Three shards, so that their boundaries cut leaves.
     const rig = new Rig(3);
     const keys = manyKeys(count, prefix);
@@ -261,7 +261,7 @@ describe("cleanup", () => {
     expect(rig.values(shared)).toEqual(["old", "old", "old", "-"]);
   });
 
-  test("expires nothing by a guessed clock", async () => {
+  test("expires nothing while the time is unconfirmed", async () => {
     const rig = new Rig();
     Object.assign(rig.node(2).time, { isGuess: true, nowMs: () => 1e9 });
     await rig.store(HOLDERS, [KEY], recordOf("v", "a", 1e8));

@@ -179,15 +179,15 @@ async function outcomes(options: Partial<HistoryOptions>, damage: Damage) {
   return [...seen].sort();
 }
 
-test("complete logs give a proof, however little of them was applied", async () => {
+test("complete logs prove consistency, however little of them was applied", async () => {
   expect(await outcomes({}, { lostSteps: 0, unapplied: 30 })).toEqual(["proved"]);
 });
 
-test("a healthy cluster under load gives a proof, however far its pins are apart", async () => {
+test("consistency is proven for a healthy cluster under load, however far apart its pins are", async () => {
   expect(await outcomes({}, { lostSteps: 40, unapplied: 0, isLive: true })).toEqual(["proved"]);
 });
 
-test("a repeated vote does not make the home forget a part that is prepared at its ticket", () => {
+test("a repeated vote does not make the home shard forget a part that is prepared at its ticket", () => {
   const [shard] = new History(new SeededRandom(1), PLAIN).shards as [LoggedShard];
   const vote = (key: string) => {
     const flags = { home: 1, mayWait: true, skipIfFalse: true, patienceMs: 1 };

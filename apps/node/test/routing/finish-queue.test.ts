@@ -4,7 +4,7 @@ import { MAX_PREPARED } from "../../src/shard/state/prepared-table.js";
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test("a silent shard gets a bounded number of commands, and the rest are merged or dropped", async () => {
+test("an unresponsive shard gets a bounded number of commands, and the rest are merged or dropped", async () => {
   const sent: number[] = [];
   let answer = (): void => undefined;
   const answered = new Promise<void>((resolve) => (answer = resolve));

@@ -74,7 +74,7 @@ async function settled<Result>(promise: Promise<Result>): Promise<Result> {
   return promise;
 }
 
-test.each([4, 1, 0])("with %i shards here, pages are those of one sorted list", async (here) => {
+test.each([4, 1, 0])("with %i local shards, pages match those of one sorted list", async (here) => {
   const { pages, calls } = await open(here);
   for (const reverse of [false, true]) {
     const expected = reverse ? [...KEYS].reverse() : KEYS;
@@ -125,7 +125,7 @@ test("scans that arrive together, and their pages, share barriers; a later scan 
   expect(countBarriers()).toEqual([2, 2, 2, 2]);
 });
 
-test.each([4, 0])("a lock holds up only the page that reaches it (%i here)", async (here) => {
+test.each([4, 0])("a lock blocks only the page that reaches it (%i local shards)", async (here) => {
   const { pages, worldOf } = await open(here);
   const world = worldOf("k40+");
   const vote = await world.run1(prepare([put("k40+", "new")]));
@@ -138,7 +138,7 @@ test.each([4, 0])("a lock holds up only the page that reaches it (%i here)", asy
   expect(rowsOf(await settled(scan))).toEqual([...KEYS, "k40+"].sort().slice(0, 50));
 });
 
-test("a key that is due is not returned, and a live one has its shard's time", async () => {
+test("an expired key is not returned, and a live one's TTL follows its shard's clock", async () => {
   const { pages, worldOf } = await open(0);
   await worldOf("k10").put("k10", "due", 50);
   await worldOf("k20").put("k20", "live", 60_000);
@@ -184,7 +184,7 @@ const COUNT = { keysOnly: true, countOnly: true, pageSize: 1 };
 const totalOf = (pages: readonly MergedPage[]): number =>
   pages.reduce((sum, { count, entries }) => sum + (count ?? entries.length), 0);
 
-test.each([4, 1, 0])("with %i shards here, each counts its own keys", async (here) => {
+test.each([4, 1, 0])("with %i local shards, each counts its own keys", async (here) => {
   const { pages, calls } = await open(here, 9);
   const steps = await settled(pages(COUNT));
   expect([totalOf(steps), rowsOf(steps)]).toEqual([60, []]);

@@ -13,19 +13,19 @@ describe("single keys", () => {
       expect(await store.get("k")).toBe("2");
     }));
 
-  test("an empty value is a value", () =>
+  test("an empty value is distinct from a missing one", () =>
     withRoutedShard(async (store) => {
       await store.settled(store.put("k", ""));
       expect((await store.entry("k"))?.value).toHaveLength(0);
     }));
 
-  test("keyspaces do not meet", () =>
+  test("keyspaces are isolated from each other", () =>
     withRoutedShard(async (store) => {
       await store.settled(store.put("k", "1"));
       expect(await store.entry("k", "short")).toBeUndefined();
     }));
 
-  test("a delete says whether there was something, unanswered puts included", () =>
+  test("a delete reports whether the key existed, counting puts still in flight", () =>
     withRoutedShard(async (store) => {
       const write = store.put("k", "1");
       const removal = store.delete("k");
@@ -50,7 +50,7 @@ describe("single keys", () => {
 });
 
 describe("compare and set", () => {
-  test("of 256 at once from one state, exactly one is applied", () =>
+  test("exactly one of 256 concurrent calls that expect the same state is applied", () =>
     withRoutedShard(async (store) => {
       const calls = Array.from({ length: 256 }, (_, index) => store.swap(undefined, `${index}`));
       const results = await store.settled(Promise.all(calls));
@@ -59,7 +59,7 @@ describe("compare and set", () => {
       expect(results[7]).toMatchObject({ applied: false, current: { value: bytes("0") } });
     }));
 
-  test("a chain of 256 on one key, beside puts to other keys, shares a few writes of the log", async () => {
+  test("256 chained calls on one key share a few log writes with puts to other keys", async () => {
     let writes = 0;
     const observer = { onWrite: () => (writes += 1) };
     await withRoutedShard(
@@ -80,7 +80,7 @@ describe("compare and set", () => {
     );
   });
 
-  test("what rests on a write that is not committed is not told, be it a refusal", () =>
+  test("no result that depends on an uncommitted write is returned, not even a refusal", () =>
     withRoutedShard(
       async (store) => {
         await store.settled(store.put("k", "0"));
@@ -105,7 +105,7 @@ describe("compare and set", () => {
       { members: 3 },
     ));
 
-  test("by revision, by absence, and removing", () =>
+  test("can compare a revision, expect absence, and delete", () =>
     withRoutedShard(async (store) => {
       const { revision } = await store.settled(store.put("k", "1"));
       const remove = (expectedRevision: number) =>
@@ -198,7 +198,7 @@ describe("batches and transactions", () => {
       expect([await store.get("a"), await store.get("gone")]).toEqual(["2", undefined]);
     }));
 
-  test("limits on operations and bytes are refused with what they are", () =>
+  test("exceeding the limit on operations or bytes gives an error with that limit", () =>
     withRoutedShard(async (store) => {
       const operation = { type: "delete", key: bytes("k") } as const;
       await expect(batch(store, Array(11).fill(operation))).rejects.toMatchObject({
@@ -246,7 +246,7 @@ describe("batches and transactions", () => {
       expect([await store.get("a"), await store.get("b")]).toEqual([undefined, undefined]);
     }));
 
-  test("a transaction whose comparison fails runs the other list", () =>
+  test("a transaction whose comparison fails runs the other branch", () =>
     withRoutedShard(async (store) => {
       const result = await txn(store, {
         compares: [{ type: "exists", key: bytes("a"), operator: "equal", exists: true }],

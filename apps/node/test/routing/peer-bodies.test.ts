@@ -139,7 +139,7 @@ for (const { name, values, encode, decode } of CODECS) {
   });
 }
 
-test("values that are too large for one answer come in several", () => {
+test("values that are too large for one response are split across several", () => {
   const value = new Uint8Array(3 * 1024 * 1024);
   const one = {
     entry: { value, revision: toRevision(1), expiresAtMs: undefined },
@@ -151,7 +151,7 @@ test("values that are too large for one answer come in several", () => {
   expect(bodies.decodeReadEntries(bodies.encodeReadEntries([large, one]))).toHaveLength(1);
 });
 
-test("errors keep code, outcome, words and metadata; a code of a later version is an internal error", () => {
+test("errors keep their code, outcome, message and metadata, and an unknown code becomes an internal error", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...(Object.keys(KV_ERRORS) as KvErrorCode[])),
@@ -176,7 +176,7 @@ test("errors keep code, outcome, words and metadata; a code of a later version i
   });
 });
 
-test("bytes that are no error are refused, and nothing else", () => {
+test("decoding a malformed error fails in only the expected way", () => {
   fc.assert(
     fc.property(fc.uint8Array(), (hostile) => {
       try {

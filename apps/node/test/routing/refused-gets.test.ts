@@ -3,7 +3,7 @@ import { LINEARIZABLE } from "../../src/routing/replication.js";
 import { KV_LIMITS } from "../support/kv-limits.js";
 import { bytes, withRoutedShard } from "../support/routed-shard.js";
 
-test("gets without memory drop few values in one turn, and do not hold up one with memory", () =>
+test("gets that lack memory discard few values per event loop iteration, and do not delay other gets", () =>
   withRoutedShard(async (store) => {
     await store.settled(store.put("large", "v".repeat(300_000)));
     await store.settled(store.put("small", "v"));

@@ -52,7 +52,7 @@ describe("writes", () => {
     }
   });
 
-  test("a write at the leader calls nobody, one elsewhere calls the leader once", async () => {
+  test("a write on the leader makes no peer call, and on another node makes one", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     await cluster.settled(put(cluster.router(1), "a", "1"));
     expect(cluster.calls).toEqual([]);
@@ -75,7 +75,7 @@ describe("writes", () => {
     expect(cluster.calls.slice(3)).toEqual(["3>2 propose", "3>1 propose"]);
   });
 
-  test("a call is never passed on: a node that does not lead says who does", async () => {
+  test("a forwarded call is not forwarded again: a non-leader responds with the leader", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const shard = cluster.shard(0);
     shard.leader = 3;
@@ -88,7 +88,7 @@ describe("writes", () => {
     expect(cluster.calls.every((call) => call.startsWith("1>"))).toBe(true);
   });
 
-  test("without a leader a write waits for one, within its time", async () => {
+  test("a write waits for a leader until its deadline", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const shard = cluster.shard(0);
     shard.leader = undefined;
@@ -139,7 +139,7 @@ describe("writes", () => {
     expect(cluster.shard(1).applied).toBe(1);
   });
 
-  test("a write that no leader takes in its time is certainly not applied", async () => {
+  test("a write that finds no leader before its deadline fails as not applied", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     cluster.shard(0).leader = undefined;
     const writing = put(cluster.router(2), "a", "1", undefined, 500);
@@ -151,7 +151,7 @@ describe("writes", () => {
     expect(cluster.shard(0).applied).toBe(0);
   });
 
-  test("no retry when the outcome is open and the write has no id", async () => {
+  test("a write without an ID is not retried after an unknown outcome", async () => {
     for (const fate of ["lost-after", "unknown-before"] as const) {
       const cluster = new FakeCluster({ shards: 1 });
       const shard = cluster.shard(0);
@@ -163,7 +163,7 @@ describe("writes", () => {
     }
   });
 
-  test("with an id the write is repeated, and applied once", async () => {
+  test("a write with an ID is retried, and applied once", async () => {
     for (const node of [1, 2]) {
       const cluster = withSession();
       const shard = cluster.shard(0);
@@ -173,7 +173,7 @@ describe("writes", () => {
     }
   });
 
-  test("an open outcome stays open, whatever the attempts behind it say", async () => {
+  test("an unknown outcome stays unknown, however later attempts fail", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const shard = cluster.shard(0);
     shard.fates.push("unknown-before", ...Array.from({ length: 1_000 }, () => "refused" as const));
@@ -184,7 +184,7 @@ describe("writes", () => {
     });
   });
 
-  test("what a first attempt took counts: all attempts together keep to the time of the request", async () => {
+  test("all attempts together stay within the request's deadline", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const shard = cluster.shard(0);
     const replica = cluster.replica(0, 1);
@@ -205,7 +205,7 @@ describe("writes", () => {
     }
   });
 
-  test("an answer that is lost on the way leaves the outcome open", async () => {
+  test("a lost response gives an unknown outcome", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     cluster.cuts.add("1>2");
     await expect(cluster.settled(put(cluster.router(2), "a", "1"))).rejects.toMatchObject({
@@ -215,7 +215,7 @@ describe("writes", () => {
     expect(cluster.shard(0).applied).toBe(1);
   });
 
-  test("a silent node is left for another one when the write may be repeated", async () => {
+  test("a retryable write moves from an unresponsive node to another", async () => {
     const cluster = withSession();
     const shard = cluster.shard(0);
     cluster.silent.add(1);
@@ -228,7 +228,7 @@ describe("writes", () => {
     expect(cluster.clock.monotonicMs()).toBeLessThan(3_000);
   });
 
-  test("a refusal of the shard comes out as it is", async () => {
+  test("a shard's refusal is returned unchanged", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const router = cluster.router(2);
     await cluster.settled(put(router, "n", "no number"));
@@ -242,14 +242,14 @@ describe("writes", () => {
     });
   });
 
-  test("what a request may not hold is refused before anything is sent", async () => {
+  test("an invalid request is refused before anything is sent", async () => {
     const cluster = new FakeCluster();
     await expect(put(cluster.router(2), "", "1")).rejects.toMatchObject({ code: "KEY_EMPTY" });
     expect(() => cluster.router(1).keyspace("none")).toThrow("there is no keyspace");
     expect(cluster.calls).toEqual([]);
   });
 
-  test("a keyspace's time to live counts where a write names none", async () => {
+  test("a keyspace's default TTL applies to writes without their own", async () => {
     const cluster = new FakeCluster({ shards: 1, defaultTtlMs: 500 });
     const router = cluster.router(1);
     const keyspace = router.keyspace("short");
@@ -297,7 +297,7 @@ describe("batches", () => {
     expect(cluster.shards.every(({ applied }) => applied === 0)).toBe(true);
   });
 
-  test("asked for, each shard gets its part, and says where it stands", async () => {
+  test("a non-atomic batch is divided among shards, and returns each shard's position", async () => {
     const cluster = new FakeCluster({ shards: 16 });
     const router = cluster.router(1);
     const keys = [keyOf(router, 9), keyOf(router, 2), `{${keyOf(router, 9)}}-more`];
@@ -307,7 +307,7 @@ describe("batches", () => {
     ]);
   });
 
-  test("a part that fails is named, and so are those that were written", async () => {
+  test("a partial failure lists the failed parts and the written ones", async () => {
     const cluster = new FakeCluster({ shards: 16 });
     const router = cluster.router(1);
     cluster.shard(9).fates.push("unknown-before");
@@ -318,7 +318,7 @@ describe("batches", () => {
     });
   });
 
-  test("when no part was applied, the whole was not", async () => {
+  test("a batch is reported as not applied if none of its parts was", async () => {
     const cluster = new FakeCluster({ shards: 16 });
     for (const shard of cluster.shards) shard.leader = undefined;
     const router = cluster.router(1);
@@ -329,7 +329,7 @@ describe("batches", () => {
     });
   });
 
-  test("a batch of nothing writes nothing", async () => {
+  test("an empty batch writes nothing", async () => {
     expect(await batch(new FakeCluster().router(1), [])).toEqual([]);
   });
 
@@ -357,7 +357,7 @@ describe("reads", () => {
     atLeast: new Map(atLeast),
   });
 
-  test("a stale read leaves a replica where its key stays locked", async () => {
+  test("a stale read tries another replica if its key stays locked", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const router = cluster.router(2);
     cluster.replica(0, 2).readFailure = lockTimeout();
@@ -365,7 +365,7 @@ describe("reads", () => {
     expect(cluster.calls).toEqual(["2>1 read"]);
   });
 
-  test("gets of one turn share a read for each shard", async () => {
+  test("gets in one event loop iteration share one read per shard", async () => {
     const cluster = new FakeCluster({ shards: 2 });
     const router = cluster.router(1);
     const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
@@ -375,7 +375,7 @@ describe("reads", () => {
     expect(reads.map(({ keys: count }) => count).reduce((a, b) => a + b)).toBe(50);
   });
 
-  test("more gets than one read takes are several reads, and each has its own answer", async () => {
+  test("gets beyond the size of one read are divided, and each gets its own result", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     for (let at = 0; at < 300; at += 1) {
       await cluster.settled(put(cluster.router(1), `k${at}`, `${at}`));
@@ -387,7 +387,7 @@ describe("reads", () => {
     expect(cluster.calls.length).toBeLessThan(5);
   });
 
-  test("a replica here serves; where there is none, a peer does", async () => {
+  test("a read uses the local replica, or a peer if there is none", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     await cluster.settled(put(cluster.router(1), "a", "1"));
     cluster.shard(0).leader = 3;
@@ -398,7 +398,7 @@ describe("reads", () => {
     expect(cluster.calls).toEqual(["2>1 read"]);
   });
 
-  test("a replica that cannot serve is passed over for the next", async () => {
+  test("a replica that cannot serve is skipped", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     await cluster.settled(put(cluster.router(1), "a", "1"));
     const passing = ["NO_LEADER", "STORE_FAILED", "NOT_SERVING", "TIMED_OUT", "CORRUPT"] as const;
@@ -412,7 +412,7 @@ describe("reads", () => {
     });
   });
 
-  test("a read that nobody serves fails within its time", async () => {
+  test("a read that no replica serves fails by its deadline", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     for (const node of [1, 2, 3]) {
       const failure = new KvError({ code: "NO_LEADER", message: "no majority" });
@@ -424,7 +424,7 @@ describe("reads", () => {
     expect(cluster.clock.monotonicMs()).toBeLessThan(6_000);
   });
 
-  test("a stale read asks the replica here with its bounds; too stale here, it asks the others", async () => {
+  test("a stale read tries the local replica first, and the others if that is too stale", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     await cluster.settled(put(cluster.router(1), "a", "1"));
     const replica = cluster.replica(0, 2);

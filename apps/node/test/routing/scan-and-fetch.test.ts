@@ -135,7 +135,7 @@ test.each([
 test.each([
   ["r0", "i0=undefined"],
   ["i0", ROWS[1]],
-])("the key %s is not returned once it is due", async (key, first) => {
+])("the key %s is not returned once it has expired", async (key, first) => {
   const { read, write } = await open();
   await write(key, "0", 50);
   // The clocks move before the leader can log the expiry.

@@ -133,7 +133,7 @@ test("an empty range is one empty page without a cursor", async () => {
   expect(await cluster.settled(pagesOf(router, backward))).toEqual(empty);
 });
 
-test("a prefix of bytes 0xff has an end too, and keyspaces do not meet", async () => {
+test("a prefix of 0xff bytes has an upper bound, and does not reach into the next keyspace", async () => {
   const cluster = new FakeCluster();
   fill(cluster, [Uint8Array.of(0xfe), Uint8Array.of(0xff), Uint8Array.of(0xff, 0xff)]);
   const router = cluster.router(1);
@@ -142,7 +142,7 @@ test("a prefix of bytes 0xff has an end too, and keyspaces do not meet", async (
   expect(keysOf(await cluster.settled(pagesOf(router, { keyspace: 2 })))).toEqual([]);
 });
 
-test("a page ends when it has its bytes, and keys alone weigh less", async () => {
+test("a page ends at its byte limit, and holds more entries without values", async () => {
   const cluster = new FakeCluster();
   const large = Array.from({ length: 20 }, (_, at) => Buffer.alloc(16 * 1024, 97 + at));
   fill(cluster, large);
@@ -154,7 +154,7 @@ test("a page ends when it has its bytes, and keys alone weigh less", async () =>
   expect(await sizes({ keysOnly: true })).toEqual([4, 4, 4, 4, 4]);
 });
 
-test("cursors of another range, another direction or no scan at all are refused at the call", async () => {
+test("a malformed cursor, or one of another range or direction, is refused at once", async () => {
   const cluster = new FakeCluster();
   fill(cluster, [Buffer.from("a"), Buffer.from("b")]);
   const router = cluster.router(1);

@@ -72,7 +72,7 @@ test("no stamped ID reaches a log that an older release applies", async () => {
   expect(ids.map(stampOf)).toEqual([expect.any(Number), undefined, undefined]);
 });
 
-test("shards are told to evict by expiry only from feature level 9", async () => {
+test("shards evict sessions by expiry only from feature level 9", async () => {
   const { controls, open } = await setUp();
   const reported = vi.spyOn(SessionTable.prototype, "startEvictingByExpiry");
   onTestFinished(() => reported.mockRestore());

@@ -96,7 +96,7 @@ test.each(["recovery", "a finish whose response is lost", "a retry after a crash
   },
 );
 
-test("a home without a majority blocks only its transaction's keys, until it returns", async () => {
+test("a home shard without a majority blocks only its transaction's keys, until it returns", async () => {
   const rig = await start({ replicationFactor: 1 });
   const { cluster } = rig;
   const leaders = await Promise.all([0, 1, 2, 3].map((shard) => cluster.leaderOf(shard)));

@@ -29,7 +29,7 @@ async function setUp() {
   return { router, admission, take, commit };
 }
 
-test("the next turn reads the holder's commit, and its wait holds up no other call", async () => {
+test("the next transaction in a key's queue sees the previous commit, and its wait blocks no other call", async () => {
   const { admission, take, commit } = await setUp();
   expect((await take(1)).turn).toEqual({ granted: true, moved: false });
   const next = take(2);
@@ -41,7 +41,7 @@ test("the next turn reads the holder's commit, and its wait holds up no other ca
   expect(turn).toEqual({ granted: true, moved: true });
 });
 
-test("a turn that is given back, or whose commit conflicts, passes on without progress", async () => {
+test("a turn that is released, or whose commit conflicts, passes to the next caller without counting as progress", async () => {
   const { take, commit } = await setUp();
   await take(1);
   const [second, third] = [take(2), take(3)];

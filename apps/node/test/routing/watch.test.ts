@@ -83,7 +83,7 @@ async function until(cluster: FakeCluster, test: () => boolean): Promise<void> {
   }
 }
 
-test("a watch begins with the positions it begins at, and tells what changes in its range from then on", async () => {
+test("a watch first reports its starting positions, and then the changes in its range", async () => {
   const cluster = new FakeCluster({ shards: 4 });
   apply(cluster, "w-before", "0");
   const reader = new Reader(cluster, 2, { prefix: Buffer.from("w") });
@@ -101,7 +101,7 @@ test("a watch begins with the positions it begins at, and tells what changes in 
   await reader.stop();
 });
 
-test("what comes from a position on is told from there, whichever node is asked", async () => {
+test("a watch from a position gives the same changes on every node", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   for (const at of [1, 2, 3, 4]) apply(cluster, `k${at}`, `${at}`);
   for (const node of [1, 2, 3]) {
@@ -112,7 +112,7 @@ test("what comes from a position on is told from there, whichever node is asked"
   }
 });
 
-test("progress is told while nothing changes, and moves on past changes of others", async () => {
+test("progress is reported while idle, and advances past changes outside the range", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   const reader = new Reader(cluster, 1, { prefix: Buffer.from("w"), progressIntervalMs: 200 });
   await until(cluster, () => reader.events.length > 0);
@@ -124,7 +124,7 @@ test("progress is told while nothing changes, and moves on past changes of other
   await reader.stop();
 });
 
-test("progress is told also while changes wait to be taken", async () => {
+test("progress is also reported while changes are waiting to be read", async () => {
   const cluster = new FakeCluster({ shards: 4 });
   const controller = new AbortController();
   const request = { ...ALL, progressIntervalMs: 1_000 };
@@ -152,7 +152,7 @@ test("progress is told also while changes wait to be taken", async () => {
   expect(after).toContain("changes");
 });
 
-test("history that is gone on every replica is said; what one of them remembers is told", async () => {
+test("a watch uses any replica that still has the history, and reports a gap if none has", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   for (let at = 0; at < 20; at += 1) apply(cluster, `k${at}`, "-");
   const { revision } = cluster.shard(0);
@@ -180,7 +180,7 @@ test.each(["history", "value"])("a caught-up watch ends when its next %s is gone
   expect(reader.events.at(-1)).toEqual({ type: "compacted", oldest: new Map([[0, 1]]) });
 });
 
-test("a failure that is none of the shards' ends the watch with it", async () => {
+test("an error that does not come from a shard ends the watch", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   const reader = new Reader(cluster, 1);
   await until(cluster, () => reader.events.length > 0);
@@ -191,7 +191,7 @@ test("a failure that is none of the shards' ends the watch with it", async () =>
   expect(reader.failure).toBe(broken);
 });
 
-test("a slow reader is waited for: nothing piles up, nothing is lost", async () => {
+test("a slow reader causes backpressure, and loses no change", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   const abort = new AbortController();
   const watch = cluster.router(1).watch(ALL, abort.signal);
@@ -219,7 +219,7 @@ test("a slow reader is waited for: nothing piles up, nothing is lost", async () 
   await cluster.settled(watch.return());
 });
 
-test("watches of other keys cost a write nothing: one question is asked for all of them", async () => {
+test("watches of other keys share one poll, and add no cost to a write", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   let asked = 0;
   for (const shard of [0, 1]) {
@@ -256,7 +256,7 @@ test("watches of other keys cost a write nothing: one question is asked for all 
   expect(asked).toBe(0);
 });
 
-test("a watch that goes on begins with where it goes on, then tells what it missed", async () => {
+test("a resumed watch reports its starting position, and then the changes that it missed", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   for (let at = 0; at < 20; at += 1) apply(cluster, `k${at}`, "-");
   const from = new Map([
@@ -269,7 +269,7 @@ test("a watch that goes on begins with where it goes on, then tells what it miss
   await reader.stop();
 });
 
-test("a shard that does not answer holds up a watch that goes on only for a while", async () => {
+test("an unresponsive shard delays a resumed watch only briefly", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   const down = new KvError({ code: "NO_LEADER", message: "not now" });
   for (const node of [1, 2, 3]) cluster.replica(1, node).readFailure = down;
@@ -285,7 +285,7 @@ test("a shard that does not answer holds up a watch that goes on only for a whil
   await reader.stop();
 });
 
-test("a position that no shard has come to is of another history, and that is said", async () => {
+test("a position that no shard has reached is reported as belonging to another history", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   apply(cluster, "a", "1");
   const reader = new Reader(cluster, 1, { from: new Map([[0, 7]]) });

@@ -102,7 +102,7 @@ test("a retry is recognised whether or not its node knows of level 8", async () 
   expect(await add(2, key, true)).toEqual(second);
 });
 
-test("writes to one shard keep a session and its answers on all, until they stop", async () => {
+test("writes to one shard keep a session and its results alive on all shards", async () => {
   const { add, pass } = await setUp();
   const addToAll = () => Promise.all(KEYS.map((one, at) => add(at + 1, one)));
   const first = await addToAll();

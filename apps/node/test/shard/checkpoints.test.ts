@@ -20,7 +20,7 @@ async function stopCleanly(world: ShardWorld, id: number): Promise<NodeRemains> 
   return world.stop(id);
 }
 
-test("a clean stop cuts the log and leaves nothing to replay, and watches can resume", async () => {
+test("a clean stop compacts the log and leaves nothing to replay, and watches can resume", async () => {
   const world = newWorld({ compaction });
   await world.found(1);
   await fill(world, 5);
@@ -48,7 +48,7 @@ test("large commands bring checkpoints forward, and leave few bytes in the log",
   expect(checkpoint - log.firstIndex() + 1).toBe(4);
 });
 
-test("after a crash the log is not cut before the history has been rebuilt from it", async () => {
+test("after a crash, the log is not compacted until the watch history has been rebuilt", async () => {
   const world = newWorld({ compaction: { ...compaction, keepEntries: 300 } });
   await world.found(1);
   await fill(world, 290);

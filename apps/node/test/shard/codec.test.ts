@@ -138,7 +138,7 @@ function plain(value: unknown): unknown {
   );
 }
 
-test("decoding undoes encoding, for every command", () => {
+test("every command round-trips through its encoding", () => {
   fc.assert(
     fc.property(command, (one) => {
       expect(plain(decodeCommand(encodeCommand(one)))).toEqual(plain(one));
@@ -185,7 +185,7 @@ test("the layout of commands is stable", () => {
   expect(Buffer.from(encoded).toString("hex")).toBe(hex.join(""));
 });
 
-test("whatever bytes come, decoding a command gives one or says that they are malformed", () => {
+test("arbitrary bytes decode to a command or are reported as malformed", () => {
   const mangled = fc
     .tuple(command, fc.nat(), fc.integer({ min: 0, max: 255 }), fc.boolean())
     .map(([one, at, byte, isCut]) => {
@@ -206,7 +206,7 @@ test("whatever bytes come, decoding a command gives one or says that they are ma
   );
 });
 
-test("every proper beginning of a command is malformed, unless it is a put, whose value is the rest", () => {
+test("every truncated command is malformed, except a put, whose value has no length prefix", () => {
   fc.assert(
     fc.property(command, (one) => {
       const encoded = encodeCommand(one);
@@ -220,7 +220,7 @@ test("every proper beginning of a command is malformed, unless it is a put, whos
   );
 });
 
-test("decoding undoes encoding, for every result", () => {
+test("every result round-trips through its encoding", () => {
   fc.assert(
     fc.property(result, (one) => {
       expect(plain(decodeResult(encodeResult(one)))).toEqual(plain(one));
@@ -228,7 +228,7 @@ test("decoding undoes encoding, for every result", () => {
   );
 });
 
-test("a refusal is thrown as it was decided", () => {
+test("decoding a refusal throws the original error", () => {
   const encoded = encodeResult({
     type: "refused",
     code: "NOT_A_COUNTER",
@@ -251,7 +251,7 @@ test("a refusal is thrown as it was decided", () => {
   });
 });
 
-test("whatever bytes come, decoding a result gives one, throws a refusal or says that they are malformed", () => {
+test("arbitrary bytes decode to a result or a refusal, or are reported as malformed", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (hostile) => {
       try {

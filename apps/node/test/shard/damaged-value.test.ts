@@ -30,7 +30,7 @@ test.each([
   { type: "delete", ttlMs: 100, atMs: 100 },
   { type: "expire", ttlMs: 100, atMs: 100 },
 ] as const)(
-  "$type at $atMs does to a damaged value of $ttlMs ms what it does to a sound one",
+  "$type at $atMs treats a damaged value with a TTL of $ttlMs ms like an intact one",
   async ({ type, ttlMs, atMs }) => {
     const [sound, damaged] = [await filled(ttlMs), await filled(ttlMs)];
     damage(damaged);
@@ -69,7 +69,7 @@ test("a replica whose damaged value was overwritten gives snapshots that others 
 });
 
 test.each(["CORRUPT", "NOT_SERVING"])(
-  "whoever waits for an index is told %s as soon as the replica cannot get there",
+  "a wait for a log index fails with %s as soon as the replica cannot reach it",
   async (code) => {
     const fixture = await filled(0);
     const group = { expectCommits: () => undefined } as unknown as RaftGroup;

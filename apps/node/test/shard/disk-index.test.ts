@@ -41,7 +41,7 @@ test.each([
   },
 );
 
-test.each([0, 9_000])("one failed index read is no command's result (TTL %i)", async (ttlMs) => {
+test.each([0, 9_000])("a failed index read never becomes a command's result (TTL %i)", async (ttlMs) => {
   const fixture = await filled("disk", ttlMs);
   fixture.fileSystem.faults.add({
     kind: "read",

@@ -22,7 +22,7 @@ async function flush(): Promise<void> {
   }
 }
 
-test("a full disk holds a shard up, and what waited is applied once there is room", async () => {
+test("a full disk blocks a shard, and waiting commands are applied once there is space", async () => {
   const fixture = await MachineFixture.open();
   fixture.fileSystem.capacityBytes = 0;
   await fixture.put("a", FILLS_THE_BUFFER);
@@ -53,7 +53,7 @@ test("closing does not wait for a full disk", async () => {
   await refused;
 });
 
-test("a node whose disk is full stops all the same, and its shard tells of each change once", async () => {
+test("a node with a full disk can still stop, and its shard reports each change once", async () => {
   const world = newWorld({ shard: { bufferMs: 5 } });
   const [replica] = await world.found(1);
   await world.put("a", "1");
@@ -78,7 +78,7 @@ test("a node whose disk is full stops all the same, and its shard tells of each 
   expect(keys).toEqual(["b"]);
 });
 
-test("a shard whose disk fails stops on its node and says so; the others go on", async () => {
+test("a replica whose disk fails stops and reports it, and the others continue", async () => {
   const world = newWorld();
   await world.found(3);
   await world.put("a", "1");
@@ -102,7 +102,7 @@ test("a shard whose disk fails stops on its node and says so; the others go on",
   expect(await world.get(await world.leader(), "a")).toBe("3");
 });
 
-test("a digest that meets damage says so to whoever asks, and the next one is worked out all the same", async () => {
+test("a checksum that finds damage reports it, and the next checksum is still computed", async () => {
   const fixture = await MachineFixture.open();
   await fixture.put("a", "the value of a");
   await fixture.machine.sync();
@@ -118,7 +118,7 @@ test("a digest that meets damage says so to whoever asks, and the next one is wo
   await fixture.machine.close();
 });
 
-test("a damaged value that was overwritten is no damage any more, once all the others could be read", async () => {
+test("overwriting a damaged value clears the damage, once all other values have been read", async () => {
   const world = newWorld({ shard: { bufferMs: 5 } });
   const [replica] = await world.found(1);
   await world.put("a", "the value of a");

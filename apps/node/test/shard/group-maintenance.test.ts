@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { newWorld } from "../support/shard-calls.js";
 import { LIMITS } from "../support/shard-world.js";
 
-test("a key expires at all replicas at the same place of the log, told as a change", async () => {
+test("a key expires at the same log index on all replicas, and is reported as a change", async () => {
   const world = newWorld();
   const replicas = await world.found(3);
   const { revision } = (await world.put("a", "1", 500)) as { revision: number };
@@ -23,7 +23,7 @@ test("a key expires at all replicas at the same place of the log, told as a chan
   expect(reported.size).toBe(1);
 });
 
-test("more keys than one command removes expire one after the other", async () => {
+test("expired keys beyond one command's limit are removed by further commands", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   const operations = Array.from({ length: 2500 }, (_, at) => ({
@@ -57,7 +57,7 @@ test("keys of a dropped keyspace are removed, and no others", async () => {
   for (const replica of replicas) expect(await world.get(replica, "a")).toBe("1");
 });
 
-test("replicas come to the same digest at the same place of the log", async () => {
+test("replicas compute the same digest at the same log index", async () => {
   const world = newWorld();
   const replicas = await world.found(3);
   for (let at = 0; at < 50; at += 1) await world.put(`k${at}`, `${at}`, at % 3 === 0 ? 10_000 : 0);

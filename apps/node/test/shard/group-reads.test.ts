@@ -4,7 +4,7 @@ import type { Freshness } from "../../src/shard/shard-replica.js";
 import { failure, newWorld, nodeOf, others, putCommand, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE } from "../support/shard-world.js";
 
-test("an isolated leader refuses writes and linearizable reads in time, and serves what may be stale", async () => {
+test("an isolated leader refuses writes and linearizable reads by their deadline, and serves stale reads", async () => {
   const world = newWorld();
   await world.found(3);
   await world.put("a", "1");
@@ -30,7 +30,7 @@ test("an isolated leader refuses writes and linearizable reads in time, and serv
   expect(await world.get(leader, "a")).toBe("3");
 });
 
-test("a stale read is served without a word to others while the proof of its age is young enough", async () => {
+test("a bounded stale read contacts no peer while the last confirmation is recent enough", async () => {
   const world = newWorld();
   await world.found(3);
   await world.put("a", "1");
@@ -69,7 +69,7 @@ test("a read that has to include a revision waits for it, and is refused when it
   expect(found?.shardRevision).toBeGreaterThanOrEqual(revision);
 });
 
-test("a watch waits for changes, goes on at another replica, and misses and repeats nothing", async () => {
+test("a watch waits for changes, and resumes on another replica without gaps or duplicates", async () => {
   const world = newWorld();
   await world.found(3);
   const leader = await world.leader();
@@ -119,7 +119,7 @@ test("a long poll without a change ends with progress when its time is up, or wh
   expect(isOver).toBe(true);
 });
 
-test("pages of a scan go on where the last one ended, in both directions, without what has expired", async () => {
+test("scan pages continue from the previous page in both directions, and omit expired keys", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   if (replica === undefined) throw new Error("one was founded");
@@ -151,7 +151,7 @@ test("pages of a scan go on where the last one ended, in both directions, withou
   expect(await scan("", false, "", { maxBytes: 1 })).toEqual(["a:10", true]);
 });
 
-test("a write that finds no majority is told so before its caller gives up", async () => {
+test("a write without a majority fails before its caller's deadline", async () => {
   const world = newWorld({ host: { electionTicks: 50 } });
   await world.found(3);
   const leader = await world.leader();
@@ -168,7 +168,7 @@ test("a write that finds no majority is told so before its caller gives up", asy
   expect(reported).toEqual(["TIMED_OUT", "TIMED_OUT", "TIMED_OUT"]);
 });
 
-test("a cancelled call ends at once, and a call without time is not begun", async () => {
+test("a cancelled call ends at once, and one past its deadline does not start", async () => {
   const world = newWorld();
   await world.found(3);
   const leader = await world.leader();
@@ -184,7 +184,7 @@ test("a cancelled call ends at once, and a call without time is not begun", asyn
   expect(late).toMatchObject({ code: "TIMED_OUT", outcome: "not-applied" });
 });
 
-test("a poll waits for what is not applied yet, and does not turn in circles until then", async () => {
+test("a poll waits for unapplied entries without spinning", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   if (replica === undefined) throw new Error("one was founded");

@@ -11,14 +11,14 @@ test("a shard of one replica answers writes and reads", async () => {
   expect(replica && (await world.get(replica, "a"))).toBe("1");
 });
 
-test("what was written at the leader is read at every replica, at once", async () => {
+test("a write on the leader is immediately readable on every replica", async () => {
   const world = newWorld();
   const replicas = await world.found(3);
   await world.put("a", "1");
   for (const replica of replicas) expect(await world.get(replica, "a")).toBe("1");
 });
 
-test("a replica that does not lead refuses writes, names the leader, and nothing was done", async () => {
+test("a follower refuses writes as not applied, and names the leader", async () => {
   const world = newWorld();
   await world.found(3);
   const leader = await world.leader();
@@ -32,7 +32,7 @@ test("a replica that does not lead refuses writes, names the leader, and nothing
   expect(await world.get(leader, "a")).toBeUndefined();
 });
 
-test("the leader stamps its time over the command's own", async () => {
+test("the leader overwrites a command's timestamp with its own", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   await world.put("a", "1", 1000);
@@ -54,7 +54,7 @@ test("when the leader is lost another one leads, and the old one catches up when
   expect(await world.get(again, "b")).toBe("2");
 });
 
-test("the crash of all nodes at once takes nothing back", async () => {
+test("a simultaneous crash of all nodes loses no acknowledged write", async () => {
   const world = newWorld();
   await world.found(3);
   for (let at = 0; at < 30; at += 1) await world.put(`k${at}`, `${at}`);
@@ -64,7 +64,7 @@ test("the crash of all nodes at once takes nothing back", async () => {
   for (let at = 0; at < 30; at += 1) expect(await world.get(leader, `k${at}`)).toBe(`${at}`);
 });
 
-test("a replica that joins behind a cut log gets a snapshot, and with it sessions, expiry and history", async () => {
+test("a replica that joins after log compaction gets a snapshot with sessions, expiry and history", async () => {
   const world = newWorld({ compaction: { everyEntries: 20, keepEntries: 5 } });
   await world.found(3);
   const sessionId = Buffer.from("s");
@@ -101,7 +101,7 @@ test("a replica that joins behind a cut log gets a snapshot, and with it session
   expect(decodeResult(await world.settled(joined.propose(command, LIMITS)))).toEqual(first);
 });
 
-test("a command that cannot be read is refused at all replicas alike, and the shard goes on", async () => {
+test("all replicas refuse a malformed command identically, and the shard continues", async () => {
   const world = newWorld();
   const replicas = await world.found(3);
   const leader = await world.leader();
@@ -136,7 +136,7 @@ test("a replica that was removed leaves nothing on disk, and can be added again"
   expect(await world.get(again, "a")).toBe("1");
 });
 
-test("the status tells roles, members and how far each is behind", async () => {
+test("the status reports roles, members and their lag", async () => {
   const world = newWorld();
   await world.found(3);
   for (let at = 0; at < 5; at += 1) await world.put(`k${at}`, "v");

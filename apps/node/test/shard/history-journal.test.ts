@@ -46,7 +46,7 @@ test("a shard that no backup follows has no journal", async () => {
   expect(await filesOf(fixture)).toEqual([]);
 });
 
-test("a torn journal is not taken for the whole history", async () => {
+test("a torn journal is not mistaken for the complete history", async () => {
   const fixture = await withExpiry(true);
   const file = await fixture.fileSystem.open(JOURNAL, "read-write");
   await file.truncate((await file.size()) - 1);

@@ -29,7 +29,7 @@ function words(history: ShardHistory): readonly string[] {
   return [...changes, `to ${history.progress}`];
 }
 
-test("every change of every key is told in the order of the log, and what changed nothing is not", async () => {
+test("every change is reported in log order, and commands without an effect are not", async () => {
   await fixture.put("a", "1");
   await fixture.run({ type: "delete", keyspace: 1, key: Buffer.from("nothing") });
   await fixture.run({
@@ -61,7 +61,7 @@ test("a change carries its expiry and its keyspace", async () => {
   expect(read(0)).toMatchObject({ changes: [{ keyspace: 300, expiresAtMs: 57 }] });
 });
 
-test("a page ends behind a whole revision", async () => {
+test("a page never ends in the middle of a revision", async () => {
   await fixture.put("a", "1");
   const operations = ["b", "c"].map((key) => ({
     type: "put" as const,
@@ -80,7 +80,7 @@ test("a page ends behind a whole revision", async () => {
   expect(words(read(2, { changes: 1, bytes: 1 }))).toEqual(["put d=3 @3", "to 3"]);
 });
 
-test("changes beyond the bounds are forgotten, oldest first, and that is said", async () => {
+test("changes beyond the limits are evicted oldest first, and the gap is reported", async () => {
   for (let at = 1; at <= 10; at += 1) await fixture.put("k", `${at}`);
   expect(words(read(3))).toEqual(["compacted 4"]);
   expect(words(read(4))).toHaveLength(LIMITS.changes + 1);
@@ -89,7 +89,7 @@ test("changes beyond the bounds are forgotten, oldest first, and that is said", 
   expect(words(read(11))).toEqual(["to 11"]);
 });
 
-test("forgetting many leaves the rest in order", async () => {
+test("evicting many changes keeps the rest in order", async () => {
   for (let at = 1; at <= 3000; at += 50) {
     const put = {
       type: "put",
@@ -106,7 +106,7 @@ test("forgetting many leaves the rest in order", async () => {
   expect(words(read(2994))).toEqual([...kept, "to 3000"]);
 });
 
-test("the history survives a clean end, and a crash as far as the log goes", async () => {
+test("the history survives a clean stop, and a crash as far back as the log reaches", async () => {
   await fixture.put("a", "1");
   await fixture.put("b", "2");
   await fixture.machine.close();
@@ -123,7 +123,7 @@ test("the history survives a clean end, and a crash as far as the log goes", asy
   expect(words(read(3))).toEqual(["to 3"]);
 });
 
-test("a history that does not belong to the state, or is damaged, is not taken", async () => {
+test("a saved history is ignored if it is damaged or does not match the state", async () => {
   await fixture.put("a", "1");
   await fixture.machine.close();
   const path = "/data/shards/0/history";
@@ -139,7 +139,7 @@ describe("after a crash", () => {
   const key = Buffer.from("n");
   const increment = { type: "increment", keyspace: 1, key, delta: 2, ttlMs: 0 } as const;
 
-  test("what was written over since is told from the log", async () => {
+  test("overwritten values are recovered from the log", async () => {
     for (const value of ["1", "2", "3"]) await fixture.put("n", value);
     await fixture.run(increment);
     await fixture.run({ type: "delete", keyspace: 1, key });
@@ -154,7 +154,7 @@ describe("after a crash", () => {
     [true, ["put n=1 @3", "to 3"]],
     [false, ["compacted 2"]],
   ])(
-    "a watch of the empty shard goes on if the log has all commands: %s",
+    "a watch from the empty shard resumes if the log has all commands: %s",
     async (isAll, reported) => {
       fixture.index = 2;
       await fixture.put("n", "1");
@@ -167,7 +167,7 @@ describe("after a crash", () => {
     },
   );
 
-  test("the history begins behind a command of which nothing tells any more what it did", async () => {
+  test("the history begins after the last command whose effect cannot be reconstructed", async () => {
     await fixture.put("n", "1");
     await fixture.run({ type: "delete", keyspace: 1, key });
     await fixture.put("a", "1");
@@ -177,7 +177,7 @@ describe("after a crash", () => {
     expect(words(read(2))).toEqual(["put a=1 @3", "to 3"]);
   });
 
-  test("a log that cannot be read any further keeps no store from opening", async () => {
+  test("a partly unreadable log does not prevent the store from opening", async () => {
     for (const value of ["1", "2", "3"]) await fixture.put("n", value);
     const damaged = {
       index: 1,
@@ -194,7 +194,7 @@ describe("after a crash", () => {
     expect(words(read(1))).toEqual(["put n=2 @2", "put n=3 @3", "to 3"]);
   });
 
-  test("whatever is told is what was told before, wherever the log begins", async () => {
+  test("the rebuilt history matches the original, wherever the log begins", async () => {
     fixture = await MachineFixture.open(undefined, ROOMY);
     const commands = Array.from({ length: 64 }, (_, number) => commandOfEverySort(number));
     for (const [at, command] of commands.entries()) {
@@ -217,7 +217,7 @@ describe("after a crash", () => {
   });
 });
 
-test("a snapshot brings the history along", async () => {
+test("a snapshot includes the watch history", async () => {
   await fixture.put("a", "1");
   await fixture.put("b", "2");
   const { index, bytes } = await fixture.snapshot();
@@ -238,7 +238,7 @@ describe("large values", () => {
     fixture = await MachineFixture.open(undefined, { ...few(), dataFileMaxBytes: 1 << 20 });
   });
 
-  test("take no room from other changes, and are told from where they are stored", async () => {
+  test("do not evict other changes, and are read from the store", async () => {
     for (const key of ["a", "b", "c", "d"]) await fixture.put(key, large(key));
     expect(words(read(0))).toEqual([
       "put a=a.. @1",
@@ -250,7 +250,7 @@ describe("large values", () => {
     expect(words(read(0, { changes: 100, bytes: 150_000 }))).toHaveLength(3);
   });
 
-  test("of keys that were written again are kept while they are new; then only the value is gone", async () => {
+  test("are kept for a while after an overwrite, and then only the value is dropped", async () => {
     for (const value of ["1", "2", "3"]) await fixture.put("k", large(value));
     expect(words(read(0))).toEqual(
       ["put k=?@1", "put k=2.. @2", "put k=3.. @3", "to 3"].map((line) =>
@@ -259,7 +259,7 @@ describe("large values", () => {
     );
   });
 
-  test("that one command wrote to one key are not taken for each other", async () => {
+  test("are not confused when one command writes several to one key", async () => {
     const put = (key: string, value: string) =>
       ({ type: "put", key: Buffer.from(key), value: Buffer.from(value), ttlMs: 0 }) as const;
     const operations = [put("k", large("1")), put("k", large("2"))];
@@ -268,7 +268,7 @@ describe("large values", () => {
     expect(words(read(0)).slice(0, 2)).toEqual(["put k=? @1", "put k=2.. @1"]);
   });
 
-  test("survive a clean end, and come along with a snapshot as far as there is room", async () => {
+  test("survive a clean stop, and are included in a snapshot up to its limit", async () => {
     for (const key of ["a", "b", "c"]) await fixture.put(key, large(key));
     const all = words(read(0));
     await fixture.machine.close();

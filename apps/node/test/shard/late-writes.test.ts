@@ -20,7 +20,7 @@ const COUNT = {
 const CUT_OFTEN = { compaction: { checkpointEntries: 8, keepEntries: 0 } };
 const storeKey = (name: string): Uint8Array => toStoreKey(1, Buffer.from(name));
 
-test("puts are answered without a promise, and written together a second later", async () => {
+test("puts are applied synchronously, and written to the store together a second later", async () => {
   const { machine, clock } = await MachineFixture.open();
   for (let index = 1; index <= 20; index += 1) {
     const command = { index, term: 1, data: putCommand(`k${index}`, "v") } as Command;
@@ -80,7 +80,7 @@ test("killed between log and store, a shard replays to the same answers and reco
   }
 });
 
-test("all replicas lose power around cuts of the log, and each write counts once", async () => {
+test("each write is applied once when all replicas lose power during log compaction", async () => {
   const world = newWorld(CUT_OFTEN);
   await world.found(3);
   let total = 0;
@@ -100,7 +100,7 @@ test.each([
   ["write", "ENOSPC"],
   ["write", "EIO"],
   ["sync", "EIO"],
-] as const)("the log is not cut when the store's %s fails with %s", async (kind, code) => {
+] as const)("the log is not compacted when the store's %s fails with %s", async (kind, code) => {
   const world = newWorld(CUT_OFTEN);
   await world.found(1);
   const { fileSystem, log } = world.node(1);
@@ -112,7 +112,7 @@ test.each([
   expect(await world.get(again, "n")).toBe("7");
 });
 
-test("a store that is older than the cut of its log is refused", async () => {
+test("a store that is older than the start of its compacted log is refused", async () => {
   const world = newWorld(CUT_OFTEN);
   await world.found(1);
   const fileSystem = new MemoryFileSystem();

@@ -85,7 +85,7 @@ test("a waiting range deletion delays no write of an unlocked key", async () => 
   expect(await world.settled(deleting)).toMatchObject({ deleted: 3 });
 });
 
-test("the 99 losers on one key fail together", async () => {
+test("the 99 transactions that lose a conflict on one key fail together", async () => {
   const more = { compares: [hasRevision("a", leader.appliedIndex)], skipIfFalse: true };
   const [winner, ...losers] = Array.from({ length: 100 }, () =>
     send(prepare([put("a", "1")], more)),

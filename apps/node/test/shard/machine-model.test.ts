@@ -114,7 +114,7 @@ function hex(_: string, one: unknown): unknown {
   return isBuffer ? Buffer.from((one as unknown as { data: number[] }).data).toString("hex") : one;
 }
 
-test("a shard does what an obvious twin does, whatever is asked, and however it ends in between", async () => {
+test("a shard matches a simple model under random commands, restarts and crashes", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(happening, { minLength: 1, maxLength: 12 }), async (happenings) => {
       let fixture = await MachineFixture.open();
@@ -150,7 +150,7 @@ test("a shard does what an obvious twin does, whatever is asked, and however it 
   );
 });
 
-test("a replica that applies the same log in other batches holds the same bytes", async () => {
+test("replicas store identical bytes however the log is divided into batches", async () => {
   const log = fc.array(body as fc.Arbitrary<ShardWrite>, { minLength: 1, maxLength: 30 });
   await fc.assert(
     fc.asyncProperty(log, fc.integer({ min: 1, max: 7 }), async (bodies, size) => {

@@ -11,7 +11,7 @@ async function raised(): Promise<MachineFixture> {
   return fixture;
 }
 
-test("a lower floor changes nothing, and one near 2^53 is refused", async () => {
+test("raising the revision to a lower value changes nothing, and a value near 2^53 is refused", async () => {
   const fixture = await raised();
   await fixture.run({ type: "raise-revision", floor: 5 });
   await expect(fixture.run({ type: "raise-revision", floor: 9e15 })).rejects.toThrow(

@@ -15,7 +15,7 @@ async function names(fileSystem: MemoryFileSystem): Promise<readonly string[]> {
   return [...(await fileSystem.list("/data/shards/0"))].sort();
 }
 
-test("a restored state stands at the snapshot's index, and the old store is gone", async () => {
+test("a restored state has the snapshot's index, and the old store is deleted", async () => {
   const source = await filled(30, "s");
   const { index, bytes } = await source.snapshot();
   const target = await filled(3, "t");
@@ -25,7 +25,7 @@ test("a restored state stands at the snapshot's index, and the old store is gone
   expect(await names(target.fileSystem)).toEqual(["current", "store-2"]);
 });
 
-test("reading a snapshot leaves nothing behind, neither to its end nor broken off", async () => {
+test("reading a snapshot leaves no files behind, whether it completes or is aborted", async () => {
   const source = await filled(30, "s");
   await source.snapshot();
   const { chunks } = await source.machine.snapshot();
@@ -33,7 +33,7 @@ test("reading a snapshot leaves nothing behind, neither to its end nor broken of
   expect(await names(source.fileSystem)).toEqual(["current", "store-1"]);
 });
 
-test("what a crash has left of a snapshot is removed at the next opening", async () => {
+test("a partial snapshot left by a crash is removed at the next open", async () => {
   const source = await filled(30, "s");
   await source.machine.snapshot();
   expect(await names(source.fileSystem)).toContain("checkpoint-2");
@@ -42,7 +42,7 @@ test("what a crash has left of a snapshot is removed at the next opening", async
   expect(await names(again.fileSystem)).toEqual(["current", "store-1"]);
 });
 
-test("whatever byte of a snapshot is wrong, it is refused, and the state stays as it was", async () => {
+test("a snapshot with any corrupt byte is refused, and the state is unchanged", async () => {
   const source = await filled(3, "s");
   const { index, bytes } = await source.snapshot();
   const target = await filled(3, "t");
@@ -74,7 +74,7 @@ test("a name that leads out of the directory is refused", async () => {
   await expect(target.restore(index, wrong)).rejects.toThrow("invalid file name");
 });
 
-test("wherever the power is cut amid a restore, the state is the old one or the new one", async () => {
+test("a power cut at any point of a restore leaves the old state or the new one", async () => {
   const source = await filled(12, "s");
   const { index, bytes } = await source.snapshot();
   const seen = new Set<string>();
@@ -104,7 +104,7 @@ test("wherever the power is cut amid a restore, the state is the old one or the 
   expect([...seen].sort()).toEqual(["new", "old"]);
 });
 
-test("whichever sync fails amid a restore, the node ends, and has the old state or the new one", async () => {
+test("any failed sync during a restore stops the node, with the old state or the new one", async () => {
   const source = await filled(12, "s");
   const { index, bytes } = await source.snapshot();
   for (let skip = 0; ; skip += 1) {
@@ -125,7 +125,7 @@ test("whichever sync fails amid a restore, the node ends, and has the old state 
   }
 });
 
-test("a directory that is removed opens as an empty one, also when that was cut short", async () => {
+test("a removed directory opens as empty, even if the removal was interrupted", async () => {
   const fixture = await filled(4, "s");
   await fixture.machine.close();
   const half = fixture.fileSystem;
@@ -169,7 +169,7 @@ test("a damaged lock in a shard's store does not keep the replica from opening",
   expect((await MachineFixture.open(disk)).records()).toEqual(fixture.records());
 });
 
-test("a lack of descriptors amid a restore is no failed sync, and does not end the node", async () => {
+test("running out of descriptors during a restore does not count as a failed sync or stop the node", async () => {
   const { index, bytes } = await (await filled(12, "s")).snapshot();
   const target = await filled(4, "t");
   const fault = { type: "error", code: "EMFILE" } as const;

@@ -37,14 +37,14 @@ beforeEach(async () => {
   fixture = await MachineFixture.open();
 });
 
-test("a write that is proposed again is applied once, and has the first answer", async () => {
+test("a write that is proposed twice is applied once, and returns its first result", async () => {
   await open();
   const first = await write(id(1));
   expect(await write(id(1))).toEqual(first);
   expect(await write(id(2))).toMatchObject({ value: 2 });
 });
 
-test("so it is within one batch", async () => {
+test("a write that is repeated within one batch is applied once", async () => {
   await open();
   const command = { body: INCREMENT, atMs: 0, writeId: id(1) };
   const [first, again, next] = await fixture.runAll([
@@ -56,7 +56,7 @@ test("so it is within one batch", async () => {
   expect(decodeResult(next ?? new Uint8Array(0))).toMatchObject({ value: 2 });
 });
 
-test("a refusal is a first answer, too", async () => {
+test("a repeated write returns its first result even if that was a refusal", async () => {
   await open();
   await fixture.put("n", "no number");
   await expect(write(id(1))).rejects.toMatchObject({ code: "NOT_A_COUNTER" });
@@ -78,7 +78,7 @@ test("sessions and answers survive a restart and a snapshot", async () => {
   expect(await write(id(2))).toMatchObject({ value: 2 });
 });
 
-test("the first one of a session may have any sequence, and they may come in any order", async () => {
+test("a session's writes may start at any sequence number, and arrive in any order", async () => {
   await open();
   expect(await write(id(9))).toMatchObject({ value: 1 });
   expect(await write(id(3))).toMatchObject({ value: 2 });
@@ -99,7 +99,7 @@ test("a session that was never opened, was closed, or was idle for too long is r
   await expect(write(id(3), 5000 + 3 * IDLE_MS)).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
 });
 
-test("an idle session is ended by expiry, with all that it kept", async () => {
+test("an idle session expires together with its stored results", async () => {
   const before = fixture.records();
   await open();
   await write(id(1), 0, { type: "delete", keyspace: 1, key: Buffer.from("nothing") });
@@ -157,7 +157,7 @@ test("an acknowledged write is refused when it comes again", async () => {
   });
 });
 
-test("writes beyond what may wait to be acknowledged are refused, and go on once some are", async () => {
+test("writes beyond the limit of unacknowledged results are refused until some are acknowledged", async () => {
   await open();
   for (let sequence = 1; sequence <= MAX_UNCONFIRMED; sequence += 1) await write(id(sequence));
   const next = MAX_UNCONFIRMED + 1;
@@ -169,7 +169,7 @@ test("writes beyond what may wait to be acknowledged are refused, and go on once
   expect(await write(id(next, 2))).toMatchObject({ value: next });
 });
 
-test("an answer too large to be kept is not applied again", async () => {
+test("a write whose result is too large to keep is still not applied twice", async () => {
   await open();
   await fixture.put("large", "x".repeat(MAX_ANSWER_BYTES + 1));
   const write1 = (): Promise<unknown> =>
@@ -190,7 +190,7 @@ test("an answer too large to be kept is not applied again", async () => {
   expect(await write(id(2))).toMatchObject({ value: 2 });
 });
 
-test("of too many sessions the one that was not used for longest goes", async () => {
+test("the least recently used session is evicted at the limit", async () => {
   const commands = Array.from({ length: MAX_SESSIONS }, (_, at) => ({
     body: {
       type: "open-session" as const,
@@ -224,7 +224,7 @@ function openMany(name: string, length: number, idleTimeoutMs: number, evictsByE
   return fixture.runAll(bodies.map((body) => ({ body, atMs: 0, writeId: undefined })));
 }
 
-test("by expiry, short sessions do not evict a long one, also after a restart", async () => {
+test("with eviction by expiry, short sessions do not evict a long one, also after a restart", async () => {
   await openMany("long", 1, 10 * IDLE_MS);
   const first = await write(id(1, 0, Buffer.from("long0")));
   await fixture.machine.close();
@@ -236,7 +236,7 @@ test("by expiry, short sessions do not evict a long one, also after a restart", 
   await expect(gone).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
 });
 
-test("by expiry, abandoned long sessions do not make short ones evict each other", async () => {
+test("with eviction by expiry, abandoned long sessions do not make short ones evict each other", async () => {
   await openMany("long", MAX_SESSIONS, 10 * IDLE_MS);
   await openMany("short", 3, IDLE_MS);
   expect(await write(id(1, 0, Buffer.from("short0")))).toMatchObject({ value: 1 });
@@ -247,7 +247,7 @@ test("by expiry, abandoned long sessions do not make short ones evict each other
 test.each([
   [0, 0],
   [3, 4],
-])("sequence %i with all below %i acknowledged makes no sense", async (sequence, below) => {
+])("sequence %i with all below %i acknowledged is invalid", async (sequence, below) => {
   await open();
   await expect(write(id(sequence, below))).rejects.toMatchObject({ code: "FIELD_INVALID" });
 });

@@ -128,7 +128,7 @@ async function filled(index: "memory" | "disk" = "memory", ttlMs = 0): Promise<R
 }
 
 describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
-  test("each half shows its own keys at once, and trims the others unseen", async () => {
+  test("each half shows only its own keys at once, and trims the rest without visible changes", async () => {
     const parent = await filled(index, 5_000);
     await parent.run(take(KEYS.length, 2_000));
     const sealedAt = parent.machine.revision + 1;

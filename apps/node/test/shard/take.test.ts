@@ -73,7 +73,7 @@ test("a shard at its limit of holds refuses further ones, and still removes keys
   expect(keysOf(await fixture.run(take(1)))).toEqual(["a"]);
 });
 
-test("takes among other writes of one batch give what a plain map gives", async () => {
+test("takes mixed with other writes in one batch match a simple model", async () => {
   const step = fc.record({
     kind: fc.constantFrom("put", "delete", "take", "take", "expire"),
     key: fc.integer({ min: 100, max: 499 }).map(String),

@@ -30,7 +30,7 @@ test.each([YEAR, -YEAR])("a wall clock that jumps by %i ms moves no deadline", a
   expect(leftMs).toBeLessThan(60_000);
 });
 
-test("a shard whose clock a leader has put ahead goes on from there", async () => {
+test("a shard whose clock a leader has advanced continues from that time", async () => {
   const world = newWorld();
   await world.found(3);
   const leader = await world.leader();
@@ -57,7 +57,7 @@ test("a shard whose clock a leader has put ahead goes on from there", async () =
   expect(await world.get(last, "c")).toBeUndefined();
 });
 
-test("in a shard whose clock is ahead a key's time is not begun anew by each restart", async () => {
+test("restarts do not reset a key's TTL in a shard whose clock is ahead", async () => {
   const world = newWorld();
   let [replica] = (await world.found(1)) as [OpenShardReplica];
   const body = { type: "delete", keyspace: 1, key: Buffer.from("none") } as const;
@@ -75,7 +75,7 @@ test("in a shard whose clock is ahead a key's time is not begun anew by each res
   expect(await world.get(replica, "a")).toBeUndefined();
 });
 
-test("a key whose time ended while nobody led is not served once somebody does", async () => {
+test("a key that expired while there was no leader is not served after the election", async () => {
   const world = newWorld();
   await world.found(3);
   await world.put("a", "1", 500);
@@ -88,7 +88,7 @@ test("a key whose time ended while nobody led is not served once somebody does",
   expect(found[0]?.entry).toBeUndefined();
 });
 
-test("a write waits until nodes agree on the time, as it could end what it stores too early", async () => {
+test("a write waits until nodes agree on the time, so that its key cannot expire early", async () => {
   let time: ClusterClock | undefined;
   const world = newWorld({
     time: (clock) => {
@@ -106,7 +106,7 @@ test("a write waits until nodes agree on the time, as it could end what it store
   expect(await world.get(replica, "a")).toBe("1");
 });
 
-test("a leader that only guesses the time ends no key by it, and begins no time to live", async () => {
+test("a leader with an unconfirmed time neither expires keys nor starts TTLs", async () => {
   const known = { isGuess: false, aheadMs: 0, isAgreed: true, agreed: Promise.resolve() };
   const world = newWorld({
     time: (clock) =>

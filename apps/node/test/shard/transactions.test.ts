@@ -221,7 +221,7 @@ describe("a participant", () => {
   });
 });
 
-describe("a home", () => {
+describe("a transaction's home shard", () => {
   const deciding = (ticket: number, finishedThrough = 0) =>
     decide([put("a", String(ticket))], { participants: [{ shard: 3, ticket, finishedThrough }] });
   const resolve = (...tickets: number[]) =>

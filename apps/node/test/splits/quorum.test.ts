@@ -83,7 +83,7 @@ describe("after splits", () => {
     },
   );
 
-  it("a context from before them replaces what it has seen", async () => {
+  it("an earlier context still replaces the siblings that it has seen", async () => {
     const world = await QuorumNodes.start();
     const written = await Promise.all(NAMES.map((name) => world.node(4).put(name, "old")));
     splitWorld(world, 0, 1);

@@ -13,7 +13,7 @@ const STALE = {
 } as const;
 const LIMITS = { timeoutMs: 120_000 };
 
-test("a node that joins after the log was cut has every key", async () => {
+test("a node that joins after log compaction has every key", async () => {
   await using cluster = await TestCluster.start({
     nodes: 2,
     shards: 1,

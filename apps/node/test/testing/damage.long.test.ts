@@ -39,7 +39,7 @@ test("a value that is damaged on one replica is read from another", async () => 
   }
 });
 
-test("a value of which there is no other replica costs its key alone, which is named", async () => {
+test("a damaged value without another replica affects only its key, which the error names", async () => {
   await using cluster = await filledCluster(1);
   const [id = ""] = cluster.nodes;
   expect(await damage(join(cluster.dataDir(id), "shards"), valueOf("k7"))).toBe(1);
@@ -80,7 +80,7 @@ async function troublesOf(cluster: TestCluster): Promise<readonly string[]> {
   return seen?.nodes.flatMap(({ troubles = [] }) => troubles) ?? [];
 }
 
-test("a replica that cannot go on for a damaged value is replaced by the others' data", async () => {
+test("a replica that a damaged value has stopped is replaced from the others", async () => {
   await using cluster = await filledCluster(3);
   const client = cluster.client();
   const leader = await cluster.leaderOf(0);

@@ -24,7 +24,7 @@ async function turnBit(path: string): Promise<void> {
   await file.close();
 }
 
-test("whichever file of a replica is damaged while its node is down, the node starts and the replica is whole again", async () => {
+test("a node starts and repairs its replica, whichever file was damaged while it was down", async () => {
   await using cluster = await TestCluster.start({ nodes: 3, shards: 1, storage: "temporary" });
   const client = cluster.client();
   for (const key of KEYS) await client.put(key, `value of ${key}`);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 import { keysOf } from "./support/keys.js";
 
-test("a client of one node finds the others, and goes on without that one", async () => {
+test("a client discovers the other nodes from one seed, and survives the loss of that seed", async () => {
   await using cluster = await TestCluster.start();
   const [first = ""] = cluster.nodes;
   // Not `cluster.client(first)`: that one looks for no others.

@@ -8,7 +8,7 @@ import { TestCluster } from "../../src/testing/index.js";
 import { bytes, connect } from "../support/test-node.js";
 import { firstStoreOf } from "./support/first-store.js";
 
-test("a replica whose data was changed is found by the audit, and gets the majority's", async () => {
+test("the audit finds a modified replica, and replaces it with the majority's data", async () => {
   const found: string[] = [];
   await using cluster = await TestCluster.start({
     shards: 1,

@@ -20,7 +20,7 @@ async function follow(
   }
 }
 
-test("candidates lead one after the other, with growing tokens, and everybody is told who", async () => {
+test("candidates lead one at a time with increasing tokens, and observers see each leader", async () => {
   await using cluster = await TestCluster.start();
   const over = new AbortController();
   const reported: (Leader | undefined)[] = [];
@@ -62,7 +62,7 @@ test("when a leader's process is gone another candidate leads, and its leased ke
   await expect.poll(() => cluster.client().get("workers/ada")).toBeUndefined();
 });
 
-test("a campaign ends with its signal or its time, and leaves nothing behind", async () => {
+test("a campaign ends on abort or timeout, and leaves nothing behind", async () => {
   await using cluster = await TestCluster.start({ nodes: 1 });
   const election = cluster.client().election(KEY);
   const leadership = await election.campaign("ada");

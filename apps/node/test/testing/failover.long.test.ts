@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 import { keysOf } from "./support/keys.js";
 
-test("what is written at the leader is read at every follower, and every node takes every key", async () => {
+test("a write on the leader is readable on every follower, and every node accepts every key", async () => {
   await using cluster = await TestCluster.start();
   const clients = cluster.nodes.map((id) => cluster.client(id));
   await cluster.client(await cluster.leaderOf("k")).put("k", "v");

@@ -32,7 +32,7 @@ test("a minority refuses writes and linearizable reads by the deadline, and serv
   }
 });
 
-test("five replicas go on without two, and refuse without three", async () => {
+test("five replicas tolerate two failures, and refuse calls after three", async () => {
   await using cluster = await TestCluster.start({ nodes: 5, replicationFactor: 5, shards: 2 });
   const [first = "", second = "", third = "", ...left] = cluster.nodes;
   const client = cluster.client(left[0]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 import { keysOf } from "./support/keys.js";
 
-test("all nodes start again with what they were started with, and have every key", async () => {
+test("all nodes restart with their original settings, and have every key", async () => {
   await using cluster = await TestCluster.start({ storage: "temporary", sync: "never" });
   const keys = keysOf(30);
   const client = cluster.client();
@@ -14,7 +14,7 @@ test("all nodes start again with what they were started with, and have every key
   expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys);
 });
 
-test("a node whose disk was wiped is refused, with the way to replace it", async () => {
+test("a node whose disk was wiped is refused, with instructions for replacing it", async () => {
   await using cluster = await TestCluster.start();
   const [lost = ""] = cluster.nodes;
   await cluster.stop(lost);
@@ -26,7 +26,7 @@ test("a node whose disk was wiped is refused, with the way to replace it", async
   await cluster.client(cluster.running[0]).put("k", "v");
 });
 
-test("a node that joins gets its replicas, and every key is there through it", async () => {
+test("a joining node gets its replicas, and serves every key", async () => {
   await using cluster = await TestCluster.start({ nodes: 2, shards: 2 });
   const keys = keysOf(30);
   const client = cluster.client();
@@ -39,7 +39,7 @@ test("a node that joins gets its replicas, and every key is there through it", a
   expect(await Promise.all(keys.map((key) => own.get(key)))).toEqual(keys);
 });
 
-test("a node that leaves hears that it has, and every key stays", async () => {
+test("a leaving node learns of its removal, and no key is lost", async () => {
   await using cluster = await TestCluster.start({ nodes: 4, shards: 4 });
   const keys = keysOf(30);
   const client = cluster.client("n1");
@@ -51,7 +51,7 @@ test("a node that leaves hears that it has, and every key stays", async () => {
   expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys);
 });
 
-test("a node that was taken out while it was down hears of it when it comes back", async () => {
+test("a node that was removed while it was down learns of that when it restarts", async () => {
   await using cluster = await TestCluster.start({ nodes: 4, shards: 4 });
   const client = cluster.client("n1");
   await cluster.stop("n4");
@@ -70,7 +70,7 @@ test("a node that was taken out while it was down hears of it when it comes back
   });
 });
 
-test("nodes that cannot be are refused by name", async () => {
+test("calls for invalid nodes are refused with the node's name", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
   expect(() => cluster.node("n9")).toThrow("there is no node n9");
   await expect(cluster.start("n1")).rejects.toThrow("is already running");

@@ -6,7 +6,7 @@ import { keysOf } from "./support/keys.js";
 const YEAR = 365 * 86_400_000;
 const KEYS = keysOf(12);
 
-test("wall clocks that jump, one or all, either way, delete nothing early and keep nothing", async () => {
+test("wall clock jumps in either direction make no key expire early or late", async () => {
   await using cluster = await TestCluster.start();
   const client = cluster.client();
   const putAll = (prefix: string, ttlMs: number) =>
@@ -25,7 +25,7 @@ test("wall clocks that jump, one or all, either way, delete nothing early and ke
   }
 });
 
-test("clocks that jump while all nodes are down neither end nor begin anew what has a time to live", async () => {
+test("clock jumps while all nodes are down neither expire nor reset TTLs", async () => {
   await using cluster = await TestCluster.start();
   const client = cluster.client();
   await client.put("long", "1", { ttlMs: 600_000 });

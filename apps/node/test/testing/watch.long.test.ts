@@ -5,7 +5,7 @@ const KEYS = 200;
 const WAIT_MS = 300_000;
 
 test(
-  "a client's watch tells each change once, also when the leaders change under it",
+  "a client's watch reports each change once, even across leader changes",
   async () => {
     await using cluster = await TestCluster.start();
     const client = cluster.client();
@@ -48,7 +48,7 @@ test(
   WAIT_MS,
 );
 
-test("a position from another cluster skips no change in silence", async () => {
+test("a position from another cluster never skips changes silently", async () => {
   await using former = await TestCluster.start({ nodes: 1 });
   await using begun = former.client().watch({ prefix: "job" });
   await begun.next();

@@ -175,7 +175,7 @@ describe("a client", () => {
     ["VerifyClientCertIfGiven", [true, false, true]],
     ["RequireAndVerifyClientCert", [false, false, true]],
   ] as const)(
-    "with no, a foreign and a good certificate meets %s",
+    "with a missing, an untrusted and a valid certificate is handled by the policy %s",
     async (tlsClientAuth, served) => {
       const target = await rig.node({ ...files, tlsClientAuth });
       const puts = [{ caFile }, asClient(wrong.foreign), alice].map((tls) =>
@@ -188,11 +188,11 @@ describe("a client", () => {
     },
   );
 
-  test("is told when the server speaks plaintext", async () => {
+  test("gets a clear error from a plaintext server", async () => {
     await expect(put(`https://${plainNode.address}`)).rejects.toThrow(/server speaks plaintext/);
   });
 
-  test("skips verification only when told to", async () => {
+  test("skips verification only on request", async () => {
     await expect(put(`https://${node.address}`)).rejects.toThrow(/not trusted/);
     await put(node.address, { insecureSkipVerify: true });
   });

@@ -20,7 +20,7 @@ import { CheckedCaller } from "./checked-caller.js";
 import { hashToken } from "./policy.js";
 import { readTokenFile } from "./token-file.js";
 
-test("every method in the contract's files has a name of its own, and so needs its own definition", async () => {
+test("every method in the proto files has a unique name, and so needs its own definition", async () => {
   const folder = new URL("../../../../../proto/titan/v1/", import.meta.url);
   const declared: string[] = [];
   for (const file of await readdir(folder)) {
@@ -125,7 +125,7 @@ test("a node that is behind catches up before it refuses a token", async () => {
   await expect(caller("new").authorize("get", get, GET)).resolves.toBeUndefined();
 });
 
-test("a node that is cut off trusts its rules for exactly the time that is set", async () => {
+test("a partitioned node trusts its access rules for exactly the configured time", async () => {
   const { caller, meta } = await rig();
   meta.refresh = () => Promise.reject(new Error("no leader"));
   await vi.advanceTimersByTimeAsync(9_999);
@@ -158,7 +158,7 @@ test("a keyspace that is dropped and made again is closed to its former users", 
   await expect(caller("former").authorize("get", get, GET)).rejects.toThrow("may not call get");
 });
 
-test("changes that lock out, miss their target or take a reserved name are refused", async () => {
+test("access changes are refused if they cause a lockout, have no target or use a reserved name", async () => {
   const { addUser, change } = await rig();
   addUser("expired", "admin", 0);
   expect(change({ kind: "delete-user", name: "boss" })).toContain("no administrator");

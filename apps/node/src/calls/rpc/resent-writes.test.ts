@@ -44,7 +44,7 @@ function cluster(featureLevel: number) {
 }
 
 test.each([0, 1, 2, 3, 4])(
-  "no copy runs, even after node %i has crashed or restarted",
+  "a resent write does not run again, even after node %i has crashed or restarted",
   async (first) => {
     const { send, start, down, run } = cluster(8);
     await send(first);

@@ -19,7 +19,7 @@ function storeError(code: string, more: object = {}): Error {
   return Object.assign(new Error(`secret path /data/${code}`), { code, ...more });
 }
 
-test("an error that nobody expects is INTERNAL; its text is in the log and not in the answer", () => {
+test("an unexpected error becomes INTERNAL, and its message is logged but not returned", () => {
   const { describe, logged } = newErrors();
   const defect = new TypeError("cannot read secret of undefined");
   const failure = describe(defect);
@@ -41,7 +41,7 @@ test.each([
   ["BITCASK_INDEX_FULL", "RESOURCE_EXHAUSTED", "INDEX_FULL"],
   ["BITCASK_TOO_MANY_SNAPSHOTS", "RESOURCE_EXHAUSTED", "OVERLOADED"],
   ["ERR_SOMETHING_ELSE", "INTERNAL", "INTERNAL"],
-])("%s of the store is told as %s %s, without the store's words", (code, status, reason) => {
+])("the store error %s is reported as %s %s, without the store's message", (code, status, reason) => {
   const failure = newErrors().describe(
     storeError(code, { file: "/data/store/7.data", offset: 12 }),
   );
@@ -49,7 +49,7 @@ test.each([
   expect(JSON.stringify(failure)).not.toMatch(/secret|\/data/);
 });
 
-test("only a write that certainly did not happen is told as not-applied", () => {
+test("a write is reported as not-applied only if that is certain", () => {
   const outcomeOf = (outcome: unknown) =>
     newErrors().describe(storeError("BITCASK_DISK_FULL", { outcome })).metadata["outcome"];
   expect(outcomeOf("not-applied")).toBe("not-applied");
@@ -57,7 +57,7 @@ test("only a write that certainly did not happen is told as not-applied", () => 
     expect(outcomeOf(outcome)).toBe("unknown");
 });
 
-test("a failed read says nothing of an outcome", () => {
+test("the error of a failed read has no outcome", () => {
   const error = new KvError({ code: "KEY_EMPTY", message: "a key has at least 1 byte" });
   const { reason, metadata } = newErrors().describe(error, "read");
   expect([reason, metadata]).toEqual(["KEY_EMPTY", {}]);

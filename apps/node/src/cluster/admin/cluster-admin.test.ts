@@ -37,6 +37,6 @@ test.each([
   ["a founder that has left", { map: { ...MAP, nodes: LEFT } }],
   ["a founder that has the map", { clusterId: MAP.clusterId }],
   ["a founder of a cluster that has a leader", { hasLeader: true }],
-])("the leader decides about %s", async (_who, situation) => {
+])("the request is left to the leader for %s", async (_who, situation) => {
   await expect(join(situation)).rejects.toThrow("left to the leader");
 });

@@ -5,7 +5,7 @@ import { requireFeatureLevel, whileBootstrapping } from "./raise-feature-level.j
 test.each([
   [700, 700],
   [Infinity, 10_000],
-])("if the level can rise after %d ms, a founder tries for %d", async (possibleMs, triedMs) => {
+])("if the feature level can rise after %d ms, an initial member retries for %d ms", async (possibleMs, triedMs) => {
   let nowMs = 0;
   const schedule = (delayMs: number, callback: () => void) => {
     nowMs += delayMs;

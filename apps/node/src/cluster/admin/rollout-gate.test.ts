@@ -52,7 +52,7 @@ test.each<[Facts, string]>([
   [{ replicas: [2, 3] }, "2 of 3 replicas"],
   [{ hasState: false }, "being opened"],
   [{ isCurrent: false }, "behind its leader"],
-])("%j holds the gate without a limit, but does not close it again", async (faults, reason) => {
+])("%j keeps the rollout gate closed indefinitely, but does not close an open one", async (faults, reason) => {
   const after = startGate();
   expect(await after(70, faults)).toContain(reason);
   expect(await after(1)).toBeUndefined();
@@ -63,13 +63,13 @@ test.each<[Facts, string]>([
   [{ leader: undefined }, "no leader"],
   [{ responding: [1, 2] }, "node n3"],
   [{ hints: 5 }, "undelivered writes"],
-])("%j, which other nodes can cause, holds it for a minute", async (faults, reason) => {
+])("%j, which other nodes can cause, keeps the rollout gate closed for a minute", async (faults, reason) => {
   const after = startGate();
   expect(await after(59, faults)).toContain(reason);
   expect(await after(2, faults)).toBeUndefined();
 });
 
-test("hints hold it for as long as they are being delivered", async () => {
+test("the rollout gate stays closed while hints are being delivered", async () => {
   const after = startGate();
   for (const hints of [30, 20, 10]) expect(await after(40, { hints })).toContain("undelivered");
   expect(await after(1)).toBeUndefined();

@@ -7,7 +7,7 @@ test("keys may take half of the memory", () => {
   expect(memoryPlanOf({}, 64).keyBytes).toBe(32);
 });
 
-test("it is full while the keys of all replicas together reach the limit", () => {
+test("key memory is full while the keys of all replicas together reach the limit", () => {
   const clock = new ManualClock();
   const replica = { indexBytes: 0 };
   const memory = new KeyMemory(clock, () => [replica, replica], 100);
@@ -32,7 +32,7 @@ test.each([
   { indexBytes: 900, retainedBytes: 100, ages: [60_000], ended: [] },
   { indexBytes: 900, retainedBytes: 101, ages: [6_000], ended: [5_000] },
 ])(
-  "old versions never fill it, but end the oldest views: %j",
+  "old versions never fill key memory, but close the oldest views: %j",
   ({ ages, ended, isExhausted = false, ...store }) => {
     const memory = new KeyMemory(new ManualClock(), () => [store, undefined], 800);
     const asked: number[] = [];

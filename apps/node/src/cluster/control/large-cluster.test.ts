@@ -57,14 +57,14 @@ function startReports(featureLevel: number) {
   return { first, second, pass };
 }
 
-test("a node of a large cluster asks a few peers per round, and all in turn", async () => {
+test("a node of a large cluster polls a few peers per round, in rotation", async () => {
   const { pass } = startReports(LEVEL);
   await pass(6);
   expect(await pass(10)).toHaveLength(FAN_OUT);
   expect(new Set(await pass(40)).size).toBe(NODES - 1);
 });
 
-test("it asks all of them until every node has been upgraded", async () => {
+test("a node polls all peers until every node has been upgraded", async () => {
   const { first, pass } = startReports(LEVEL - 1);
   await pass(6);
   first.hasFullPeer(0);
@@ -83,7 +83,7 @@ test("a node learns of a peer's full memory within a second, without polling", a
   expect(first.hasFullPeer(0)).toBe(false);
 });
 
-test("only connections that nothing waits on rest, and only in a large, upgraded cluster", () => {
+test("keep-alives slow down only on unused connections of a large, upgraded cluster", () => {
   const map = { current: mapOf(NODES, LEVEL) };
   const restMs = restPolicy({ map, groups: () => [{ leader: 2 }], isAwaiting: (to) => to === 3 });
   const rests = (purpose: "frames" | "stream") => [2, 3, 4].map((to) => restMs(to, purpose) > 0);

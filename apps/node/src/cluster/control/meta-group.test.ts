@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { genesisMap } from "../../model/map/genesis.js";
 import { MetaGroup, type MetaGroupDeps, MetaMachine } from "./meta-group.js";
 
-test("a change that waits for a leader is given up when the node stops, and says that nothing was applied", async () => {
+test("a map change that waits for a leader fails as not applied when the node stops", async () => {
   let looks = 0;
   const deps = {
     self: 1,
@@ -92,7 +92,7 @@ test("a node of a release without feature levels is refused, and the group goes 
   expect(machine.map?.nodes.map(({ id }) => id)).toEqual(["ada", "cleo"]);
 });
 
-test("what no member could read does not get into the log, also from this node", async () => {
+test("a malformed command does not enter the log, even if it comes from this node", async () => {
   const { meta, machine } = await bootstrappedMeta();
   const before = machine.map;
   const change = meta.change({ type: "add-node", ...node("bob"), weight: -1 }, LIMITS);

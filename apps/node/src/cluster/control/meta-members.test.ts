@@ -74,7 +74,7 @@ test.each([
   [5, 5],
   [6, 5],
   [50, 5],
-])("of %i nodes %i vote on the map", (nodes, voters) => {
+])("with %i nodes, the meta group has %i voters", (nodes, voters) => {
   expect(metaVoterCount(nodes)).toBe(voters);
 });
 
@@ -86,13 +86,13 @@ test("nodes that join become learners, and voters once they have caught up", () 
   });
 });
 
-test("a new cluster begins with the members that it would come to", () => {
+test("a new cluster's meta group needs no membership change", () => {
   const map = mapOf("active", "active", "active", "active");
   const founders = metaFounders(map);
   expect(settle(map, founders)).toEqual(founders);
 });
 
-test("a node that is emptied hands its vote to another, and goes when it has left", () => {
+test("a draining node transfers its vote, and is removed from the group once it has left", () => {
   const draining = mapOf("active", "draining", "active", "active");
   const group = settle(draining, { voters: [1, 2, 3], learners: [4] });
   expect(sorted(group)).toEqual({ voters: [1, 3, 4], learners: [2] });
@@ -100,7 +100,7 @@ test("a node that is emptied hands its vote to another, and goes when it has lef
   expect(sorted(settle(left, group))).toEqual({ voters: [1, 3, 4], learners: [] });
 });
 
-test("nobody gets a vote before it has caught up, and no change is made in the midst of another", () => {
+test("a learner is promoted only after catching up, and membership changes do not overlap", () => {
   const map = mapOf("active", "active", "active");
   const config = { voters: [1], learners: [2, 3], votersOutgoing: [] } as unknown as ConfigState;
   expect(nextMetaChange(map, { config, caughtUp: new Set([2]) })).toBeUndefined();

@@ -24,7 +24,7 @@ const reportAt = (nowMs: number, epoch: number) =>
     isFit: true,
   });
 
-test("a node that has slept does not take its peers' times to be ahead by that", async () => {
+test("a node that was suspended does not conclude that its peers' clocks are ahead", async () => {
   const clock = new ManualClock();
   let sleptMs = 0;
   const upMs = (): number => clock.monotonicMs() + sleptMs;

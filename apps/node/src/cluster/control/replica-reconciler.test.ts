@@ -4,7 +4,7 @@ import { ReplicaReconciler } from "./replica-reconciler.js";
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-test("a replica that keeps stopping is reopened after 5 to 40 seconds, and after 5 again once calm", async () => {
+test("a failing replica is reopened with a backoff of 5 to 40 seconds, which resets once it is stable", async () => {
   const clock = new ManualClock();
   const stopped = { group: { state: "failed" }, close: async () => {} };
   let openings = 0;

@@ -64,12 +64,12 @@ const move = (add: number | undefined) => ({
   move: { add, remove: DAMAGED },
 });
 
-test("a damaged replica goes once a node that has none has taken its place", async () => {
+test("a damaged replica is removed after a spare node has replaced it", async () => {
   expect(await changesFor([1, 2], [1, 2, 4])).toEqual([move(4)]);
   expect(await changesFor([1, 2, 3], [1, 2, 4])).toEqual([move(4)]);
 });
 
-test("a damaged replica goes first where no other node can take its place", async () => {
+test("a damaged replica is removed first if there is no spare node", async () => {
   expect(await changesFor([1, 2, 3], [1, 2, 3])).toEqual([move(undefined)]);
 });
 

@@ -4,7 +4,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 import { ReplicaRepairer } from "./replica-repairer.js";
 
-test("a leader that has lost its state asks the others to lead, in turn, for as long as it leads", async () => {
+test("a leader that has lost its state keeps offering leadership to each other replica", async () => {
   const asked: number[] = [];
   const replica = {
     shard: 0,

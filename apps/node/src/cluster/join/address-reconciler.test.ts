@@ -35,7 +35,7 @@ function moved() {
   return { node, commit, change, logger, passTime };
 }
 
-test("a node whose new address is refused says so once, and asks until it is taken", async () => {
+test("a node whose new address is rejected logs that once, and retries until it is accepted", async () => {
   const { change, logger, passTime } = moved();
   const refusal = new KvError({ code: "CLUSTER_STATE", message: "a peer has this address" });
   change.mockRejectedValueOnce(refusal).mockRejectedValueOnce(refusal);
@@ -51,7 +51,7 @@ test("an address that an earlier process announced, and that is committed late, 
   expect([node.grpcAddr, change.mock.calls.length]).toEqual(["new:1", 2]);
 });
 
-test("a node whose address another process keeps taking says so, and answers ever later", async () => {
+test("a node whose address another process keeps overwriting logs an error and backs off", async () => {
   const { commit, change, logger, passTime } = moved();
   const announcements = [];
   for (let loss = 0; loss < 8; loss++) {

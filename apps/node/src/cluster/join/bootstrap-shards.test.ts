@@ -10,7 +10,7 @@ const nodeOf = (id: string) => {
 test.each([
   [FEATURE_LEVEL, 1, true],
   [undefined, 16, undefined],
-])("auto with a founder of level %s gives %i shards", (featureLevel, count, isAutoSplit) => {
+])("--shards auto with an initial member of level %s gives %i shards", (featureLevel, count, isAutoSplit) => {
   const shape = { shards: "auto", replicationFactor: 3, virtualNodes: 4 };
   const greeting = { peer: nodeOf("b"), answer: { joinToken: "b", featureLevel }, problem: "" };
   const deps = { self: nodeOf("a"), shape, random: { nextInt: () => 0 }, logger: silentLogger };
@@ -21,7 +21,7 @@ test.each([
 test.each([
   ["auto", 2],
   [16, 0],
-])("founding with --shards %s warns about earlier clients %i times", async (shards, count) => {
+])("bootstrapping with --shards %s warns about earlier clients %i times", async (shards, count) => {
   const warn = vi.fn<(fields: object, message: string) => void>();
   const deps = {
     self: nodeOf("a"),

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, test, vi } from "vitest";
 import { createDialer, DialFailure } from "./cluster-dialer.js";
 
-test("a node that stops waits for no answer of another one, which may be stopping, too", async () => {
+test("a stopping node does not wait for a peer's response", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const asked = once(server, "stream");

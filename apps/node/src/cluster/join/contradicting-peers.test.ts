@@ -76,6 +76,6 @@ test("force-start overrides the check", async () => {
   expect(await start("new1 new2 new3", "old2 old3", { marked: "force-start" })).toBe("started");
 });
 
-test("a node that was stopped in order can move with the final list", async () => {
+test("a cleanly stopped node can move with --peers that list only the new addresses", async () => {
   expect(await start("new1 new2 new3", "old2 old3", { marked: "stopped" })).toBe("started");
 });

@@ -9,7 +9,7 @@ import { reservePort } from "./reserved-port.js";
 const { clock, random } = nodePorts();
 const deps = { clock, random, logger: silentLogger, signal: new AbortController().signal };
 
-test("a node hears of the cluster that still dials it, and ends as soon as it is told to stop", async () => {
+test("an empty node detects a cluster that still dials it, and stops listening when aborted", async () => {
   const reserved = await reservePort("0.0.0.0:0");
   const { port } = splitAddress(reserved.address);
   const ports = { clock, random };
@@ -29,7 +29,7 @@ test("a node hears of the cluster that still dials it, and ends as soon as it is
   await reserved.release();
 });
 
-test("only this machine reaches loopback, so that nobody is waited for there", async () => {
+test("a node on loopback does not listen for a former cluster", async () => {
   // An address at which nobody can listen: it is not even tried.
   const port = {
     address: "127.0.0.1:none",

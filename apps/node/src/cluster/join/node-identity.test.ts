@@ -4,7 +4,7 @@ import { test } from "vitest";
 import { genesisMap } from "../../model/map/genesis.js";
 import { NodeDirectory } from "./node-identity.js";
 
-test("a flipped low bit in any byte gives a node no other identity, map or time", async () => {
+test("a flipped low bit in any byte never yields a different identity, map or time", async () => {
   const files = new MemoryFileSystem();
   const directory = new NodeDirectory(files, "/data");
   const founders = [1, 2, 3].map((n) => {

@@ -19,7 +19,7 @@ function nodeAt(own: string) {
   return { addresses, locateWith };
 }
 
-test("a peer is where it has announced to be, until the map moves it", () => {
+test("a peer's announced address is used until its address in the map changes", () => {
   const { addresses, locateWith } = nodeAt("a");
   addresses.hear(2, at("c"));
   expect(locateWith("a", "b")).toEqual(["a", "c"]);

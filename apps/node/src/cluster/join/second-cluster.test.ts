@@ -51,11 +51,11 @@ test.each([
     { ...DRAWN, isAlone: false, hello: { hasLeader: true } },
     false,
   ],
-])("whether to withdraw: %s", (_who, situation, expected) => {
+])("a second cluster's node decides whether to shut down: %s", (_who, situation, expected) => {
   expect(withdraws(situation)).toBe(expected);
 });
 
-test("empty founders create no cluster while a member of their former one dials them", async () => {
+test("empty nodes do not bootstrap a cluster while a member of their former one dials them", async () => {
   const peers = [nodeAt("10.0.0.1", "n1"), nodeAt("10.0.0.2", "n2")];
   const answer = { nodeId: "n2", joinToken: "t".repeat(32), peersDigest: digestOfPeers(peers) };
   const formerCaller = vi.fn().mockResolvedValueOnce("10.0.0.9").mockResolvedValueOnce("10.0.0.9");

@@ -32,7 +32,7 @@ test("any number of clients exceed a limit by a quarter at most", () => {
   expect(share.total).toBe(125);
 });
 
-test("a client's own limits refuse that client only, and pass by themselves", () => {
+test("per-client limits refuse only that client, and only temporarily", () => {
   let nowMs = 0;
   const admission = new Admission({
     concurrentRequests: 100,

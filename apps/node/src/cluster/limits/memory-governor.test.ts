@@ -78,7 +78,7 @@ test("a peer's limit slows this node's writers, but is not reported back to it",
   expect(governor.writeRate).toBeUndefined();
 });
 
-test("a burst is collected while the process grows, without waiting for the timer", () => {
+test("garbage from a burst is collected as the process grows, without waiting for the timer", () => {
   const clock = { monotonicMs: () => 0, schedule: () => () => undefined };
   const state = { residentBytes: 100, collections: 0 };
   const governor = new MemoryGovernor({

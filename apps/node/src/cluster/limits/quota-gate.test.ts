@@ -47,7 +47,7 @@ function setUp(sizes: Map<number, number>) {
   return { put, used };
 }
 
-test("room that an overwrite in flight counts on is not given away when its key is removed", async () => {
+test("an overwrite in flight keeps its quota when its key is deleted", async () => {
   const sizes = new Map([[1, 80]]);
   const { put, used } = setUp(sizes);
   const overwrite = put(1, 80);
@@ -71,7 +71,7 @@ test("overwrites of one key that grow and shrink it in turn stay within the quot
   expect(used().bytes).toBe(90);
 });
 
-test("an overwrite in flight leaves the rest of the room to others", async () => {
+test("an overwrite in flight leaves the remaining quota to other writes", async () => {
   const { put, used } = setUp(new Map([[1, 80]]));
   const overwrite = put(1, 80);
   await put(2, 20).apply();

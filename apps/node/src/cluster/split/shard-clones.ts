@@ -1,8 +1,9 @@
 /**
- * The clones that this node keeps for the children of splits. A clone lies in the child's directory
- * with a note of its seal, and founds the child only if the map has published that very seal.
+ * Manages the store clones that become the child shards of splits (see `split-driver.ts`). A clone
+ * is stored in the child's directory, with a note that identifies its seal. It bootstraps the child
+ * only if the map has published that same seal.
  *
- * Invariant: the directory of a child that has been opened here is never changed by this class.
+ * Invariant: this class never changes the directory of a child that has been opened on this node.
  */
 
 import type { Clock, FileSystem } from "@titan/platform";
@@ -47,7 +48,7 @@ export class ShardClones {
     this.#deps = deps;
   }
 
-  /** Removes the clones of cancelled splits, and what a crash has left, from now on. */
+  /** Starts removing the clones that cancelled splits and crashes leave behind. */
   start(): void {
     this.#endListening = this.#deps.map.onChange(() => this.#sweep());
     this.#listing = this.#findUnused().catch((error: unknown) => this.#warn(error));
@@ -97,8 +98,8 @@ export class ShardClones {
   }
 
   /**
-   * Must precede every opening of a child.
-   * @returns whether it has a clone with which to found its group. Otherwise it joins empty.
+   * Must be called each time before a child is opened.
+   * @returns whether it has a clone to bootstrap its group from. Otherwise it joins empty.
    */
   claim(child: number): Promise<boolean> {
     return this.#enqueue(child, async () => {

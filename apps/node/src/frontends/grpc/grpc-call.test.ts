@@ -123,7 +123,7 @@ test.each([
   expect(started).toEqual([...sizes.keys()]);
 });
 
-test("a defect is told to the operator, and not to the client", async () => {
+test("an internal error is logged, and its details are hidden from the client", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   const defect = new Error("a secret");

@@ -41,7 +41,7 @@ test("a connection that is draining can still be pinged", async () => {
   expect(await new Promise((resolve) => session!.ping(resolve))).toBeNull();
 });
 
-test("writes that the system has not taken yet are seen", async () => {
+test("writes that the operating system has not accepted yet are detected", async () => {
   const stream = await openStream();
   expect(stream.session!.socket).toHaveProperty("_handle.writeQueueSize");
   const port = await listen(createTcpServer({ pauseOnConnect: true }, (peer) => peer.unref()));
@@ -63,7 +63,7 @@ test("a server without a port serves the connections that it is handed", async (
   expect(await createClient(HealthDefinition, channel).check({})).toHaveProperty("status");
 });
 
-test("the system's message is found in an error of binding", async () => {
+test("the operating system's message is extracted from a bind error", async () => {
   const address = `127.0.0.1:${await listen(createTcpServer())}`;
   const message = await createServer()
     .listen(address)

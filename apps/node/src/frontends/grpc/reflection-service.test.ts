@@ -5,7 +5,7 @@ import { createReflectionService } from "./reflection-service.js";
 
 type Question = NonNullable<ServerReflectionRequest["messageRequest"]>;
 
-test("each question is answered in order, also where there is nothing to tell", async () => {
+test("reflection answers every request in order, including those without a result", async () => {
   const questions: (Question | undefined)[] = [
     { $case: "fileByFilename", value: "titan/v1/kv.proto" },
     { $case: "fileByFilename", value: "none.proto" },

@@ -132,7 +132,7 @@ test("a change is encoded once for all streams, and sent once on each", async ()
   expect(changes.map(({ entry }) => [entry?.revision, entry?.value.length])).toEqual([[7, 0]]);
 });
 
-test("a watch without credit is passed over, and continues in order once it has some", async () => {
+test("a watch without flow-control credit is skipped, and continues in order once it has some", async () => {
   const { connect, watches } = startServer();
   const client = connect();
   await client.send({ starts: [{ id: 1, creditBytes: 150 }, { id: 2 }] });
@@ -188,7 +188,7 @@ test("each watch is admitted and fails by itself, and a cancel frees its place",
   ]);
 });
 
-test("a frame waits for its verdict, and a revocation ends a watch without credit too", async () => {
+test("a frame waits for its access check, and a revocation also ends a watch without credit", async () => {
   const { authorize, connect, supervised, watches } = startServer();
   const client = connect();
   await client.send({ starts: [{ id: 1 }, { id: 2, creditBytes: 1 }] });
@@ -204,7 +204,7 @@ test("a frame waits for its verdict, and a revocation ends a watch without credi
   expect(client.ends).toEqual([1, 2].map((id) => [id, "PERMISSION_DENIED"]));
 });
 
-test("a watch that is cancelled while it awaits its verdict never begins", async () => {
+test("a watch that is cancelled during its access check never begins", async () => {
   const { authorize, connect, supervised, watches } = startServer();
   const client = connect();
   await settle();

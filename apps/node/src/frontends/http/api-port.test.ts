@@ -149,7 +149,7 @@ test("a body that trickles is refused, its memory is freed, and its connection c
   );
 });
 
-test("a body that has arrived in pieces before its turn is read whole", async () => {
+test("a body that arrived in pieces while its request was queued is read completely", async () => {
   const { open, exchanges } = await openPort(async (exchange) => {
     const { request } = exchange as Http1Exchange;
     await until(() => request.complete);
@@ -178,7 +178,7 @@ test("a slow but steady body may take long", async () => {
   expect(client.received).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("a body waits at its client for memory, which a silent upload must give up", async () => {
+test("a body is not read until memory is available, and a stalled upload must release its memory", async () => {
   const { open, clock, uploads, exchanges } = await openPort();
   const silent = open(put(BUDGET));
   await until(() => uploads.heldBytes === BUDGET);
@@ -211,7 +211,7 @@ test.each([
   await until(() => rig.uploads.heldBytes === 0);
 });
 
-test("closing waits for a request in flight, and serves none behind it", async () => {
+test("closing waits for a request in flight, and serves no later one", async () => {
   const { open, port, exchanges } = await openPort();
   const client = open(put(1));
   await until(() => exchanges.length > 0);
@@ -258,7 +258,7 @@ test.each([
   expect(client.received).toMatch(new RegExp(`^HTTP/1.1 ${status} .*titan-reason.*}\n$`, "s"));
 });
 
-test("a refused body is read while it flows, but not for ever", async () => {
+test("a refused body is drained while it keeps arriving, up to a limit", async () => {
   const { open, clock, exchanges } = await openPort();
   const client = open(put(2 ** 40, "connection: close\r\n"), true);
   await until(() => client.received.endsWith("}\n"));
@@ -365,14 +365,14 @@ describe("HTTP/2", () => {
     },
   );
 
-  test("every line of a condition counts", async () => {
+  test("every line of a repeated conditional header is evaluated", async () => {
     const { sendFrames, exchanges } = await openSession();
     sendFrames([HEADERS, END_HEADERS, `${POST}\0\x0dif-none-match\x03"1"\0\x0dif-none-match\x01*`]);
     await until(() => exchanges.length > 0);
     expect(exchanges[0]?.request.headers["if-none-match"]).toBe('"1", *');
   });
 
-  test("incomplete headers end a connection before an idle one ends", async () => {
+  test("the timeout for incomplete headers is shorter than the idle timeout", async () => {
     const { sendFrames, passUntil, session } = await openSession();
     const { socket } = sendFrames([HEADERS, 0, POST]);
     await once(socket, "data");
@@ -402,7 +402,7 @@ describe("HTTP/2", () => {
     expect([kept.text, session.closed]).toEqual(["done", true]);
   });
 
-  test("few bodies may wait for memory", async () => {
+  test("only a limited number of bodies may wait for memory", async () => {
     const { start } = await openSession();
     const calls = Array.from({ length: 5 }, () => start({ "content-length": BUDGET }));
     await until(() => calls[4]?.status !== 0);

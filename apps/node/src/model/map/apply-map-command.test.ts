@@ -48,7 +48,7 @@ const setState = (node: number, state: "active" | "draining" | "left"): MapComma
 });
 
 describe("nodes", () => {
-  test("are numbered in the order in which they come, and never again", () => {
+  test("are numbered in the order of joining, and numbers are never reused", () => {
     const map = after(mapOf("bob", "ada"), add("cleo"));
     expect(map.nodes.map(({ id, number }) => [id, number])).toEqual([
       ["ada", 1],
@@ -63,7 +63,7 @@ describe("nodes", () => {
     expect(left.nextNodeNumber).toBe(5);
   });
 
-  test("that join again are the same ones, at their new addresses", () => {
+  test("keep their identity when they join again from new addresses", () => {
     const map = after(mapOf("ada"), add("bob"));
     const again = applyMapCommand(map, { ...add("bob"), grpcAddr: "elsewhere:1" });
     expect(again.result).toMatchObject({ type: "done", number: 2 });
@@ -75,7 +75,7 @@ describe("nodes", () => {
     expect(unchanged.map).toBe(again.map);
   });
 
-  test("at the address of one that is leaving are to ask again until it has left", () => {
+  test("must retry while a draining node still has their address", () => {
     const map = after(mapOf("ada"), add("bob"), setState(2, "draining"));
     const { grpcAddr, raftAddr } = founder("bob");
     const cleo = { ...add("cleo"), grpcAddr, raftAddr };
@@ -89,7 +89,7 @@ describe("nodes", () => {
   test.each([
     ["ID", { ...add("bob"), joinToken: "another-token-0123456789" }],
     ["address", { ...add("cleo"), raftAddr: "bob:7421" }],
-  ])("with the %s of a lost member are told how to remove it", (_, command) => {
+  ])("with the %s of a lost member get instructions for removing it", (_, command) => {
     const { result } = applyMapCommand(after(mapOf("ada"), add("bob")), command);
     expect(result).toMatchObject({ message: expect.stringContaining("titan leave bob") });
   });
@@ -103,7 +103,7 @@ describe("nodes", () => {
     expect(refusal(after(map, setState(2, "left")), add("bob"))).toBe("CLUSTER_STATE");
   });
 
-  test("leave only empty, and never the last of them", () => {
+  test("can leave only without replicas, and the last one cannot leave", () => {
     const map = mapOf("ada", "bob", "cleo");
     expect(refusal(map, setState(1, "left"))).toBe("CLUSTER_STATE");
     expect(refusal(mapOf("ada"), setState(1, "draining"))).toBe("CLUSTER_STATE");
@@ -144,7 +144,7 @@ describe("keyspaces", () => {
 });
 
 describe("replicas", () => {
-  test("move one at a time: begun, then finished with what the group says", () => {
+  test("have one move at a time, which finishes with the members that the group reports", () => {
     const map = after(mapOf("ada", "bob", "cleo"), add("dora"));
     const move = { add: 4, remove: 2 };
     const begun = after(map, { type: "begin-move", shard: 0, move });
@@ -161,7 +161,7 @@ describe("replicas", () => {
     expect(applyMapCommand(finished, finish).map).toBe(finished);
   });
 
-  test("do not move to where they are, to nodes that are being emptied, nor from where they are not", () => {
+  test("cannot move to a current holder or a draining node, or from a node without a replica", () => {
     const map = after(mapOf("ada", "bob", "cleo"), add("dora"), setState(4, "draining"));
     const moves = [
       { add: 1, remove: undefined },
@@ -177,7 +177,7 @@ describe("replicas", () => {
     expect(refusal(single, last)).toBe("CLUSTER_STATE");
   });
 
-  test("are led by another when they are put in another order, if the map is the expected one", () => {
+  test("get a new preferred leader when their replicas are reordered at the expected epoch", () => {
     const map = mapOf("ada", "bob", "cleo");
     const reorder = (replicas: readonly number[], ifEpoch?: number): MapCommand => ({
       type: "set-replica-order",
@@ -192,7 +192,7 @@ describe("replicas", () => {
   });
 });
 
-test("the first map is brought in once, and one of another cluster not at all", () => {
+test("the initial map is accepted once, and that of another cluster never", () => {
   const first = mapOf("ada");
   const early: MapCommand = { type: "pause-balancer", isPaused: true };
   expect(applyMapCommand(undefined, early)).toMatchObject({
@@ -244,7 +244,7 @@ function arbitraryCommand(): fc.Arbitrary<MapCommand> {
   );
 }
 
-test("whatever is commanded, the invariants hold, and a refusal changes nothing", () => {
+test("the map's invariants hold after any commands, and a refused command changes nothing", () => {
   const ids = fc.constantFrom(["ada"], ["ada", "bob"], ["ada", "bob", "cleo", "dora"]);
   const property = fc.property(
     ids,
@@ -278,7 +278,7 @@ function seedOf(): { readonly seed?: number } {
   return TITAN_SEED === undefined ? {} : { seed: Number(TITAN_SEED) };
 }
 
-test("bytes that are no map and no command are refused", () => {
+test("malformed maps and commands are refused", () => {
   const good = mapOf("ada");
   for (const text of ["", "{", "null", "[]", "{}", JSON.stringify({ ...good, epoch: 0 })]) {
     expect(() => decodeMap(Buffer.from(text))).toThrow();
@@ -301,18 +301,18 @@ describe("the feature level", () => {
     expect(after(raised, raise(1, raised.epoch))).toBe(raised);
   });
 
-  test("keeps nodes out that do not know it", () => {
+  test("keeps out nodes that do not support it", () => {
     const raised = after(mapOf("ada"), raise(1, 1));
     expect(refusal(raised, { ...add("bob"), featureLevel: 0 })).toBe("CLUSTER_STATE");
     expect(after(raised, { ...add("bob"), featureLevel: 1 }).nodes).toHaveLength(2);
   });
 
-  test("that was raised while a node asked to join has it ask again", () => {
+  test("makes a joining node retry if it rises during the join", () => {
     const raised = after(mapOf("ada"), raise(1, 1));
     expect(refusal(raised, add("bob"))).toBe("PEER_UNREACHABLE");
   });
 
-  test("beyond this release stops it with a word about the release", () => {
+  test("stops a node whose release is too old, with a message that says so", () => {
     const later = encodeMap(after(mapOf("ada"), raise(FEATURE_LEVEL + 1, 1)));
     expect(() => decodeMap(later)).toThrow(expect.objectContaining({ code: "NODE_DATA_NEWER" }));
   });

@@ -8,11 +8,11 @@ const nodesOf = (...weights: number[]) => weights.map((weight, at) => ({ number:
 const CHAIN = ["12", "12", "12", "23", "23", "32"].map((nodes) => Array.from(nodes, Number));
 const leadersOf = (placement: ReturnType<typeof evenLeaders>) => placement.map(([node]) => node);
 
-test("leaderships pass through a node that has its share", () => {
+test("leaders are balanced through a node that already has its share", () => {
   expect(leadersOf(evenLeaders(CHAIN, nodesOf(1, 1, 1)))).toEqual([2, 1, 1, 3, 2, 3]);
 });
 
-test("weights and the sizes of shards count", () => {
+test("leader balancing considers node weights and shard sizes", () => {
   expect(evenLeaders(CHAIN, nodesOf(3, 2, 1))).toEqual(CHAIN);
   expect(evenLeaders(CHAIN, nodesOf(1, 1, 1), [1, 1, 1, 1, 1, 2])).toEqual(CHAIN);
 });

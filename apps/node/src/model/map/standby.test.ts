@@ -48,7 +48,7 @@ test("a delayed update does not undo a later one of its term", () => {
   expect(map.keyspaces.map(({ name }) => name)).toEqual(["default", "shop"]);
 });
 
-test("a keyspace keeps its keys until the primary's of that name is another one", () => {
+test("a standby's keyspace keeps its keys until the primary recreates that keyspace", () => {
   const same = after(FOUNDED, claim(1, "a"), update(1, 1, { shop: 5 }), update(1, 2, { shop: 5 }));
   expect(same).toMatchObject({ keyspaces: [{ number: 1 }, { number: 3 }], droppedKeyspaces: [] });
   expect(after(same, update(1, 3, { shop: 6 }))).toMatchObject({

@@ -15,7 +15,7 @@ const listen = async (settings: object, known: readonly string[] = []) => {
   return [grpcAddr, raftAddr];
 };
 
-test("a node alone listens on loopback", async () => {
+test("a single node listens on loopback", async () => {
   expect(await listen({})).toEqual(["127.0.0.1:7420", undefined]);
 });
 
@@ -24,7 +24,7 @@ test("a node that joins listens at the address by which it reaches the others", 
   expect(await listen({}, ["10.0.0.1:7420"])).toEqual(["10.0.0.4:7420", undefined]);
 });
 
-test("a founder listens where --peers says that it is, or at those ports where that is no address of its own", async () => {
+test("an initial member listens at its --peers address, or only on those ports if the address is not local", async () => {
   const own = "n1@10.0.0.4:7430@10.0.0.4:7431,n2@10.0.0.5:7420@10.0.0.5:7421";
   expect(await listen({ nodeId: "n1", peers: own })).toEqual(["10.0.0.4:7430", "10.0.0.4:7431"]);
   const peers = "n1@a:7420@a:7421,n2@b:8000@b:9000";
@@ -42,16 +42,16 @@ test.each([
   expect(placed.secondGrpcAddr).toBe("127.0.0.1:7420");
 });
 
-test("an address that was given stays, also one that only this machine reaches", async () => {
+test("an explicit address is kept, even if it is loopback", async () => {
   const settings = { grpcAddr: "127.0.0.1:7430", join: "10.0.0.1:7420" };
   expect(await listen(settings)).toEqual(["127.0.0.1:7430", undefined]);
 });
 
-test("without a way to any of the others it says what to do", async () => {
+test("without a route to any peer, the error says what to do", async () => {
   await expect(listen({ join: "gone:7420" })).rejects.toThrow("--grpc-addr");
 });
 
-test("an address that was given stays though it is the default of a node alone", async () => {
+test("an explicit address is kept even if it equals a single node's default", async () => {
   const settings = { grpcAddr: "127.0.0.1:7420", join: "10.0.0.1:7420" };
   expect(await listen(settings)).toEqual(["127.0.0.1:7420", undefined]);
 });

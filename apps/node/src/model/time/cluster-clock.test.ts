@@ -64,7 +64,7 @@ class Machine {
 const PEERS = new Set([2, 3]);
 const reported = (nowMs: number, isAgreed = true) => ({ nowMs, isAgreed });
 
-test.each([YEAR, -YEAR])("a wall clock that jumps by %i ms does not move it", (jumpMs) => {
+test.each([YEAR, -YEAR])("a wall clock jump of %i ms does not move the cluster clock", (jumpMs) => {
   const machine = new Machine();
   const clock = machine.startAlone();
   const before = clock.nowMs();
@@ -75,7 +75,7 @@ test.each([YEAR, -YEAR])("a wall clock that jumps by %i ms does not move it", (j
   expect(clock.correctionMs).toBe(-jumpMs);
 });
 
-test("time in which the machine slept has passed", () => {
+test("the cluster clock counts the time for which the machine was suspended", () => {
   const machine = new Machine();
   const clock = machine.startAlone();
   const before = clock.nowMs();
@@ -84,7 +84,7 @@ test("time in which the machine slept has passed", () => {
   expect(clock.nowMs()).toBe(before + 8 * HOUR);
 });
 
-test("a node that starts again knows how long it was away, though the wall clock jumped meanwhile", () => {
+test("a restarted node knows its downtime, even if the wall clock jumped meanwhile", () => {
   const machine = new Machine();
   const before = machine.startAlone().nowMs();
   machine.pass(HOUR);
@@ -95,7 +95,7 @@ test("a node that starts again knows how long it was away, though the wall clock
   expect(again.nowMs()).toBe(before + 2 * HOUR);
 });
 
-test("after a start of the machine the wall clock tells how long it was off, jumps before that left out", () => {
+test("after a reboot, downtime is measured by the wall clock, ignoring earlier jumps", () => {
   const machine = new Machine();
   const clock = machine.startAlone();
   machine.wall += YEAR;
@@ -107,7 +107,7 @@ test("after a start of the machine the wall clock tells how long it was off, jum
   expect(again.nowMs()).toBe(before + HOUR);
 });
 
-test("what is kept is written only when it would mislead", () => {
+test("the saved clock reading is rewritten only when it has become inaccurate", () => {
   const machine = new Machine();
   const clock = machine.startAlone();
   const first = machine.kept;
@@ -119,7 +119,7 @@ test("what is kept is written only when it would mislead", () => {
   expect(machine.kept).not.toBe(first);
 });
 
-test("a node that only guesses waits for a majority, and goes by the middle", async () => {
+test("a node with an unconfirmed time waits for a majority, and takes the median", async () => {
   const machine = new Machine();
   const clock = machine.start();
   const guess = clock.nowMs();
@@ -132,7 +132,7 @@ test("a node that only guesses waits for a majority, and goes by the middle", as
   expect(clock.nowMs()).toBe(guess - HOUR + 1);
 });
 
-test("a node that only guesses goes by one that knows", () => {
+test("a node with an unconfirmed time adopts a peer's agreed time", () => {
   const machine = new Machine();
   const clock = machine.start();
   const guess = clock.nowMs();
@@ -142,7 +142,7 @@ test("a node that only guesses goes by one that knows", () => {
   expect(clock.nowMs()).toBe(guess + HOUR);
 });
 
-test("a node that knows the time is not swayed by guesses, nor by one that is off", () => {
+test("a node with an agreed time ignores unconfirmed times and a single outlier", () => {
   const machine = new Machine();
   const clock = machine.startAlone();
   const before = clock.nowMs();
@@ -152,7 +152,7 @@ test("a node that knows the time is not swayed by guesses, nor by one that is of
   expect(clock.nowMs()).toBe(before);
 });
 
-test("where nobody answers a node goes by its own time in the end", () => {
+test("a node eventually uses its own time if no peer responds", () => {
   const machine = new Machine();
   const clock = machine.start();
   clock.agree(PEERS);
@@ -162,7 +162,7 @@ test("where nobody answers a node goes by its own time in the end", () => {
   expect(clock.isAgreed).toBe(true);
 });
 
-test("a node that goes by its own time for want of answers is corrected by the others, and keeps no guess", () => {
+test("a node that fell back to its own time is corrected by its peers, and does not save its estimate", () => {
   const machine = new Machine();
   const clock = machine.start();
   machine.pass(5_000);
@@ -177,7 +177,7 @@ test("a node that goes by its own time for want of answers is corrected by the o
   expect(machine.kept?.clusterMs).toBe(right);
 });
 
-test("answers that took long do not count", () => {
+test("time samples with a long round trip are ignored", () => {
   const machine = new Machine();
   const clock = machine.start();
   const askedMs = clock.steadyMs();
@@ -188,7 +188,7 @@ test("answers that took long do not count", () => {
   expect(clock.isAgreed).toBe(false);
 });
 
-test("the first reading after a sleep counts it", () => {
+test("the first clock reading after a suspension includes its duration", () => {
   const machine = new Machine();
   const clock = machine.startAlone();
   const beforeMs = clock.nowMs();
@@ -196,7 +196,7 @@ test("the first reading after a sleep counts it", () => {
   expect(clock.nowMs()).toBe(beforeMs + HOUR);
 });
 
-test("a replica on a machine whose quartz is fast does not run ahead of the others", () => {
+test("a replica on a machine with a fast clock does not run ahead of the others", () => {
   const machine = new Machine();
   const clock = machine.startAlone();
   let nowMs = clock.nowMs();
@@ -227,7 +227,7 @@ test("a reported expiry outlasts reboots with a clock that is set back, here and
   }
 });
 
-test("a majority of guesses does not go back behind a time that one node has reached", () => {
+test("a majority of unconfirmed clocks cannot move the time back past what one node has reached", () => {
   const clock = new Machine().start();
   const reachedMs = clock.nowMs() + HOUR;
   clock.observe(2, { ...reported(reachedMs, false), reachedMs }, clock.steadyMs());
@@ -236,7 +236,7 @@ test("a majority of guesses does not go back behind a time that one node has rea
   expect(clock.nowMs()).toBe(reachedMs);
 });
 
-test("a stale read is refused only for a key that has expired by the guess alone", () => {
+test("a stale read is refused only for a key whose expiry depends on an unconfirmed time", () => {
   const machine = new Machine();
   const stoppedMs = machine.startAlone().nowMs();
   machine.restart(HOUR);
@@ -249,7 +249,7 @@ test("a stale read is refused only for a key that has expired by the guess alone
 test.each([
   [HOUR, false],
   [-HOUR, true],
-])("a trusted wall clock that has moved by %i ms leaves a guess: %s", (awayMs, isGuess) => {
+])("after a trusted wall clock has moved by %i ms, the time is unconfirmed: %s", (awayMs, isGuess) => {
   const machine = new Machine();
   machine.startAlone();
   machine.restart(awayMs);

@@ -15,7 +15,7 @@ function start(save: (reachedMs: number) => Promise<void> | void = () => undefin
   return { clock, time, expiry: new ExpiryClock({ time, clock, savedMs: 1_000, save }) };
 }
 
-test("stands still during a correction of drift, but follows that of a wrong time", () => {
+test("the expiry clock pauses while drift is corrected, but follows the correction of a wrong time", () => {
   const { clock, time, expiry } = start();
   expect(expiry.nowMs()).toBe(HOUR);
   time.baseMs -= 300;
@@ -25,7 +25,7 @@ test("stands still during a correction of drift, but follows that of a wrong tim
   expect(expiry.nowMs()).toBe(time.nowMs());
 });
 
-test("continues from the saved time during a guess, and doubts what lies in between", () => {
+test("while the time is unconfirmed, expiry continues from the saved time, and later expiries are in doubt", () => {
   const { clock, time, expiry } = start();
   time.isGuess = true;
   clock.advance(500);

@@ -10,11 +10,11 @@ test.each([
   [[0, 100, 120], 100],
   [[0, -HOUR, 3], 0],
   [[0, HOUR, HOUR + 1, HOUR - 1], HOUR - 1],
-])("the middle of %j is %i", (offsets, middle) => {
+])("the median of %j is %i", (offsets, middle) => {
   expect(medianOffset(offsets)).toBe(middle);
 });
 
-test("a machine whose clock is off from two others is named once, and one beside it is not", () => {
+test("a machine whose clock differs from two others is reported once, and its peers are not", () => {
   const reported: string[] = [];
   const note = (_fields: object, message: string): void => {
     reported.push(message);

@@ -113,7 +113,7 @@ test("pages are bounded, and none has a value that a later one replaces", async 
   expect(Math.max(...pages.map(({ bytes }) => bytes))).toBeLessThanOrEqual(PAGE_BYTES);
 });
 
-test("a history that does not reach back is reported", async () => {
+test("a history that does not reach back far enough is reported", async () => {
   const { pages } = await list(sourceOf([{ key: "a", text: "1" }], { floor: 1 }));
   expect(pages).toMatchObject([{ overflowed: true, count: 0 }]);
 });

@@ -38,7 +38,7 @@ test("nodes that have each lost one shard serve the snapshot together", async ()
   expect(plan).toEqual({ 1: [1], 2: [0] });
 });
 
-test("a damaged replica is passed over", async () => {
+test("a damaged replica is skipped", async () => {
   expect(await read((node) => (node === 1 ? failure("CORRUPT") : undefined))).toEqual({
     2: [0, 1],
   });

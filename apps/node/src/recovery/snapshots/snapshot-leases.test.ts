@@ -117,7 +117,7 @@ test("a lagging replica delays no answer, and its late view is not leaked", asyn
   expect([views.length, openViews()]).toEqual([2, 0]);
 });
 
-test("a lease that its release has overtaken is refused", async () => {
+test("a lease request that arrives after its release is refused", async () => {
   const { leases, acquire, views } = rig();
   leases.release(idOf("a"));
   await expect(acquire("a")).rejects.toThrow("it was released");

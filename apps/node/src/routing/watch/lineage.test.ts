@@ -131,7 +131,7 @@ test("a watch follows an idle shard's child at once, from the split", async () =
   ]);
 });
 
-test("descendants are neither delivered nor named until their ancestors are", async () => {
+test("a child shard's events and position appear only after its ancestors' events", async () => {
   const world = new World();
   const writeAll = (value: string) => KEYS.map((key) => world.put(key, `${key}:${value}`));
   writeAll("1");

@@ -19,7 +19,7 @@ test("no key stream repeats when the same place is written again, also after a r
   expect(new Set(ciphertexts).size).toBe(400);
 });
 
-test("a message opens only unaltered, in its place and with its key", () => {
+test("a message decrypts only if it is unaltered, at its original position and with its key", () => {
   const sealed = keys.seal(secret, "here");
   expect(new DataKeys(randomBytes(32), [key]).unseal(sealed, "here")).toEqual(secret);
   expect(new DataKeys(randomBytes(32)).unseal(sealed, "here")).toBeUndefined();
@@ -31,7 +31,7 @@ test("a message opens only unaltered, in its place and with its key", () => {
   }
 });
 
-test.each([0, 100, 65_536, 150_000])("a file of %i bytes reads from anywhere", async (size) => {
+test.each([0, 100, 65_536, 150_000])("an encrypted file of %i bytes can be read from any offset", async (size) => {
   const disk = new MemoryFileSystem();
   const sealed = withSealedFiles(disk, keys);
   const content = Buffer.alloc(size, secret);

@@ -33,7 +33,7 @@ describe("titan-kv", () => {
     expect(load("--compat titan-kv -address localhost:8080").raftAddr).toBe("localhost:12000");
   });
 
-  test("nodes whose lists omit themselves arrive at one list", () => {
+  test("nodes whose peer lists omit themselves compute the same full list", () => {
     const peers = ["a localhost:1 localhost:2", "b localhost:3 localhost:4"];
     const start = "--compat titan-kv -node-id";
     expect(
@@ -84,7 +84,7 @@ describe("kvstore", () => {
     expect(load("--compat kvstore --listen=h:60000").raftAddr).toBe("h:50000");
   });
 
-  test.each(["--peers=", "--peers=node1=h:50051"])("%s is a node alone", (peers) => {
+  test.each(["--peers=", "--peers=node1=h:50051"])("%s starts a single node", (peers) => {
     expect(load(`--compat kvstore ${peers}`)).toMatchObject({ autoJoin: false, warnings: [] });
   });
 });
@@ -115,7 +115,7 @@ describe("distkv", () => {
     });
   });
 
-  test("pods that list themselves found a cluster, and later ones join by their full names", () => {
+  test("pods that list themselves bootstrap a cluster, and later ones join by their full names", () => {
     const pod = (id: string) =>
       load("--compat distkv", { ...CONTAINER, NODE_ID: id, SEED_NODES: pods });
     expect(pod("kv-1")).toMatchObject({

@@ -27,7 +27,7 @@ function settings(...given: Parameters<typeof load>) {
   return command.settings;
 }
 
-test("without anything given, the documented defaults hold", () => {
+test("without any settings, the documented defaults apply", () => {
   expect(load(["--print-config"])).toMatchObject({
     settings: { grpcAddr: "127.0.0.1:7420", dataDir: "./data" },
   });
@@ -61,7 +61,7 @@ test.each([
   expect(settings(["--scan-page-bytes", text]).scanPageBytes).toBe(bytes);
 });
 
-test("times have units", () => {
+test("durations are parsed with their units", () => {
   expect(settings(["--shutdown-timeout", "2m"]).shutdownTimeout).toBe(120_000);
   expect(
     settings([], { files: { f: { shutdownTimeout: 5 } }, environment: { TITAN_CONFIG: "f" } }),

@@ -20,7 +20,7 @@ function devDirectory(grpcAddr: string) {
   return { plan, admit };
 }
 
-test("selected ports can be abandoned until their nodes are members, and given ones never", async () => {
+test("automatically chosen ports may change until their nodes are members, and explicit ones never", async () => {
   const { plan, admit } = devDirectory("127.0.0.1:0");
   const failed = await plan(1);
   expect(failed.abandonNewPorts()).toBe(true);
