@@ -273,8 +273,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     {
       name: "dead-node-is-never-marked-as-left",
       file: "apps/node/src/cluster/balancer/plan.ts",
-      before: "nodeThatMayGo(facts) ??",
-      after: "(facts.silentMs.size === 0 ? nodeThatMayGo(facts) : undefined) ??",
+      before: "nextDeparture(facts) ??",
+      after: "(facts.silentMs.size === 0 ? nextDeparture(facts) : undefined) ??",
       needs: ["lost machine"],
     },
     {
