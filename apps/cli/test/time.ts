@@ -1,6 +1,6 @@
 import type { VirtualClock } from "@titan/platform/testing";
 
-/** All that is ready runs: promises, and what waits for the next turn of the event loop. */
+/** All that is ready runs: promises, and what waits for the next event loop iteration. */
 export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Lets time pass until `work` has settled. */

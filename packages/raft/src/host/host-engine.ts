@@ -1,5 +1,5 @@
 /**
- * A host works in turns. In each it handles all received frames, lets every group with work do it,
+ * A host works in passes. In each it handles all received frames, lets every group with work do it,
  * sends one frame to each peer, and then writes what all groups have for the disk in one batch.
  *
  *     frames, ticks, calls, answers of disk and state machines
@@ -38,7 +38,7 @@ const MEMBERS_ONLY: ReadonlySet<WireMessage["type"]> = new Set([
   "transfer-request",
 ] as const);
 
-/** Runs the turns, and holds what all groups of the host share. */
+/** Runs the passes, and holds what all groups of the host share. */
 export class HostEngine implements GroupHost {
   readonly nodeId: NodeId;
   readonly options: ResolvedHostOptions;
@@ -51,7 +51,7 @@ export class HostEngine implements GroupHost {
   /** Peers that the transport has a connection to. */
   readonly upPeers = new Set<NodeId>();
   readonly ranking = new PeerRanking();
-  /** Bytes of the proposals that wait for a turn, over all groups. */
+  /** Bytes of the proposals that wait for a pass, over all groups. */
   readonly budget: ByteBudget;
   readonly outbox: Outbox;
   readonly noticeTimer: FlushTimer;
@@ -64,12 +64,12 @@ export class HostEngine implements GroupHost {
   /** Set when the log has failed, which stops all groups. */
   failure: RaftHostError | undefined;
   inboxBytes = 0;
-  /** Received frames that wait for the next turn; at most `maxInboxBytes`. */
+  /** Received frames that wait for the next pass; at most `maxInboxBytes`. */
   #inbox: { readonly from: NodeId; readonly frame: Uint8Array }[] = [];
   readonly #ticker: Ticker;
   #dirty = new Set<HostedGroup>();
   #isScheduled = false;
-  #isInTurn = false;
+  #isInPass = false;
   #isRunning = true;
 
   constructor(deps: RaftHostDeps, options: ResolvedHostOptions, files: SnapshotFiles) {
@@ -165,7 +165,7 @@ export class HostEngine implements GroupHost {
     this.wake();
   }
 
-  /** Ends the turns, and resolves when the last write has ended. */
+  /** Ends the passes, and resolves when the last write has ended. */
   async stop(): Promise<void> {
     this.#isRunning = false;
     this.noticeTimer.flush();
@@ -182,25 +182,25 @@ export class HostEngine implements GroupHost {
     await this.writer.settle();
   }
 
-  /** Has the group do its work in the current turn, or else in the next. */
+  /** Has the group do its work in the current pass, or else in the next. */
   markDirty(group: HostedGroup): void {
     this.#dirty.add(group);
-    if (!this.#isInTurn) this.wake();
+    if (!this.#isInPass) this.wake();
   }
 
-  /** Schedules a turn, unless one is scheduled. */
+  /** Schedules a pass, unless one is scheduled. */
   wake(): void {
     if (this.#isScheduled || !this.#isRunning) return;
     this.#isScheduled = true;
     this.ports.defer(() => {
       this.#isScheduled = false;
-      this.#turn();
+      this.#runPass();
     });
   }
 
-  #turn(): void {
+  #runPass(): void {
     if (!this.#isRunning || this.failure !== undefined) return;
-    this.#isInTurn = true;
+    this.#isInPass = true;
     const received = this.#inbox;
     this.#inbox = [];
     this.inboxBytes = 0;
@@ -213,7 +213,7 @@ export class HostEngine implements GroupHost {
     }
     // A set that is kept would burden the collector; `ChurnMap` says why.
     this.#dirty = new Set();
-    this.#isInTurn = false;
+    this.#isInPass = false;
     this.minority.endTurn(nowMs);
     this.outbox.flush();
     this.writer.flush();
@@ -256,7 +256,7 @@ export class HostEngine implements GroupHost {
       group.tick(nowMs);
       if (group.hasWork) this.#dirty.add(group);
     }
-    this.#turn();
+    this.#runPass();
   }
 
   #onStall(lateMs: number): void {

@@ -36,7 +36,7 @@ export interface LogWrite {
 export interface HostMeter {
   /** The log has finished a write. Its time includes the fdatasync. */
   onWrite?(write: LogWrite): void;
-  /** The proposals of one turn have been applied here, `ms` after that turn. */
+  /** The proposals of one pass have been applied here, `ms` after that pass. */
   onApplied?(group: number, proposals: number, ms: number): void;
   /** The state machine has applied a batch of commands in `ms`. */
   onCommands?(group: number, commands: number, ms: number): void;

@@ -1,4 +1,4 @@
-/** Gathers the messages of all groups into one frame per peer and turn. */
+/** Gathers the messages of all groups into one frame per peer and pass. */
 
 import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
@@ -37,7 +37,7 @@ export class Outbox {
     this.#meter = meter;
   }
 
-  /** Puts a message into the peer's frame of this turn. */
+  /** Puts a message into the peer's frame of this pass. */
   add(group: SendingGroup, message: WireMessage): void {
     const { to } = message;
     const frame = this.#frames.get(to) ?? this.#open(to);

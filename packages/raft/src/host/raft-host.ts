@@ -1,6 +1,6 @@
 /**
  * Many Raft groups in one process, which share a log, a transport and a clock. The host works in
- * *turns*, each of which batches the pending work of all groups.
+ * *passes*, each of which batches the pending work of all groups.
  */
 
 import { sleep } from "@titan/platform";
@@ -44,7 +44,7 @@ export interface HostStatus {
   readonly failedGroups: number;
   /** Groups that have nothing to do and cost nothing. */
   readonly sleepingGroups: number;
-  /** Bytes of received frames that wait for a turn. */
+  /** Bytes of received frames that wait for a pass. */
   readonly inboxBytes: number;
   /** How long the write to the log in progress has taken so far; 0 when there is none. */
   readonly pendingWriteMs: number;

@@ -27,7 +27,7 @@ import {
 
 export interface MemoryNetworkOptions {
   /**
-   * Counts `latencyMs`; virtual in deterministic tests. @default none: the event loop's next turn
+   * Counts `latencyMs`; virtual in deterministic tests. @default none: the event loop's next iteration
    */
   readonly clock?: Pick<Clock, "schedule">;
   /** The time from sending to arrival; needs `clock`. @default 0 */
@@ -98,7 +98,7 @@ interface Peer {
   /** The state last reported to the handler. */
   reported: PeerState;
   queuedBytes: number;
-  /** Frames of this turn, which arrive together. */
+  /** Frames of this event loop iteration, which arrive together. */
   batch: Uint8Array[];
 }
 
@@ -197,7 +197,7 @@ export class MemoryTransport implements Transport {
     for (const stream of this.#streams) stream.abort();
   }
 
-  /** @internal Tells the handler of peers that came or went, in a later turn. */
+  /** @internal Tells the handler of peers that came or went, asynchronously. */
   lookAround(): void {
     if (this.#handler === undefined) return;
     this.#network.later(() => {

@@ -114,7 +114,7 @@ export class AppendQueue {
   }
 
   async #drain(): Promise<void> {
-    // Whoever appends in the same turn shares the first write.
+    // Whoever appends in the same event loop iteration shares the first write.
     await Promise.resolve();
     while (this.#items.length > 0) {
       const taken = this.#take();

@@ -166,7 +166,7 @@ export class Process {
     this.#deferred.push(() => this.post(deliver, delayMs));
   }
 
-  /** Runs code in this process after some true time. A turn of the event loop takes a little. */
+  /** Runs code in this process after some true time. A event loop iteration takes a little. */
   post(run: () => unknown, delayMs = 0.01): void {
     this.machine.world.after(delayMs, () => this.enter(run));
   }

@@ -1,5 +1,5 @@
 /**
- * Starts the calls that arrive in one turn of the event loop together, as those of a pipeline's
+ * Starts the calls that arrive in one event loop iteration together, as those of a pipeline's
  * frame are. Node drains its microtasks after each socket, so calls from separate connections would
  * otherwise share neither a read of a shard nor a write to a peer.
  */

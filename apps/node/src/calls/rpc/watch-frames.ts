@@ -155,7 +155,7 @@ export async function* watchResponses(
   }
 }
 
-/** Remembers encoded frames for one turn of the event loop, in which a feed's members send them. */
+/** Remembers encoded frames for one event loop iteration, in which a feed's members send them. */
 export class FrameEncoder {
   readonly #nowMs: () => number;
   /** By their first change. */

@@ -1,6 +1,6 @@
 /**
  * Runs all work on a state machine in sequence: batches of committed entries, restores and
- * snapshots. Work that is synchronous needs no turn of the event loop.
+ * snapshots. Work that is synchronous needs no event loop iteration.
  *
  * Bound: `maxApplyingBytes` of entries, and one snapshot and one restore at a time.
  */

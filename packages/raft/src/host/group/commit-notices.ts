@@ -45,7 +45,7 @@ export class CommitNotices {
   /** Sends a message or defers it. Messages to one peer keep their order. */
   send(message: PeerMessage): void {
     const deferred = this.#deferred.get(message.to);
-    if (deferred !== undefined && deferred.type !== message.type) this.#pass(deferred);
+    if (deferred !== undefined && deferred.type !== message.type) this.#runPass(deferred);
     if (this.#canWait(message)) {
       this.#deferred.set(message.to, message);
       // An acknowledgement leaves with the answer to the next heartbeat at the latest.
@@ -55,12 +55,12 @@ export class CommitNotices {
     if (message.type === "append-request" && this.#splits(message)) return;
     if (deferred !== undefined) this.#deferred.set(message.to, undefined);
     if (message.type === "append-response") this.#acknowledged = message;
-    this.#pass(message);
+    this.#runPass(message);
   }
 
   flush(): void {
     for (const deferred of this.#deferred.values())
-      if (deferred !== undefined) this.#pass(deferred);
+      if (deferred !== undefined) this.#runPass(deferred);
     this.#deferred.clear();
   }
 
@@ -92,7 +92,7 @@ export class CommitNotices {
     }
   }
 
-  #pass(message: PeerMessage): void {
+  #runPass(message: PeerMessage): void {
     const isAwaited = message.type === "append-request" && this.#isAwaitedAt(message.to);
     if (message.type === "append-request") this.#indexesOf(message.to).commit = message.commit;
     if (message.type === "read-response") {
@@ -115,7 +115,7 @@ export class CommitNotices {
     const { id, leader } = this.#group.core;
     if (leader === undefined || leader === id) return;
     this.#group.send({ type: "notice-request", from: id, to: leader });
-    // A request can come up between turns.
+    // A request can come up between passes.
     this.#group.host.markDirty(this.#group);
   }
 
@@ -133,7 +133,7 @@ export class CommitNotices {
     if (this.#isAwaitedAt(to)) return false;
     // A member must not have a configuration change without knowing that the last one is committed.
     if (sent < this.#group.config.changedAt || entries.some(isConfigEntry)) return false;
-    this.#pass({ type, from, to, term, previous, entries, commit: sent });
+    this.#runPass({ type, from, to, term, previous, entries, commit: sent });
     const end = { index: last.index, term: last.term };
     this.#deferred.set(to, { type, from, to, term, previous: end, entries: [], commit });
     this.#group.host.noticeTimer.add(this, this.#delayMs);

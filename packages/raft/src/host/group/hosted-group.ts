@@ -2,7 +2,7 @@
  * This host's member of one group: its core, its state machine and the calls that wait for them.
  *
  * All of it is synchronous; state machine and disk report back as messages do. It only fills the
- * host's outbox and log writer, which are flushed at the end of the turn, the outbox first. So a
+ * host's outbox and log writer, which are flushed at the end of the pass, the outbox first. So a
  * leader's appends leave before its own write.
  *
  * A failure here stops this group and no other.
@@ -87,14 +87,14 @@ export class HostedGroup implements GroupState {
   /** The configuration that was applied last. */
   config: ConfigState;
   applied: LogPosition;
-  /** A member needs a newer snapshot than there is. The next turn asks for one. */
+  /** A member needs a newer snapshot than there is. The next pass asks for one. */
   isSnapshotWanted = false;
   readonly #notices: CommitNotices | undefined;
   readonly #probes: ReadProbes | undefined;
   readonly #deferred: DeferredAppends | undefined;
   readonly #handOver: HandOver;
   readonly #stepDown: StepDown;
-  /** Whether the next turn may send the heartbeats of a tick. */
+  /** Whether the next pass may send the heartbeats of a tick. */
   #hasTicked = false;
 
   constructor(host: GroupHost, parts: GroupParts) {
@@ -136,7 +136,7 @@ export class HostedGroup implements GroupState {
     this.#stepDown = new StepDown(core, host.options.electionTicks);
   }
 
-  /** Whether a turn would do anything. */
+  /** Whether a pass would do anything. */
   get hasWork(): boolean {
     return (
       this.core.hasReady ||
@@ -256,7 +256,7 @@ export class HostedGroup implements GroupState {
     }
   }
 
-  /** Puts a message into this turn's frame for its addressee. */
+  /** Puts a message into this pass's frame for its addressee. */
   send(message: WireMessage): void {
     if (!this.identity.isOutdated(message)) this.host.outbox.add(this, message);
   }

@@ -115,7 +115,7 @@ export class Leadership {
     return waiters;
   }
 
-  /** Listeners run after the turn, so they may call the group. */
+  /** Listeners run after the pass, so they may call the group. */
   #announce(leader: NodeId | undefined): void {
     this.#announced = leader;
     for (const listener of this.#listeners) {

@@ -2,7 +2,7 @@
  * Linearizable reads of one group (Raft thesis §6.4): a round asks the core for an index, and the
  * reads in it may be served once everything up to there has been applied here.
  *
- * All reads that come between two turns share a round. A round is numbered anew each time that it
+ * All reads that come between two passes share a round. A round is numbered anew each time that it
  * is asked, from a random start, so that no answer can be taken for one to another round, not even
  * across a restart (etcd issue 20418).
  *
@@ -17,7 +17,7 @@ import { ignore } from "../log-writer.js";
 import type { HostedGroup } from "./hosted-group.js";
 import { explained } from "./no-leader.js";
 
-/** Reads of one turn with one timeout. They share a promise, and the deadline of the last. */
+/** Reads of one pass with one timeout. They share a promise, and the deadline of the last. */
 interface Waiter {
   readonly timeoutMs: number;
   deadlineMs: number;
@@ -76,7 +76,7 @@ export class Reads {
     return waiter.answer;
   }
 
-  /** Starts a round for the reads that have come since the last turn. */
+  /** Starts a round for the reads that have come since the last pass. */
   submit(nowMs: number): void {
     if (this.#gathering.length === 0) return;
     const waiters = this.#gathering;

@@ -7,7 +7,7 @@ import { encodeRecords, type RecordKind } from "../../../src/transport/tcp-recor
 
 export const CLUSTER = "hostile";
 
-/** One turn of the event loop after another until something is so; the runner's timeout bounds it. */
+/** One event loop iteration after another until something is so; the runner's timeout bounds it. */
 export async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await new Promise((resolve) => setImmediate(resolve));
 }
