@@ -88,7 +88,7 @@ describe("bench", () => {
     expect(stdout).toContain("10 of 10 calls of get found no value\n");
   });
 
-  test("counts what failed by its code, gives an example, and ends with 1", async () => {
+  test("counts failures by code, gives an example, and exits with 1", async () => {
     const client = testClient();
     const clock = new VirtualClock();
     clock.schedule(250, () => client.failures.push(OVERLOADED, TIMEOUT, OVERLOADED));
@@ -114,7 +114,7 @@ describe("bench", () => {
     expect(stdout).toContain("4 calls were still unanswered at the end\n");
   });
 
-  test("Ctrl-C prints what was measured till then, and ends with 130", async () => {
+  test("Ctrl-C prints what was measured till then, and exits with 130", async () => {
     const client = testClient();
     const clock = new VirtualClock();
     const onInterrupt = (listener: () => void) => clock.schedule(550, listener);
@@ -126,14 +126,14 @@ describe("bench", () => {
     expect(await keysOf(client)).toEqual([]);
   });
 
-  test("a server that is down ends it with 4 before there is load", async () => {
+  test("exits with 4 before generating load if the server is down", async () => {
     const client = testClient();
     client.failures.push({ ...OVERLOADED, code: "CLIENT_UNAVAILABLE" });
     const { code, stdout } = await bench(OPEN, { client });
     expect([code, stdout, client.methods.length]).toEqual([4, "", 1]);
   });
 
-  test("tells a person what it is about to do", async () => {
+  test("announces what it is about to do", async () => {
     const stage = { isTerminal: true, env: { NO_COLOR: "1" } };
     const { stderr } = await bench(OPEN, stage);
     expect(stderr).toBe(
@@ -195,7 +195,7 @@ describe("keys of bench", () => {
     expect(stderr).toContain("Not all keys of the benchmark under 'titan-bench/' were removed");
   });
 
-  test("that could not be removed are told of, with 1", async () => {
+  test("that could not be removed are reported, with exit code 1", async () => {
     const failing = async (json: readonly string[]) => {
       const client = testClient();
       client.batch = () => Promise.reject(new Error("refused"));

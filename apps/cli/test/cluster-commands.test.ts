@@ -61,7 +61,7 @@ function clientOf(cluster: ClusterStatus | undefined = CLUSTER): TestClient {
 }
 
 describe("looking", () => {
-  test("status tells what is not as it should be", async () => {
+  test("status reports problems", async () => {
     const nodes = [node("n1"), { ...node("n2"), reachable: false }];
     const divergent = [{ shard: 1, nodeId: "n2" }];
     const client = clientOf({ ...CLUSTER, nodes, divergent });
@@ -154,7 +154,7 @@ test("--keyspace has a command work in another one", async () => {
 describe("join", () => {
   const JOIN = "titan-node --node-id n3 --join n1:7420 --grpc-addr";
 
-  test("says what a new machine has to run, with nodes as seeds that stay", async () => {
+  test("prints the command for a new machine, with seeds that are not leaving", async () => {
     const plain = await titan(["join", "n3"], { client: clientOf() });
     expect(plain.stdout).toContain(`${JOIN} HOST:7420 --data-dir /var/lib/titan\n`);
     const words = ["join", "n3", "--grpc-addr", "10.0.0.3:7420", "--data-dir", "/d", "--json"];
@@ -165,7 +165,7 @@ describe("join", () => {
     });
   });
 
-  test("refuses an id that is there", async () => {
+  test("refuses an ID that is in use", async () => {
     const { code, stderr } = await titan(["join", "n2"], { client: clientOf() });
     expect(code).toBe(2);
     expect(stderr).toContain("the cluster already has a node n2");
@@ -253,7 +253,7 @@ describe("orders", () => {
     expect(client.methods).toEqual([]);
   });
 
-  test("a refusal of the cluster is told", async () => {
+  test("a refusal by the cluster is reported", async () => {
     const client = clientOf();
     client.failures.push({
       code: "CLIENT_FAILED_PRECONDITION",

@@ -54,7 +54,7 @@ describe("put", () => {
     expect((await client.stored()).size).toBe(0);
   });
 
-  test("passes a time to live on in milliseconds", async () => {
+  test("passes a TTL on in milliseconds", async () => {
     const { client } = await titan(["put", "k", "v", "--ttl", "1.5m"]);
     expect((await client.stored()).get("6b")?.ttlMs).toBe(90_000);
   });
@@ -81,7 +81,7 @@ describe("put", () => {
     expect((await client.stored()).size).toBe(0);
   });
 
-  test("takes what begins with a dash after --, and negative numbers as they are", async () => {
+  test("accepts arguments with a leading dash after --, and negative numbers anywhere", async () => {
     const { client } = await titan(["put", "--", "--key", "-x"]);
     expect((await client.storedValue("--key"))?.toString()).toBe("-x");
     const second = await titan(["put", "temperature", "-12.5"]);
@@ -93,7 +93,7 @@ describe("get", async () => {
   const client = await storeOf({ k: "hello", empty: "", multi: "a\nb\n" });
   await client.seed("binary", ALL_BYTES);
 
-  test("sends a pipe the bytes and nothing else", async () => {
+  test("writes only the value's bytes to a pipe", async () => {
     expect((await titan(["get", "k"], { client })).stdout).toBe("hello");
     expect((await titan(["get", "empty"], { client })).stdout).toBe("");
     expect((await titan(["get", "binary"], { client })).stdoutBytes).toEqual(ALL_BYTES);
@@ -114,7 +114,7 @@ describe("get", async () => {
     expect(raw.stdoutBytes).toEqual(await evil.storedValue("k"));
   });
 
-  test("ends with 3 for a key that is not there, and says which", async () => {
+  test("exits with 3 for a missing key, and names it", async () => {
     const { code, stdout, stderr } = await titan(["get", "nope\n"], { client });
     expect({ code, stdout, stderr }).toEqual({
       code: 3,
@@ -141,7 +141,7 @@ describe("get", async () => {
 });
 
 describe("delete", () => {
-  test("removes a key, and ends with 3 when there is none", async () => {
+  test("removes a key, and exits with 3 when there is none", async () => {
     const client = await storeOf({ k: "v" });
     const first = await titan(["delete", "k"], { client });
     expect([first.code, first.stdout]).toEqual([0, "OK: Deleted key 'k'\n"]);
@@ -181,7 +181,7 @@ describe("scan", async () => {
     expect(stderr).toContain(message);
   });
 
-  test("its JSON lines put back by batch give the same store", async () => {
+  test("prints JSON lines from which batch recreates the same data", async () => {
     const backup = await titan(["scan", "--json"], { client });
     const restored = await titan(["batch"], { stdin: backup.stdout });
     expect(restored.stdout).toBe("OK: Applied 5 operations\n");
@@ -242,7 +242,7 @@ describe("cas", () => {
     expect(await txn('{"then":[{"type":"delete","key":"k","key":"other"}]}')).toBe(2);
   });
 
-  test("changes a key that is as expected, else says what it is and ends with 6", async () => {
+  test("changes a key that matches, and otherwise prints its value and exits with 6", async () => {
     const client = await storeOf({ k: "old" });
     const done = await titan(["cas", "k", "new", "--if-value", "old"], { client });
     expect([done.code, done.stdout]).toEqual([0, "OK: Changed key 'k'\n"]);
@@ -272,7 +272,7 @@ describe("cas", () => {
 });
 
 describe("increment", () => {
-  test("adds, by 1 when not said otherwise, and prints the counter", async () => {
+  test("adds 1 by default, and prints the counter", async () => {
     const client = testClient();
     expect((await titan(["increment", "n"], { client })).stdout).toBe("1\n");
     expect((await titan(["incr", "n", "-5"], { client })).stdout).toBe("-4\n");

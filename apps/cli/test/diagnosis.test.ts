@@ -32,7 +32,7 @@ const ledBy = (leaders: readonly string[]): ClusterStatus => ({
   shards: THREE.shards.map((one, at) => ({ ...one, leader: leaders[at] })),
 });
 
-test("a cluster that is well has nothing but good findings, each of its kind once", () => {
+test("a healthy cluster has only good findings, one of each kind", () => {
   const { findings, counts } = diagnose(all(THREE));
   expect(counts).toEqual({ problem: 0, warning: 0, ok: findings.length });
   const checks = findings.map(({ check }) => check).filter((check) => check !== "endpoint");
@@ -41,7 +41,7 @@ test("a cluster that is well has nothing but good findings, each of its kind onc
   expect(checks).toContain("even-leaders");
 });
 
-test("a node alone, with the one replica that it should have, is well", () => {
+test("a single node with a replication factor of 1 is healthy", () => {
   const [n1] = withReplicas({}).nodes;
   const shards = THREE.shards.map((one) => ({
     ...one,
@@ -82,7 +82,7 @@ describe("endpoints", () => {
     [true, "check for a firewall"],
     [false, "restart that node"],
   ])(
-    "advice on one that is a node's depends on whether others reach it: %s",
+    "the advice for a node's endpoint depends on whether other nodes reach it: %s",
     (reachable, advice) => {
       const cluster = withNodes({ n3: { reachable } });
       const { findings } = diagnose([answerOf("n1", cluster), noAnswerOf("n3:7420")]);
@@ -124,7 +124,7 @@ describe("endpoints", () => {
     expect(troubles([answerOf("n1", THREE, { requestsInFlight: 79 })])).toEqual([]);
   });
 
-  test("a server that says nothing of its store is not judged by it", () => {
+  test("store checks are skipped for a server that reports no store statistics", () => {
     expect(troubles([answerOf("n1", THREE, { store: undefined, limits: undefined })])).toEqual([]);
   });
 });
@@ -145,7 +145,7 @@ describe("nodes", () => {
     expect(troubles(answers)).toEqual(expected);
   });
 
-  test("one that answers here but to no other is cut off, and does not speak for the rest", () => {
+  test("a node that only the CLI can reach counts as partitioned, and its view of the others is ignored", () => {
     const lonely = withNodes(
       { n1: { reachable: false }, n2: { reachable: false } },
       leaderless([0, 1, 2]),
@@ -164,7 +164,7 @@ describe("nodes", () => {
     ]);
   });
 
-  test("one that is down and leaves for good is not counted among those that are up", () => {
+  test("one that is down and leaves permanently is not counted among those that are up", () => {
     const cluster = withNodes({ n3: { reachable: false, state: "draining" } });
     const { findings } = diagnose([answerOf("n1", cluster)]);
     expect(findings.find(({ check }) => check === "nodes")).toMatchObject({
@@ -291,7 +291,7 @@ describe("shards", () => {
     expect(troubles(all(cluster))).toEqual([expected]);
   });
 
-  test("a lag that is usual under load is none", () => {
+  test("normal lag under load is not reported", () => {
     expect(troubles(all(withReplicas({ n2: { lag: 999 } })))).toEqual([]);
   });
 
@@ -311,6 +311,6 @@ test.each([
   [["a", "b"], "a and b"],
   [["a", "b", "c"], "a, b and c"],
   [Array.from({ length: 10 }, (_, at) => at), "0, 1, 2, 3, 4, 5, 6, 7 and 2 more"],
-])("%j is said as %j", (names, said) => {
+])("%j is formatted as %j", (names, said) => {
   expect(listed(names)).toBe(said);
 });

@@ -13,14 +13,14 @@ function clientOf(cluster = THREE): TestClient {
   return client;
 }
 
-test("doctor ends with 0 when all is well, and says what it looked at", async () => {
+test("doctor exits with 0 for a healthy cluster, and lists its checks", async () => {
   const { code, stdout, stderr } = await titan(["doctor"], { client: clientOf() });
   expect([code, stderr]).toEqual([0, ""]);
   expect(stdout).toMatch(/^ok {7}n1 answers at n1:7420 \(version 1.2.3, up for 1m 1s\)\.\n/);
   expect(stdout).toMatch(/\n\nNo problems found\.\n$/);
 });
 
-test("warnings alone end with 0", async () => {
+test("warnings alone exit with 0", async () => {
   const client = clientOf({ ...THREE, balancer: { paused: true, activity: "" } });
   const { code, stdout } = await titan(["doctor"], { client });
   expect(code).toBe(0);
@@ -28,7 +28,7 @@ test("warnings alone end with 0", async () => {
   expect(stdout).toMatch(/\n\n1 warning\n$/);
 });
 
-test("a problem comes first, with what to do, and ends with 7", async () => {
+test("a problem comes first, with what to do, and exits with 7", async () => {
   const nodes = { n2: { version: "2" }, n3: { reachable: false } };
   const { code, stdout } = await titan(["doctor"], { client: clientOf(withNodes(nodes)) });
   expect(code).toBe(7);
@@ -61,7 +61,7 @@ function clientsOf(clusters: Readonly<Record<string, ClusterStatus | undefined>>
   return { opened, ports: { openClient } };
 }
 
-test("doctor and status hear nodes of another cluster, and of none yet", async () => {
+test("doctor and status recognize nodes of another cluster, and nodes without one", async () => {
   const clusters = { "a:1": THREE, "b:1": { ...THREE, clusterId: "c2" }, "c:1": undefined };
   const { opened, ports } = clientsOf(clusters);
   const words = ["--endpoint", "a:1,b:1,c:1", "--timeout", "7s"];
@@ -106,7 +106,7 @@ function waitFor(duration: string, client: TestClient) {
   return passTime(clock, titan(["doctor", "--wait", duration], { client, ports: { clock } }));
 }
 
-test("--wait looks again until another node can be spared", async () => {
+test("--wait polls until another node can safely be stopped", async () => {
   const client = clientOf(withNodes({ n3: { reachable: false } }));
   let looks = 0;
   const answered = client.status.bind(client);
@@ -120,14 +120,14 @@ test("--wait looks again until another node can be spared", async () => {
   expect(stdout).toContain("No problems found.");
 });
 
-test("--wait ends with 7 when its time is over, and names what lacks", async () => {
+test("--wait exits with 7 on timeout, and names what is missing", async () => {
   const client = clientOf(withNodes({ n3: { reachable: false } }));
   const { code, stdout } = await waitFor("1m", client);
   expect(code).toBe(7);
   expect(stdout).toContain("n3 is down");
 });
 
-test("--wait ends with 0 once a node can be spared, and tells what else is not well", async () => {
+test("--wait exits with 0 once a node can safely be stopped, and reports other problems", async () => {
   const client = clientOf();
   const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes: 0 };
   client.nodeStatus = answerOf("n1", THREE, { store }).status;
@@ -137,7 +137,7 @@ test("--wait ends with 0 once a node can be spared, and tells what else is not w
   expect((await titan(["doctor"], { client })).code).toBe(7);
 });
 
-test("of a dead node that leaves it is not said that it should be started again", async () => {
+test("doctor does not advise restarting a dead node that is leaving", async () => {
   const client = clientOf(withNodes({ n3: { reachable: false, state: "draining" } }));
   const { stdout } = await titan(["doctor"], { client });
   expect(stdout).toContain("n3 is down and leaving the cluster; its replicas");
@@ -146,7 +146,7 @@ test("of a dead node that leaves it is not said that it should be started again"
 });
 
 test.each(["shard 2 is damaged here: a bad checksum", "shard 2 does not open here: EIO"])(
-  "doctor --wait spares no node while another says: %s",
+  "doctor --wait allows no node to stop while another reports: %s",
   async (trouble) => {
     const { code, stdout } = await waitFor(
       "1s",

@@ -18,7 +18,7 @@ async function run(line: string): Promise<[code: number, stdout: string]> {
   return [code, stdout];
 }
 
-test("expire sets a time to live, and persist removes it", async () => {
+test("expire sets a TTL, and persist removes it", async () => {
   await run("put k v");
   expect(await run("expire k 1h")).toEqual([0, "OK: Key 'k' expires in 1h\n"]);
   expect((await run("get k --json"))[1]).toContain("ttlMs");
@@ -28,7 +28,7 @@ test("expire sets a time to live, and persist removes it", async () => {
   expect(await run("expire k 60")).toEqual([2, ""]);
 });
 
-test("take removes or holds keys, and ends with 3 when none is left", async () => {
+test("take removes or holds keys, and exits with 3 when none is left", async () => {
   for (const id of [1, 2, 3]) await run(`put {q}${id} v`);
   expect(await run("take {q} --hold 1h")).toEqual([0, "{q}1\tv\n"]);
   expect(await run("take {q} -n 5 --reverse")).toEqual([0, "{q}3\tv\n{q}2\tv\n"]);

@@ -60,7 +60,7 @@ describe("export", () => {
     ],
     [["--start", "user:1", "--end", "user:2"], ["user:1"]],
     [["--hex", "ff"], [{ base64: "/wA=" }]],
-  ])("%j are the keys that it gives", async (words, keys) => {
+  ])("%j selects the exported keys", async (words, keys) => {
     const { stdout } = await titan(["export", ...words], { client: await store() });
     const lines = stdout.trimEnd().split("\n");
     expect(lines.map((line) => (JSON.parse(line) as { key: unknown }).key)).toEqual(keys);
@@ -74,7 +74,7 @@ describe("export", () => {
     expect(readFileSync(path, "utf8")).toBe(LINES);
   });
 
-  test("sums up with --json, beside the lines when those are on standard output", async () => {
+  test("prints a summary with --json, separately from entries on standard output", async () => {
     const path = join(folder(), "out.ndjson");
     const bytes = Buffer.byteLength(LINES);
     const toFile = await titan(["export", "-o", path, "--json"], { client: await store() });
@@ -84,7 +84,7 @@ describe("export", () => {
     expect(JSON.parse(toPipe.stderr)).toEqual({ exported: 3, bytes, file: null });
   });
 
-  test("leaves the file of before as it was when it fails, and nothing beside it", async () => {
+  test("leaves the existing file unchanged and no temporary file when it fails", async () => {
     const path = join(folder(), "out.ndjson");
     writeFileSync(path, "before");
     const client = await store();
@@ -162,7 +162,7 @@ describe("export", () => {
     expect(existsSync(join(scratch, "none"))).toBe(false);
   });
 
-  test("Ctrl-C says how far it came", async () => {
+  test("Ctrl-C reports the progress so far", async () => {
     const client = await store();
     const scan = client.scan.bind(client);
     let press = (): void => {};
@@ -184,7 +184,7 @@ describe("export", () => {
     ]);
   });
 
-  test("counts on a terminal while the lines go elsewhere, and takes the count away", async () => {
+  test("shows a counter on a terminal while output is redirected, and clears it", async () => {
     const stage = {
       client: await store(),
       isErrorTerminal: true,

@@ -16,7 +16,7 @@ function failing(...failures: ClientErrorInit[]): TestClient {
 }
 
 describe("failed calls", () => {
-  test("a server that is down: 4, its address, and how to start one", async () => {
+  test("an unreachable server gives exit code 4, its address, and how to start one", async () => {
     const { code, stdout, stderr } = await titan(["get", "k"], { client: failing(DOWN) });
     expect([code, stdout]).toEqual([4, ""]);
     expect(stderr).toContain("127.0.0.1:7420");
@@ -24,7 +24,7 @@ describe("failed calls", () => {
     expect(stderr).toContain("--endpoint");
   });
 
-  test("a write that may have happened: 5, and a look before it is repeated", async () => {
+  test("a write with an unknown outcome gives exit code 5, and advice to check before retrying", async () => {
     const client = failing({ ...DOWN, code: "CLIENT_TIMEOUT", outcome: "unknown" });
     const { code, stderr } = await titan(["put", "k", "v"], { client });
     expect(code).toBe(5);
@@ -43,7 +43,7 @@ describe("failed calls", () => {
     ],
     [{ code: "CLIENT_UNAVAILABLE" as const, reason: "STORE_FAILED" }, 4, "restart"],
     [{ code: "CLIENT_ABORTED" as const }, 130, ""],
-  ])("%j ends with %i and advice", async (failure, expected, advice) => {
+  ])("%j exits with %i and advice", async (failure, expected, advice) => {
     const client = failing({ outcome: "not-applied", message: "it failed", ...failure });
     const { code, stderr } = await titan(["put", "k", "v"], { client });
     expect(code).toBe(expected);
@@ -68,7 +68,7 @@ describe("failed calls", () => {
     });
   });
 
-  test("an error that nobody foresaw is called a defect, never a usage error", async () => {
+  test("an unexpected error is reported as a bug, never as a usage error", async () => {
     const ports = { openClient: () => Promise.reject(new TypeError("x is not a function")) };
     const { code, stderr } = await titan(["get", "k"], { ports });
     expect(code).toBe(1);
@@ -107,7 +107,7 @@ describe("usage errors", () => {
 });
 
 describe("help and version", () => {
-  test("go to standard output and end with 0", async () => {
+  test("go to standard output and exit with 0", async () => {
     expect(await titan(["--version"])).toMatchObject({ code: 0, stdout: "9.9.9\n", stderr: "" });
     const help = await titan(["--help"]);
     expect(help.code).toBe(0);
@@ -134,7 +134,7 @@ describe("help and version", () => {
   });
 });
 
-describe("where to", () => {
+describe("choosing endpoints", () => {
   const opened = async (words: readonly string[], endpoints?: string): Promise<unknown> =>
     (await titan([...words, "get", "k"], { env: { TITAN_ENDPOINTS: endpoints } })).opened[0];
 
@@ -158,7 +158,7 @@ describe("colours", () => {
   const COLOURED = "\u001b[32mOK:\u001b[39m Stored key 'k'\n";
   const PLAIN = "OK: Stored key 'k'\n";
 
-  test("only a terminal gets them, unless told otherwise", async () => {
+  test("are used only on a terminal, unless overridden", async () => {
     expect(await stored([], {})).toBe(COLOURED);
     expect(await stored([], {}, false)).toBe(PLAIN);
     expect(await stored([], { NO_COLOR: "1" })).toBe(PLAIN);

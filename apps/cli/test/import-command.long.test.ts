@@ -117,13 +117,13 @@ describe("import", () => {
     });
   });
 
-  test("has many puts under way at once, but never more than 512", async () => {
+  test("has many puts in progress at once, but never more than 512", async () => {
     const client = heldClient();
     const { code } = await client.serve(titan(["import"], { client, stdin: linesOf(2_000) }));
     expect([code, (await client.stored()).size, client.most]).toEqual([0, 2_000, 512]);
   });
 
-  test("has at most 8 MiB of values under way, and a larger one by itself", async () => {
+  test("has at most 8 MiB of values in progress, and a larger one by itself", async () => {
     const client = heldClient();
     const line = (key: string, mib: number): string =>
       `${JSON.stringify({ key, value: "x".repeat(mib * 1024 * 1024) })}\n`;
@@ -146,7 +146,7 @@ describe("import", () => {
     await client.serve(ended);
   });
 
-  test("of two lines with one key the later one stays", async () => {
+  test("the later of two lines with the same key wins", async () => {
     const client = heldClient();
     const stdin = ["1", "2", "3"].map((value) => `{"key":"k","value":"${value}"}\n`).join("");
     await client.serve(titan(["import"], { client, stdin: linesOf(10) + stdin + linesOf(10) }));
@@ -182,7 +182,7 @@ describe("import --dry-run", () => {
     expect(await run()).toMatchObject({ code: 0, stderr: expect.stringContaining("not checked") });
   });
 
-  test("names a line that is wrong, also far behind", async () => {
+  test("reports an invalid line, even late in the input", async () => {
     const stdin = `${linesOf(5_000)}{"key":"k"}\n`;
     const { code, stderr, client } = await titan(["import", "--dry-run"], { stdin });
     expect([code, (await client.stored()).size]).toEqual([2, 0]);
@@ -209,7 +209,7 @@ describe("an import that fails", () => {
     expect(stderr).toContain("Usage: titan import [file] [options]");
   });
 
-  test("at a wrong line says what was written before it, with 2", async () => {
+  test("at an invalid line reports what was written before it, and exits with 2", async () => {
     const stdin = `${linesOf(3)}oops\n${linesOf(1)}`;
     const { code, stderr, client } = await titan(["import"], { stdin });
     expect([code, (await client.stored()).size]).toEqual([2, 3]);
@@ -229,7 +229,7 @@ describe("an import that fails", () => {
     expect(stderr).toContain("titan status");
   });
 
-  test("without knowing what happened says of how many that is so, with 5", async () => {
+  test("with unknown outcomes reports their number, and exits with 5", async () => {
     const client = heldClient();
     const lost = '{"key":"x","value":"lost"}\n{"key":"y","value":"lost"}\n';
     const stdin = linesOf(1) + lost + linesOf(4).slice(linesOf(1).length);
@@ -250,7 +250,7 @@ describe("an import that fails", () => {
     });
   });
 
-  test("because nobody answers ends with 4, and sends no more", async () => {
+  test("because nobody answers exits with 4, and sends no more", async () => {
     const client = testClient();
     const down = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" } as const;
     client.failures.push(...Array.from({ length: 600 }, () => down));
@@ -267,8 +267,8 @@ describe("an import that fails", () => {
   });
 });
 
-describe("an import that is watched", () => {
-  test("Ctrl-C says how far it came", async () => {
+describe("the progress of an import", () => {
+  test("Ctrl-C reports the progress so far", async () => {
     const client = testClient();
     let press = (): void => {};
     const onInterrupt = (listener: () => void) => {
@@ -287,7 +287,7 @@ describe("an import that is watched", () => {
     );
   });
 
-  test("Ctrl-C counts puts that were under way as unknown", async () => {
+  test("Ctrl-C counts puts that were in progress as unknown", async () => {
     const client = heldClient();
     let press = (): void => {};
     const onInterrupt = (listener: () => void) => {

@@ -19,7 +19,7 @@ function interruptible(words: readonly string[], stage: Stage) {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("Ctrl-C ends a call that is under way with 130", async () => {
+test("Ctrl-C ends a call that is in progress with 130", async () => {
   const client = testClient();
   client.gate = new Promise(() => {});
   const { ended, press } = interruptible(["get", "k"], { client });

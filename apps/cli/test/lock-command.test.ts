@@ -86,7 +86,7 @@ async function locking(words: readonly string[]) {
 }
 
 describe("lock", () => {
-  test("runs the command while it holds the lock, and tells it key and token", async () => {
+  test("runs the command while holding the lock, and passes it the key and token", async () => {
     const words = ["jobs/a", "--ttl", "30s", "--", "make", "-k", "--json", "--"];
     const { system, client, lock, release, ended } = await locking(words);
     const env = { TITAN_LOCK_KEY: "jobs/a", TITAN_LOCK_TOKEN: String(lock.token) };
@@ -112,7 +112,7 @@ describe("lock", () => {
     [{ code: 255 }, 255],
     [{ signal: "SIGKILL" }, 137],
     [{ signal: "SIGTERM" }, 143],
-  ])("ends as a command that ended with %j: %i", async (end, code) => {
+  ])("maps the command's result %j to exit code %i", async (end, code) => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
     system.end(end);
     expect(await ended).toMatchObject({ code, stdout: "", stderr: "" });
@@ -203,7 +203,7 @@ describe("lock", () => {
     expect((await ended).code).toBe(130);
   });
 
-  test("says when the lock could not be freed, and ends as the command did", async () => {
+  test("reports a failed release, and exits with the command's code", async () => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
     const failure = {
       code: "CLIENT_UNAVAILABLE",
@@ -347,7 +347,7 @@ describe("lock does not run the command", () => {
     expect([code, system.started]).toEqual([4, []]);
   });
 
-  test("when a server is silent: 4, which is something else than a lock that is held", async () => {
+  test("when a server does not respond, and exits with 4 rather than the code for a held lock", async () => {
     const system = new FakeSystem();
     const client = testClient();
     const message = "the lock was not free within 5000 ms";

@@ -6,7 +6,7 @@ import { freeAddress } from "@titan/platform";
 import { expect, test } from "vitest";
 import { runBash, runTitan } from "./process.js";
 
-test("a server that is down ends with 4 long before the deadline, named, with what to do", async () => {
+test("an unreachable server exits with 4 long before the deadline, with its address and advice", async () => {
   const endpoint = await freeAddress();
   for (const words of [["get", "k"], ["put", "k", "v"], ["scan"], ["status"]]) {
     // Were the deadline waited for, the test would not live to see it.
@@ -17,7 +17,7 @@ test("a server that is down ends with 4 long before the deadline, named, with wh
   }
 });
 
-test("a server that accepts and never answers ends with 4 at the deadline that was set", async () => {
+test("a server that accepts and never answers exits with 4 at the deadline that was set", async () => {
   const sockets: Socket[] = [];
   const server = createServer((socket) => sockets.push(socket)).listen(0, "127.0.0.1");
   await once(server, "listening");

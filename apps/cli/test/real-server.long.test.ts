@@ -62,7 +62,7 @@ test("a key that is not UTF-8 is put, found by its prefix and removed", async ()
   expect((await titan(["delete", "--hex", "ff00fe"])).code).toBe(0);
 });
 
-test("the server's refusal names the limit and ends with 1", async () => {
+test("the server's refusal names the limit and exits with 1", async () => {
   const status = JSON.parse((await titan(["status", "--json"])).stdout.toString()) as {
     limits: { valueBytes: number };
   };
@@ -75,7 +75,7 @@ test("the server's refusal names the limit and ends with 1", async () => {
   await titan(["delete", "big"]);
 });
 
-test("cas, increment and time to live reach the server", async () => {
+test("cas, increment and TTL reach the server", async () => {
   expect((await titan(["cas", "once", "a", "--if-absent"])).code).toBe(0);
   const second = await titan(["cas", "once", "b", "--if-absent"]);
   expect([second.code, second.stdout.length]).toEqual([6, 0]);
@@ -115,7 +115,7 @@ test("a batch of many keys, scanned into a reader that stops early", async () =>
   expect(all.stdout.toString().trim()).toBe("1000");
 });
 
-test("status --watch goes on until its reader has seen enough", async () => {
+test("status --watch continues until its reader has seen enough", async () => {
   const script = "titan status --watch --interval 10ms --json | head -2";
   const { code, stdout, stderr } = await runBash(script, server.endpoint);
   expect([code, stderr]).toEqual([0, ""]);
@@ -137,7 +137,7 @@ test("doctor finds no problem with a server that is well, and one with a server 
   expect(findings[0]).toMatchObject({ severity: "problem", check: "endpoint" });
 });
 
-test("status and doctor tell nodes of other clusters, and of none yet, from those that are down", async () => {
+test("status and doctor distinguish foreign and unjoined nodes from those that are down", async () => {
   const other = await Server.start();
   const waiting = await Server.startWaiting();
   try {
@@ -229,7 +229,7 @@ test("a lock is held by one command at a time, and freed when that ends", async 
   expect(stderr).toBe("titan: Key 'gate' not found\n");
 });
 
-test("a lock that is taken away ends the command with it", async () => {
+test("losing the lock terminates the command", async () => {
   const args = [BINARY, "lock", "taken", "--ttl", "6s", "--", "sh", "-c", "echo in; exec sleep 60"];
   const child = spawn(process.execPath, args, { env: environment(server.endpoint) });
   let stderr = "";

@@ -11,7 +11,7 @@ function script(lines: readonly string[], client = testClient()) {
 }
 
 describe("the shell's words", () => {
-  test("are what earlier shells of this kind said", async () => {
+  test("match the responses of similar shells", async () => {
     const { code, stdout, stderr } = await script([
       "PUT name Ada",
       "get name",
@@ -117,7 +117,7 @@ describe("the shell's words", () => {
 });
 
 describe("a script", () => {
-  test("names the line of an error, goes on, and ends with the first code that is not 0", async () => {
+  test("names the line of an error, continues, and ends with the first code that is not 0", async () => {
     const { code, stdout, stderr } = await script(["GET none", "PUT onlykey", "FROB", "PUT k v"]);
     expect(code).toBe(3);
     expect(stdout).toBe("Key 'none' not found\nOK: Stored key 'k'\n");

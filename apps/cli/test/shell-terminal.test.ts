@@ -14,7 +14,7 @@ const scratch = mkdtempSync(join(tmpdir(), "titan-cli-"));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 describe("the shell at a terminal", () => {
-  test("greets with where it is, prompts, answers, and says goodbye", async () => {
+  test("shows its endpoint, prompts, responds and says goodbye", async () => {
     const terminal = await openTerminal({ env: { TITAN_ENDPOINTS: "db:7420" } });
     expect(terminal.screen.text).toContain("Titan at db:7420.");
     expect(await terminal.enter('put k "hello, world"')).toContain("OK: Stored key 'k'\n");
@@ -26,7 +26,7 @@ describe("the shell at a terminal", () => {
     expect(terminal.client.closeCount).toBe(1);
   });
 
-  test("an error shows and the shell goes on", async () => {
+  test("an error shows and the shell continues", async () => {
     const terminal = await openTerminal();
     expect(await terminal.enter("PUT k 'open")).toContain(
       "Error: the ' in column 7 is never closed",
@@ -43,7 +43,7 @@ describe("the shell at a terminal", () => {
     expect(terminal.screen.text).toMatch(/\nGoodbye!\n$/);
   });
 
-  test("Ctrl-C cancels what runs, and the shell goes on", async () => {
+  test("Ctrl-C cancels what runs, and the shell continues", async () => {
     const client = testClient();
     const terminal = await openTerminal({ client });
     client.gate = new Promise(() => {});

@@ -32,7 +32,7 @@ async function watch(words: readonly string[], looks: number, stage: Stage = {})
 }
 
 describe("status --watch", () => {
-  test("looks once a second, and says when", async () => {
+  test("polls once a second, and shows the time", async () => {
     const { stdout, stderr, waits, code } = await watch([], 3);
     expect([code, waits]).toEqual([130, [1_000, 1_000, 1_000]]);
     expect(stdout).toMatch(/^2026-01-01T00:00:00Z\nnode +n1 at 127.0.0.1:7420\n/);
@@ -41,11 +41,11 @@ describe("status --watch", () => {
     expect(stderr).toContain("interrupted");
   });
 
-  test("takes the time between looks from --interval", async () => {
+  test("takes the polling interval from --interval", async () => {
     expect((await watch(["--interval", "1.5m"], 2)).waits).toEqual([90_000, 90_000]);
   });
 
-  test("on a terminal each look takes the place of the one before", async () => {
+  test("on a terminal, each result replaces the previous one", async () => {
     const stage = { isTerminal: true, env: { NO_COLOR: "1" } };
     const { stdout } = await watch([], 2, stage);
     const [before, first, second] = stdout.split("\u001b[H");
@@ -55,12 +55,12 @@ describe("status --watch", () => {
     expect(second).toContain("n1 at 127.0.0.1:7420");
   });
 
-  test("on a terminal that knows no escapes they go one after the other", async () => {
+  test("on a terminal without escape sequences, results are appended", async () => {
     const { stdout } = await watch([], 1, { isTerminal: true, env: { TERM: "dumb" } });
     expect(stdout).not.toContain("\u001b");
   });
 
-  test("prints one object per endpoint and look with --json", async () => {
+  test("prints one object per endpoint and poll with --json", async () => {
     const { stdout } = await watch(["--json", "--endpoints", "a:1,b:2"], 2);
     const lines = stdout.trimEnd().split("\n");
     expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
@@ -87,7 +87,7 @@ describe("status --watch", () => {
     expect(JSON.parse(json.stdout)).toMatchObject({ available: false, endpoint: "a:1" });
   });
 
-  test("Ctrl-C also ends a look that nobody answers", async () => {
+  test("Ctrl-C also ends a poll that gets no response", async () => {
     const client = testClient();
     client.gate = new Promise(() => {});
     let press = (): void => {};

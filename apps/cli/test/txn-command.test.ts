@@ -18,7 +18,7 @@ const FILE = JSON.stringify({
 });
 
 describe("txn", () => {
-  test("asks for what the file says, and shows what was read", async () => {
+  test("sends the transaction in the file, and prints what it read", async () => {
     const client = testClient();
     await client.seed("b", "0");
     const txn = vi.spyOn(client, "txn");

@@ -34,7 +34,7 @@ describe("watch", () => {
     expect(stdout).toBe("put\ta\\tb\t1\ndelete\ta\\tb\nexpire\t\\xff\n");
   });
 
-  test("tells a person when it has begun", async () => {
+  test("announces when it has started", async () => {
     const { stderr } = await (await watching(["-n", "3"], { isTerminal: true })).ended;
     expect(stderr).toBe("watching; press Ctrl-C to stop\n");
   });
@@ -67,7 +67,7 @@ describe("watch", () => {
     expect(lines.map((line): unknown => JSON.parse(line))).toEqual([first, change, second, last]);
   });
 
-  test("ends with where it stands, to go on from there, also when it fails", async () => {
+  test("prints its position for resuming when it ends, even after a failure", async () => {
     const { client, ended } = await watching(["--json", "-n", "2"]);
     const last = lastLine((await ended).stdout);
     const words = ["watch", "--from", JSON.stringify(last.position), "-n", "1"];
@@ -84,7 +84,7 @@ describe("watch", () => {
       ["--start", "a", "--from", '[{"shard":1,"revision":7}]'],
       { start: Buffer.from("a"), from: [{ shard: 1, revision: 7 }] },
     ],
-  ])("%j asks for what was said", async (words, options) => {
+  ])("%j is passed on in the request", async (words, options) => {
     const watch = await watching(words);
     watch.press();
     await watch.ended;

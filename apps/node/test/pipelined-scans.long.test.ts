@@ -25,7 +25,7 @@ async function observe(client: TitanClient): Promise<() => string[]> {
   return take;
 }
 
-test("a short scan opens no stream, and a long or large one goes on in a stream", () =>
+test("a short scan opens no stream, and a long or large one continues in a stream", () =>
   withTitan(
     async ({ client, connect }) => {
       await client.putMany(KEYS.map((key) => ({ key, value: key })));

@@ -1,4 +1,7 @@
-/** The entry for this checkout: what the checks need beyond the exports of the first release. */
+/**
+ * The bundle's entry point for this checkout. It adds the internals that the checkers need to
+ * `product.ts`.
+ */
 export * as backups from "@titan/client/backup";
 export { openCollection } from "@titan/collections";
 export { openQueue } from "@titan/collections/queue";

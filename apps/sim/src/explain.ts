@@ -13,7 +13,7 @@ export function commandOf({ seed, faults, workloads, mode }: Job, bug: string | 
   return `pnpm sim${mode ? ` --${mode}` : ""} --seed ${seed}${planted}${list("faults", faults)}${list("workloads", workloads)}`;
 }
 
-/** Leaves out faults and workloads, until none can go without the same judge being content. */
+/** Removes faults and workloads for as long as the same checker still fails. */
 async function shrink(runner: Runner, job: Job, checker: string): Promise<Job> {
   const { faults: planned, workloads } = scenarioOf(job.seed, job);
   const faults = planned.map(({ number }) => number);

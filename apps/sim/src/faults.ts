@@ -1,4 +1,7 @@
-/** Everything that goes wrong. A fault resolves when it is over; faults overlap freely. */
+/**
+ * The general faults that the simulator injects. Each resolves when it is over, and they may
+ * overlap.
+ */
 import { Machine, type TestRandom } from "@titan/testkit/world";
 import { FIRST_SHARD_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
@@ -9,11 +12,14 @@ import { MAX_DRIFT } from "./cluster/time-checker.js";
 export interface InjectFault {
   readonly cluster: SimCluster;
   readonly random: TestRandom;
-  /** The node to hit, more often than not a leader. */
+  /** The target node, which is usually a leader. */
   readonly node: SimNode;
   /** Waits for as long as the fault lasts. */
   readonly last: () => Promise<void>;
-  /** Says what is done. A fault that would be more than the cluster can bear says nothing. */
+  /**
+   * Records the fault in the history. A fault that the cluster could not survive is skipped, and
+   * does not call this.
+   */
   readonly tell: (what: string) => void;
 }
 
@@ -35,7 +41,7 @@ export function allMachines({ nodes, clients }: SimCluster): Machine[] {
   return [...nodes, ...clients.map(({ process }) => process)].map(({ machine }) => machine);
 }
 
-/** Mostly the machine of the node; else that of a client, or all there are. */
+/** Usually the node's machine, and otherwise a client's machine or all machines. */
 function someMachines({ cluster, random, node }: InjectFault): Machine[] {
   const all = allMachines(cluster);
   return random.pick([[node.machine], [node.machine], [random.pick(all)], all]);
@@ -271,7 +277,7 @@ const DISK_FAULTS = {
   async "damaged byte"(inject: InjectFault) {
     const { cluster, random, node, last, tell } = inject;
     const isBeforeCrash = random.chance(0.4);
-    // Right after a sync, the log is cut behind the store's last records.
+    // Right after a sync, the log is compacted up to the store's last records.
     if (isBeforeCrash)
       await nextOperation(inject, /^sync .*shards.*data$/).then(() => cluster.world.sleep(30));
     const { files } = node.machine.disk;
@@ -317,7 +323,8 @@ const DISK_FAULTS = {
       await last();
       const { isLong, settings, burstsMs } = cluster.scenario;
       if (node.entry !== "alone" || isLong || Number(settings.replaceAfter) < 600_000) return;
-      // Without --join, only the calls of its peers keep it from founding again. They must get through.
+      // Without --join, only calls from its peers stop it from bootstrapping again, so wait for the
+      // other faults to end.
       await cluster.world.sleep((burstsMs.at(-1) ?? 0) + 20_000);
       node.lacksJoin = !node.isLeaving && !cluster.hasMoved;
     });

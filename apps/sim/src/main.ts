@@ -1,4 +1,4 @@
-/** `pnpm sim`: runs seeds on all cores, and sums up. */
+/** `pnpm sim`: runs seeds on all cores, and prints a summary. */
 import { type Arguments, HELP, parseArguments } from "./arguments.js";
 import { bundleCheckout, hasFirstRelease } from "./bundle.js";
 import { commandOf, describe, explain } from "./explain.js";
@@ -58,7 +58,7 @@ async function runTwice(runner: Runner, job: Job): Promise<Report> {
 /** @returns whether all seeds passed */
 async function runSeeds(args: Arguments, bundle: string): Promise<boolean> {
   const totals = new Totals();
-  // All runners draw from this one, so the first that leaves its loop ends it for the others.
+  // All runners share this iterator, so one that leaves its loop stops the others too.
   const jobs = jobsOf(args);
   let failed: { readonly job: Job; readonly checker: string; readonly runner: Runner } | undefined;
   const work = async (runner: Runner): Promise<void> => {

@@ -1,4 +1,4 @@
-/** What a cluster must come to by itself once the faults are over. */
+/** Checks the placement that a cluster must reach without an operator once the faults are over. */
 
 import {
   type ClusterMap,
@@ -11,7 +11,7 @@ import type { SimNode } from "./cluster/sim-node.js";
 import { metaVoterCounts, spreadProblems } from "./healing/topology.js";
 import { splitProblems } from "./splits/phases.js";
 
-/** The first thing that is not yet as it should be; undefined when the cluster is settled. */
+/** The first remaining problem, or undefined if the cluster has converged. */
 export function unsettled(cluster: SimCluster): string | undefined {
   const [problem] = problemsOf(cluster);
   return problem;

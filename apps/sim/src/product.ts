@@ -1,4 +1,6 @@
-/** The entry of the bundle that lives in the world. Every release exports these. */
+/**
+ * The entry point of the bundle that runs in the simulated world. Every release has these exports.
+ */
 export { Bitcask } from "@titan/bitcask";
 export { isClientError, TitanClient } from "@titan/client";
 export { startNode } from "@titan/node";

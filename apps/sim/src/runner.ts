@@ -1,4 +1,4 @@
-/** Runs seeds in a process of their own, so that an endless loop is a finding like any other. */
+/** Runs seeds in a child process, so that an endless loop is reported like any other failure. */
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { join } from "node:path";
 import { bundleFirstRelease } from "./bundle.js";
@@ -6,7 +6,7 @@ import { SCRATCH } from "./folders.js";
 import { scenarioOf } from "./scenario.js";
 import type { Job, Report } from "./worker.js";
 
-/** Of real time. A seed takes about a second. */
+/** In real time. A seed normally takes about a second. */
 const GIVE_UP_MS = 300_000;
 const GIVE_UP_SCALE_MS = 4 * 3_600_000;
 /** Stores allocate large buffers, for which V8 would run a full collection every few seeds. */

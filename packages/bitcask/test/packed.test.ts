@@ -14,7 +14,7 @@ test("the package has no runtime dependencies", () => {
   expect(manifest).not.toHaveProperty("scripts.postinstall");
 });
 
-test("its code imports Node's own modules, and abstract-level for those who ask for Level", () => {
+test("the package imports only Node's modules, and abstract-level in its Level entry point", () => {
   const imported = new Map<string, string[]>();
   const folder = join(ROOT, "dist");
   for (const name of readdirSync(folder, { recursive: true }) as string[]) {

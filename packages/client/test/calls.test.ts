@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 describe("values and keys", () => {
-  test("what was put is got, deleted and then gone", async () => {
+  test("a key can be put, read and deleted", async () => {
     expect(await client.put("key", "wörld")).toEqual({ revision: 1 });
     expect(await client.get("key")).toBe("wörld");
     expect(await client.getEntry("key")).toEqual({ key: "key", value: "wörld", revision: 1 });
@@ -38,7 +38,7 @@ describe("values and keys", () => {
     expect(await client.get("empty")).toBe("");
   });
 
-  test("a time to live travels both ways", async () => {
+  test("a TTL is sent and returned", async () => {
     await client.put("key", "value", { ttlMs: 1_234 });
     expect(await client.getEntry("key")).toMatchObject({ ttlMs: 1_234 });
   });
@@ -128,7 +128,7 @@ describe("batches", () => {
 });
 
 describe("compare and set", () => {
-  test("each kind of expectation is met or answered with what is there", async () => {
+  test("each kind of expectation either matches or returns the current entry", async () => {
     expect(await client.cas("k", { expected: "present", value: "x" })).toEqual({
       applied: false,
       current: undefined,
@@ -153,7 +153,7 @@ describe("compare and set", () => {
     expect(await client.get("k")).toBeUndefined();
   });
 
-  test("a counter counts both ways", async () => {
+  test("a counter can be incremented and decremented", async () => {
     expect(await client.increment("n")).toEqual({ value: 1, revision: 1 });
     expect(await client.increment("n", 41)).toEqual({ value: 42, revision: 2 });
     expect(await client.increment("n", -2)).toEqual({ value: 40, revision: 3 });

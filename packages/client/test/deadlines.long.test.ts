@@ -54,7 +54,7 @@ describe("with all nodes down", () => {
   });
 
   test.each([false, true])(
-    "what is begun before the servers are waits for them (exactlyOnce: %s)",
+    "calls made before the servers start wait for them (exactlyOnce: %s)",
     async (exactlyOnce) => {
       reachAll("refused");
       const client = clientOf({ exactlyOnce, timeoutMs: 60_000 });
@@ -67,7 +67,7 @@ describe("with all nodes down", () => {
     },
   );
 
-  test("a number of tries that was asked for is kept to", async () => {
+  test("an explicit limit on attempts is respected", async () => {
     reachAll("refused");
     const call = watched(clientOf({ retry: { maxAttempts: 3 } }).get("k", { timeoutMs: 30_000 }));
     await clock.advanceAsync(5_000);
@@ -75,7 +75,7 @@ describe("with all nodes down", () => {
   });
 });
 
-test("a server whose own bound on time is shorter is asked again", async () => {
+test("a call is retried if the server's own timeout is shorter", async () => {
   transport.reply = () => failure(4, "TIMED_OUT", { outcome: "not-applied" });
   const call = watched(clientOf().put("k", "v", { timeoutMs: 60_000 }));
   await clock.advanceAsync(30_000);
@@ -85,7 +85,7 @@ test("a server whose own bound on time is shorter is asked again", async () => {
   expect(call.end).toBe("done");
 });
 
-test("many calls that wait for a sick cluster ask it no more than the budget allows, and all get there", async () => {
+test("calls to an unhealthy cluster stay within the retry budget, and all succeed eventually", async () => {
   transport.reply = () => failure(14, "NO_LEADER", { outcome: "not-applied" });
   const client = clientOf({ timeoutMs: 60_000 });
   const calls = Array.from({ length: 200 }, (_, n) => watched(client.put(`k${n}`, "v")));
@@ -97,7 +97,7 @@ test("many calls that wait for a sick cluster ask it no more than the budget all
   expect(calls.every(({ end }) => end === "done")).toBe(true);
 });
 
-describe("a node that stands still", () => {
+describe("a frozen node", () => {
   /** Answers nothing any more; connections to it stand, and new ones are not answered either. */
   const freeze = (address: string | undefined): void => {
     transport.reach.set(address ?? "", "silent");
@@ -105,7 +105,7 @@ describe("a node that stands still", () => {
   };
 
   test.each([false, true])(
-    "costs a read a second, not its deadline; a write too with exactlyOnce: %s",
+    "delays a read by only a second, and a write too with exactlyOnce: %s",
     async (exactlyOnce) => {
       const client = clientOf({ exactlyOnce });
       await client.put("k", "v");
@@ -134,7 +134,7 @@ describe("a node that stands still", () => {
     expect(read.end).toBe("done");
   });
 
-  test("beside another one costs no read its answer", async () => {
+  test("fails no read, even together with a second one", async () => {
     const client = clientOf();
     transport.reply = (to) => (to === "c:7420" ? { found: true } : "silence");
     const read = watched(client.get("k"));
@@ -143,35 +143,32 @@ describe("a node that stands still", () => {
     expect(transport.sent).toEqual(NODES);
   });
 
-  test.each([0, 1])(
-    "costs a scan half of its time, with %i pages told before",
-    async (reported) => {
-      const client = clientOf({ timeoutMs: 4_000 });
-      await Promise.allSettled(NODES.map((address) => client.status(address)));
-      const page = (key: string, cursor: string) =>
-        ScanResponse.fromPartial({
-          entries: [{ key: Buffer.from(key) }],
-          cursor: Buffer.from(cursor),
-        });
-      transport.pages = async function* (address, signal) {
-        if (address !== "a:7420") return yield page("b", "");
-        await new Promise<void>((resolve) => clock.schedule(10, resolve));
-        if (reported === 1) yield page("a", "b");
-        await once(signal, "abort");
-        throw failure(1);
-      };
-      const keys: string[] = [];
-      const scan = watched(
-        (async () => {
-          for await (const { key } of client.scan()) keys.push(key);
-        })(),
-      );
-      await clock.advanceAsync(2_100);
-      expect([scan.end, keys]).toEqual(["done", reported === 1 ? ["a", "b"] : ["b"]]);
-    },
-  );
+  test.each([0, 1])("costs a scan half of its time, after %i delivered pages", async (reported) => {
+    const client = clientOf({ timeoutMs: 4_000 });
+    await Promise.allSettled(NODES.map((address) => client.status(address)));
+    const page = (key: string, cursor: string) =>
+      ScanResponse.fromPartial({
+        entries: [{ key: Buffer.from(key) }],
+        cursor: Buffer.from(cursor),
+      });
+    transport.pages = async function* (address, signal) {
+      if (address !== "a:7420") return yield page("b", "");
+      await new Promise<void>((resolve) => clock.schedule(10, resolve));
+      if (reported === 1) yield page("a", "b");
+      await once(signal, "abort");
+      throw failure(1);
+    };
+    const keys: string[] = [];
+    const scan = watched(
+      (async () => {
+        for await (const { key } of client.scan()) keys.push(key);
+      })(),
+    );
+    await clock.advanceAsync(2_100);
+    expect([scan.end, keys]).toEqual(["done", reported === 1 ? ["a", "b"] : ["b"]]);
+  });
 
-  test("an answer that only is late still counts", async () => {
+  test("a late response is still accepted", async () => {
     const client = clientOf({ endpoints: ["a"] });
     let answer = (_given: { found: boolean }): void => {};
     const late = new Promise<{ found: boolean }>((resolve) => {
@@ -203,7 +200,7 @@ describe("a connection is not given up as silent", () => {
     expect(transport.dialled).toEqual(["a:7420"]);
   });
 
-  test("when it was the client's own process that stood still", async () => {
+  test("when the client's own process was paused", async () => {
     const client = clientOf({ endpoints: ["a"] });
     transport.reply = () => "silence";
     const read = watched(client.get("k", { timeoutMs: 20_000 }));
@@ -217,7 +214,7 @@ describe("a connection is not given up as silent", () => {
   });
 });
 
-test("a deadline of months is one", async () => {
+test("a deadline of several months works", async () => {
   reachAll("refused");
   const call = watched(clientOf({ timeoutMs: 90 * DAY_MS }).get("k"));
   await clock.advanceAsync(60_000);

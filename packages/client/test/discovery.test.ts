@@ -68,7 +68,7 @@ describe("a client", () => {
     expect(transport.askedForMap).toEqual(["n1:7420", "n1:7420", "n2:7420"]);
   });
 
-  test("stays with its endpoints when it is told to", async () => {
+  test("uses only its endpoints if discovery is off", async () => {
     const client = await settledClient({ discovery: false });
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
     // It was asked which cluster it is.
@@ -83,7 +83,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
   });
 
-  test("takes the detour as long as a leader cannot be reached from here", async () => {
+  test("goes through another node while it cannot reach a leader", async () => {
     transport.reach.set("n2:7420", "refused");
     const client = await settledClient();
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
@@ -94,7 +94,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
   });
 
-  test("tries an address that nobody can reach from here ever more seldom, and finds it when it is there", async () => {
+  test("backs off from an unreachable address, and uses it once it responds", async () => {
     transport.reach.set("n2:7420", "refused");
     const client = await settledClient();
     for (let second = 0; second < 600; second += 1) {
@@ -111,7 +111,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
   });
 
-  test("sends nothing to what answers at a learned address and is of another cluster", async () => {
+  test("sends nothing to a discovered address that belongs to another cluster", async () => {
     transport.map = (address) =>
       clusterMap({ leaders: [1, 2], clusterId: address === "n1:7420" ? "c" : "another" });
     const client = await settledClient();
@@ -137,14 +137,14 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
   });
 
-  test("follows what nodes say of leaders", async () => {
+  test("follows leader hints", async () => {
     const client = await settledClient();
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
     transport.hint(1, 1);
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
   });
 
-  test("learns of a node that came since when it is said to lead", async () => {
+  test("discovers a new node from a leader hint", async () => {
     const client = await settledClient();
     transport.map = () => clusterMap({ leaders: [1, 4], nodes: [1, 2, 4], epoch: 2 });
     transport.hint(1, 4);
@@ -156,7 +156,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n4:7420"]);
   });
 
-  test("reads that may be stale stay where they are", async () => {
+  test("does not route stale reads to the leader", async () => {
     const client = await settledClient();
     await client.get("a", { consistency: "stale" });
     expect(transport.sent).toEqual(["n1:7420"]);
@@ -181,7 +181,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
   });
 
-  test("goes on with the nodes of the map when all that it was given are gone", async () => {
+  test("continues with the nodes of the map when all that it was given are gone", async () => {
     const client = await settledClient();
     transport.cut("n1:7420");
     transport.map = () => clusterMap({ leaders: [2, 3], nodes: [2, 3], epoch: 2 });
@@ -205,7 +205,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
   });
 
-  test("sends calls elsewhere while a node answers nothing, but one now and then", async () => {
+  test("avoids an unresponsive node, apart from an occasional call", async () => {
     const client = await settledClient();
     const reply = transport.reply;
     transport.reply = (address) => (address === "n2:7420" ? "silence" : reply(address));

@@ -8,7 +8,7 @@ import { titanError } from "./fakes/titan-error.js";
 const ONCE = { exactlyOnce: true };
 
 describe("a session", () => {
-  test("gives out numbers no further ahead than the cluster remembers", () => {
+  test("issues no more outstanding sequence numbers than the cluster remembers", () => {
     const session = new WriteSession(Buffer.from("s"));
     for (let n = 1; n <= WINDOW; n += 1) expect(session.take()).toBe(n);
     expect(session.hasRoom).toBe(false);
@@ -37,7 +37,7 @@ describe("a write", () => {
     expect(node.count("openSession")).toBe(1);
   });
 
-  test("without a session stays open", async () => {
+  test("without a session has an unknown outcome", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint]);
     node.misbehaveAfter = () => {
@@ -47,7 +47,7 @@ describe("a write", () => {
     expect(node.count("increment")).toBe(1);
   });
 
-  test("goes on in a new session when the old one is forgotten", async () => {
+  test("continues in a new session when the old one is forgotten", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], ONCE);
     await client.increment("n");
@@ -56,7 +56,7 @@ describe("a write", () => {
     expect(node.count("openSession")).toBe(2);
   });
 
-  test("that may have happened before its session was forgotten is not sent under another name", async () => {
+  test("that may have been applied in an expired session is not resent with another ID", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], ONCE);
     await client.increment("n");
@@ -94,7 +94,7 @@ describe("a write", () => {
     expect(await client.get("n")).toBe(String(WINDOW + 10));
   });
 
-  test("is refused when no session can be had, and was not done", async () => {
+  test("is refused as not applied if no session can be opened", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], ONCE);
     node.misbehave = (method) => {

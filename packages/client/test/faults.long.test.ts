@@ -28,7 +28,7 @@ describe("a node that is down", () => {
     expect(await failureOf(client.get("k"))).toMatchObject({ attempts: 1 });
   });
 
-  test("a server of another kind is such a node, and said to be one", async () => {
+  test("a server that is not Titan counts as down, and is identified as such", async () => {
     const server = await openHttpServer();
     afterTest(() => server.close());
     const { endpoint } = server;
@@ -38,7 +38,7 @@ describe("a node that is down", () => {
     expect(error.message).toBe(`cannot connect to ${endpoint} (the endpoint is not a gRPC server)`);
   });
 
-  test("a name that does not resolve is such a node", async () => {
+  test("a name that does not resolve counts as down", async () => {
     const client = clientOf(["no-such-host.invalid:1"], {
       timeoutMs: 2_000,
       retry: { maxAttempts: 1 },
@@ -55,7 +55,7 @@ describe("a node that is down", () => {
     expect(await call).toEqual({ revision: 1 });
   });
 
-  test("calls go on after a restart, without a new client", async () => {
+  test("calls continue after a restart, without a new client", async () => {
     const first = await startNode();
     const client = clientOf([first.endpoint]);
     await client.put("k", "v");
@@ -165,7 +165,7 @@ describe("a server that does not answer in time", () => {
     expect(await patient).toMatchObject({ revision: expect.any(Number) as number });
   });
 
-  test("a network that goes silent costs the calls under way, and no later one its outcome", async () => {
+  test("a silent network affects the calls in flight, but leaves no later outcome unknown", async () => {
     const node = await startNode();
     const proxy = await openProxy(node.port);
     afterTest(() => proxy.close());
@@ -200,7 +200,7 @@ describe("a server that does not answer in time", () => {
 });
 
 describe("a connection that is cut", () => {
-  test("a write under way has an unknown outcome and is not sent again", async () => {
+  test("a write in progress has an unknown outcome and is not sent again", async () => {
     const node = await startNode();
     node.misbehave = () => {
       node.kill();
@@ -214,7 +214,7 @@ describe("a connection that is cut", () => {
     });
   });
 
-  test("a read under way is sent again elsewhere", async () => {
+  test("a read in progress is sent again elsewhere", async () => {
     const [a, b] = [await startNode(), await startNode()];
     let cut = false;
     for (const node of [a, b]) {
@@ -259,7 +259,7 @@ describe("a connection that is cut", () => {
   });
 });
 
-test("writes go on through orderly restarts: none fails, none happens twice", async () => {
+test("writes continue through orderly restarts: none fails, none happens twice", async () => {
   let node = await startNode();
   const stopped: FakeNode[] = [];
   const pause = { misbehave: () => new Promise<void>((resolve) => setImmediate(resolve)) };
@@ -288,7 +288,7 @@ test("writes go on through orderly restarts: none fails, none happens twice", as
 });
 
 describe("messages that are too large", () => {
-  test("of a write over the limit of whoever gives no reason nothing is claimed", async () => {
+  test("a write that is refused as too large without a Titan reason has an unknown outcome", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint]);
     const fourMiB = 4 * 1024 * 1024;

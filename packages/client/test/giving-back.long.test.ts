@@ -39,7 +39,7 @@ test("any number of calls share one listener on a signal, which goes with the la
   expect(listenersOn(signal)).toBe(0);
 });
 
-test("an abort reaches each that still waits, and only those", () => {
+test("an abort reaches exactly the calls that are still waiting", () => {
   const stop = new AbortController();
   const reported: string[] = [];
   onAbort(stop.signal, () => reported.push("a"));
@@ -54,7 +54,7 @@ test("an abort reaches each that still waits, and only those", () => {
   expect(listenersOn(stop.signal)).toBe(0);
 });
 
-test("scans break no connection under other calls, however many are told to the end or left", async () => {
+test("any number of finished or abandoned scans does not break the connection for other calls", async () => {
   const node = await startNode();
   for (let n = 0; n < 4; n++) node.put(Buffer.from(`k${n}`), Buffer.from("v"), 0);
   const client = clientOf([node.endpoint]);
@@ -75,7 +75,7 @@ test("scans break no connection under other calls, however many are told to the 
   await write;
 });
 
-test("a connection that is given up answers what it was asked, however long that takes", async () => {
+test("a retired connection finishes its calls, however long they take", async () => {
   const node = await startNode();
   const hold = gate();
   node.misbehave = () => hold.opened;
@@ -96,7 +96,7 @@ test("a connection that is given up answers what it was asked, however long that
   expect(await call).toMatchObject({ found: false });
 });
 
-test("a connection takes only as many watches as it survives the end of", async () => {
+test("a connection carries only as many watches as can safely be cancelled at once", async () => {
   const node = await startNode();
   const options = { maxMessageBytes: 65_536, keepaliveMs: 10_000, pipelining: false };
   const { port, endpoint: address } = node;

@@ -108,7 +108,7 @@ test.each<[RegExp, (stream: ServerHttp2Stream) => void]>([
   expect((await errorOf(put(channelTo(await serve(onStream))))).details).toMatch(wording);
 });
 
-test("keepalives go on after a GOAWAY, and the call in flight is answered", async () => {
+test("keepalives continue after a GOAWAY, and the call in flight is answered", async () => {
   const address = await serve((stream) => {
     const session = stream.session!;
     let pings = 0;

@@ -21,7 +21,7 @@ test("close fires the signals of locks, leaderships and leases, and gives them b
   );
 });
 
-test("close does not wait for a server that is gone, and a release says that it could not be told", async () => {
+test("close does not wait for an unreachable server, and a release reports its failure", async () => {
   await using server = createTestServer();
   const client = server.client();
   const lock = await client.lock("lock");
@@ -31,7 +31,7 @@ test("close does not wait for a server that is gone, and a release says that it 
   await expect(lock.release()).rejects.toMatchObject({ name: "ClientError" });
 });
 
-test("what was let go before is not given back again", async () => {
+test("close does not release anything twice", async () => {
   await using server = createTestServer();
   const client = server.client();
   await (await client.lock("lock")).release();

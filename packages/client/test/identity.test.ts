@@ -47,9 +47,9 @@ function rebuild(clusterId: string): void {
   transport.sent.length = 0;
 }
 
-describe("a cluster that was made anew at the same addresses", () => {
+describe("a cluster that was recreated at the same addresses", () => {
   test.each(["get", "put", "scan", "watch", "lock"] as const)(
-    "is not taken for the one before by a %s",
+    "is not mistaken for the previous one by a %s",
     async (kind) => {
       const client = clientOf({ endpoints: ["n1"] });
       await client.get("a");
@@ -74,7 +74,7 @@ describe("a cluster that was made anew at the same addresses", () => {
     },
   );
 
-  test("is not taken for the one before by a client that learns no nodes", async () => {
+  test("is not mistaken for the previous one by a client without discovery", async () => {
     const client = clientOf({ endpoints: ["n1"], discovery: false });
     await client.get("a");
     await settle();
@@ -83,7 +83,7 @@ describe("a cluster that was made anew at the same addresses", () => {
     expect(transport.sent).toEqual([]);
   });
 
-  test("does not keep a client from the nodes of its own that are left", async () => {
+  test("does not stop a client from using the remaining nodes of its own cluster", async () => {
     const client = clientOf({ endpoints: ["n1", "n2"] });
     await client.get("a");
     await settle();
@@ -116,7 +116,7 @@ test("endpoints of two clusters are refused before anything is asked of one of t
   expect(transport.open).toBe(0);
 });
 
-test("an endpoint under another name than the cluster knows is one of it, and one that is down does no harm", async () => {
+test("an endpoint may be an alias of a node, and one that is down does no harm", async () => {
   transport.reach.set("gone:7420", "silent");
   const client = clientOf({ endpoints: ["alias", "gone"] });
   await passing(client.put("a", "v"));

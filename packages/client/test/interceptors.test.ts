@@ -32,7 +32,7 @@ function clientOf(options: ClientOptions<"string", "string">): TitanClient {
 }
 
 describe("interceptors", () => {
-  test("run around each call, the first one outermost, and are told what it is and came to", async () => {
+  test("wrap each call, the first outermost, and see the call and its result", async () => {
     const seen: unknown[] = [];
     const named = (name: string): Interceptor => {
       return async (call, next) => {
@@ -88,7 +88,7 @@ describe("interceptors", () => {
     expect(await clientOf({ interceptors: [forget] }).put("key", "v")).toEqual({ revision: 1 });
   });
 
-  test("that make no call, or two, are told so", async () => {
+  test("get an error if they call next() twice or not at all", async () => {
     const none: Interceptor = async () => undefined;
     await expect(clientOf({ interceptors: [none] }).get("key")).rejects.toThrow(TypeError);
     const twice: Interceptor = async (_call, next) => {
@@ -105,7 +105,7 @@ describe("interceptors", () => {
 });
 
 describe("a logger", () => {
-  test("is told of connections and retries, and may throw", async () => {
+  test("receives connections and retries, and may throw", async () => {
     const entries: LogEntry[] = [];
     const replies = [
       failure(UNAVAILABLE, "NOT_SERVING", { outcome: "not-applied" }),
@@ -192,7 +192,7 @@ describe("OpenTelemetry", () => {
     expect(durations).toEqual([[expect.any(Number), { ...call, ...server }]]);
   });
 
-  test("is told the code, the outcome and the server of a failure", async () => {
+  test("records the code, the outcome and the server of a failure", async () => {
     const { spans, durations, interceptor } = recorder();
     transport.reply = () => failure(PERMISSION_DENIED);
     await failureOf(clientOf({ interceptors: [interceptor] }).put("key", "v"));
@@ -258,7 +258,7 @@ describe("a hedged read", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("does not mind that the second one fails, nor that there is none", async () => {
+  test("succeeds if the second node fails or does not exist", async () => {
     const client = await connected();
     transport.reply = (address) =>
       address === "a:7420" ? "silence" : failure(PERMISSION_DENIED, "INTERNAL");
@@ -300,7 +300,7 @@ describe("a hedged read", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("refuses a time that is none", async () => {
+  test("refuses an invalid delay", async () => {
     await expect(clientOf({}).get("key", { hedgeAfterMs: 0 })).rejects.toThrow(RangeError);
   });
 });

@@ -157,7 +157,7 @@ describe("a lease", () => {
     expect(store.valueOf("a")).toBe("1");
   });
 
-  test("its owner knows that the keys may be gone before they are", async () => {
+  test("notifies its owner before its keys can expire", async () => {
     await lease.put("a", "1");
     forsake();
     const gone = { atMs: 0 };
@@ -169,7 +169,7 @@ describe("a lease", () => {
     expect(gone.atMs).toBeLessThan(TTL_MS);
   });
 
-  test("its owner knows soon after its machine slept that they are gone", async () => {
+  test("notifies its owner soon after a suspension in which its keys expired", async () => {
     await lease.put("a", "1");
     await store.clock.advanceAsync(1_000);
     store.sleep(10 * TTL_MS);
@@ -191,7 +191,7 @@ describe("a lease", () => {
     expect([lease.keys.length, lease.signal.aborted]).toEqual([keys.length, false]);
   });
 
-  test("renews each key three times within its time to live, however often others are written", async () => {
+  test("renews each key three times within its TTL, however often others are written", async () => {
     await lease.put("a", "1");
     for (let turn = 0; turn < 100; turn += 1) {
       await store.clock.advanceAsync(TTL_MS / 10);
@@ -201,7 +201,7 @@ describe("a lease", () => {
     expect(lease.signal.aborted).toBe(false);
   });
 
-  test("rides out answers that are lost, whether the renewal happened or not", async () => {
+  test("tolerates lost responses, whether or not the renewal was applied", async () => {
     await lease.put("a", "1");
     store.fates.push("before", "behind", "refused");
     await store.clock.advanceAsync(TTL_MS * 10);
@@ -238,7 +238,7 @@ describe("a lease", () => {
     expect(store.valueOf("a")).toBe("2");
   });
 
-  test("keeps a key whose first write was answered to nobody, if it happened", async () => {
+  test("keeps a key whose first write was applied but lost its response", async () => {
     store.fates.push("behind");
     await expect(lease.put("a", "1")).rejects.toMatchObject({ outcome: "unknown" });
     await store.clock.advanceAsync(TTL_MS * 2);
@@ -260,7 +260,7 @@ describe("a lease", () => {
     expect(store.valueOf("a")).toBe("1");
   });
 
-  test("keeps its old value when a later write was answered to nobody and did not happen", async () => {
+  test("keeps its old value if a later write got no response and was not applied", async () => {
     await lease.put("a", "1");
     store.fates.push("before");
     await expect(lease.put("a", "2")).rejects.toMatchObject({ outcome: "unknown" });
@@ -274,7 +274,7 @@ describe("a lease", () => {
     expect(store.valueOf("a")).toBeUndefined();
   });
 
-  test("keeps its value when a write is refused while it is not known what its renewal came to", async () => {
+  test("keeps its value if a write is refused while a renewal's outcome is unknown", async () => {
     await lease.put("a", "1");
     store.fates.push("before", "refused");
     await store.clock.advanceAsync(TTL_MS / 3);
@@ -283,7 +283,7 @@ describe("a lease", () => {
     expect([lease.keys, store.valueOf("a")]).toEqual([["a"], "1"]);
   });
 
-  test("takes a key in anew that what came before its put took out", async () => {
+  test("adds a key again if an operation before its put removed it", async () => {
     await lease.put("a", "1");
     await Promise.all([lease.delete("a"), lease.put("a", "2")]);
     store.fates.push("refused");
@@ -317,7 +317,7 @@ describe("a lease", () => {
     });
   });
 
-  test("leaves nothing of a put that was under way when it was revoked", async () => {
+  test("leaves nothing of a put that was in progress when it was revoked", async () => {
     await Promise.allSettled([lease.put("a", "1"), lease.revoke()]);
     expect(store.valueOf("a")).toBeUndefined();
   });
@@ -330,7 +330,7 @@ describe("a lease", () => {
     expect(store.clock.timerCount).toBe(0);
   });
 
-  test("lets no more puts of a key wait than its bound, and takes others again", async () => {
+  test("bounds the queued puts of a key, and accepts more afterwards", async () => {
     store.fates.push("hangs");
     const waiting = Array.from({ length: MAX_LEASE_PUTS }, () => lease.put("a", "v"));
     for (const put of waiting) put.catch(() => undefined);

@@ -39,7 +39,7 @@ describe("abort and close", () => {
     expect(node.calls).toEqual([]);
   });
 
-  test("close settles every call under way and refuses those that come later", async () => {
+  test("close settles every call in progress and refuses those that come later", async () => {
     const node = await startNode();
     const arrived = gate();
     node.misbehave = () => {

@@ -200,7 +200,7 @@ describe("a lock", () => {
     expect(next.token).toBeGreaterThan(lock.token);
   });
 
-  test("goes on to who waits for it as soon as it is free", async () => {
+  test("passes to a waiter as soon as it is free", async () => {
     const store = new Store();
     const lock = await take(store, 1);
     const waiting = acquire(REQUEST, scopeOf(store), deps(store, 2));
@@ -215,7 +215,7 @@ describe("a lock", () => {
     expect(store.clock.monotonicMs() - atMs).toBeLessThan(500);
   });
 
-  test("asks now and then only while the key holds something that lives for years", async () => {
+  test("polls only occasionally while its key holds a long-lived value", async () => {
     const store = new Store();
     const other = { expected: "absent", value: "another use", ttlMs: 365 * 86_400_000 } as const;
     await within(store.client().cas(KEY, other), store.clock);
@@ -227,14 +227,14 @@ describe("a lock", () => {
     await expect(within(waiting, store.clock)).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" });
   });
 
-  test("says that time is up when that comes while nobody answers", async () => {
+  test("reports a timeout if the deadline passes while no server responds", async () => {
     const store = new Store();
     store.fates.push("silence");
     const waiting = acquire(REQUEST, scopeOf(store, 3_000), deps(store, 1));
     await expect(within(waiting, store.clock)).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" });
   });
 
-  test("is free when its holder is gone for its lease, though nobody tells of that", async () => {
+  test("becomes free when its holder's lease expires, even without a watch event", async () => {
     const store = new Store();
     store.isMute = true;
     const lock = await take(store, 1);
@@ -286,7 +286,7 @@ describe("a lock", () => {
     expect(lock.signal.aborted).toBe(false);
   });
 
-  test("is trusted no longer than the lease that an earlier try began, whose answer was lost", async () => {
+  test("counts its lease from an earlier attempt whose response was lost", async () => {
     const store = new Store();
     const failures = Array.from({ length: 40 }, () => "before" as const);
     store.fates.push("behind", ...failures);
@@ -300,7 +300,7 @@ describe("a lock", () => {
     expect(await lostAtMs).toBeLessThan(TTL_MS);
   });
 
-  test("is renewed in time by such a holder", async () => {
+  test("is renewed in time after an attempt whose response was lost", async () => {
     const store = new Store();
     store.fates.push("behind", ...Array.from({ length: 40 }, () => "before" as const));
     const lock = await take(store, 1);
@@ -308,7 +308,7 @@ describe("a lock", () => {
     expect(lock.signal.aborted).toBe(false);
   });
 
-  test("whose answer was lost is ours", async () => {
+  test("is recognized as acquired although the response was lost", async () => {
     const store = new Store();
     store.fates.push("behind", "before");
     const lock = await take(store, 1);
@@ -328,7 +328,7 @@ describe("the wait for it ends", () => {
     expect(pending(store)).toBe(0);
   });
 
-  test("when it is aborted, or a call fails in a way that stays", async () => {
+  test("when it is aborted, or a call fails permanently", async () => {
     const store = new Store();
     const lock = await take(store, 1);
     const controller = new AbortController();

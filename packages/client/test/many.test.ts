@@ -13,7 +13,7 @@ import { titanError } from "./fakes/titan-error.js";
 const COUNT = 1_000;
 const entries = Array.from({ length: COUNT }, (_, n) => ({ key: `k${n}`, value: `v${n}` }));
 
-test("many are written and read in their order, no more at once than the client sends", async () => {
+test("many keys are written and read in order, within the client's concurrency limit", async () => {
   const node = await startNode();
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 8, maxQueuedCalls: 0 });
   await client.putMany(entries);
@@ -23,7 +23,7 @@ test("many are written and read in their order, no more at once than the client 
   expect(await client.getMany([])).toEqual([]);
 });
 
-test("each has its own time to live, or that of the call", async () => {
+test("each entry has its own TTL, or that of the call", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   await client.putMany(
@@ -37,7 +37,7 @@ test("each has its own time to live, or that of the call", async () => {
   expect((await client.getEntry("b"))?.ttlMs).toBe(70_000);
 });
 
-test("a failure ends it, and says that others may have been written", async () => {
+test("a failure ends putMany, and reports that other entries may have been written", async () => {
   const node = await startNode();
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 4 });
   node.misbehave = () => {
@@ -53,7 +53,7 @@ test("a failure ends it, and says that others may have been written", async () =
   expect(node.count("put")).toBeLessThan(20);
 });
 
-test("one deadline is for all", async () => {
+test("one deadline covers all entries", async () => {
   const node = await startNode();
   const clock = new ManualClock();
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 2 }, { clock });
@@ -159,7 +159,7 @@ test("the adapters read an iterator once", async () => {
   expect(await driver.getItems(once({ key: "a" }))).toEqual([{ key: "a", value: "1" }]);
 });
 
-test("what is no list is refused, and so is all once the client is closed", async () => {
+test("a non-list is refused, and so is every call on a closed client", async () => {
   const client = clientOf(["127.0.0.1:1"]);
   await expect(client.getMany("ab" as unknown as string[])).rejects.toThrow(TypeError);
   await client.close();

@@ -5,7 +5,7 @@ import { createTestServer } from "../src/testing/index.js";
 
 const other = (options: object) => options as never;
 
-test("options by the names that other stores have are refused, with the right one", async () => {
+test("option names from other stores are refused, with the correct name", async () => {
   const server = createTestServer();
   const titan = server.client();
   await expect(titan.put("k", "v", other({ ttl: 5 }))).rejects.toThrow(/"ttl": use ttlMs/);

@@ -55,7 +55,7 @@ describe(`with TITAN_SEED=${SEED}`, () => {
   test.each([
     { pipelining: true, exactlyOnce: false },
     { pipelining: false, exactlyOnce: false },
-  ])("what is said of a write is true, %o", async (options) => {
+  ])("a write's reported outcome is correct, %o", async (options) => {
     const nodes: FakeNode[] = [];
     const reported: { readonly key: string; readonly outcome: string }[] = [];
     for (let round = 0; round < ROUNDS; round++) {
@@ -109,7 +109,7 @@ describe(`with TITAN_SEED=${SEED}`, () => {
   });
 });
 
-test("a write that was applied is in doubt when its answer is too large to be taken", async () => {
+test("an applied write has an unknown outcome if its response is too large", async () => {
   const node = await startNode();
   node.batchPositions = 100_000;
   const client = clientOf([node.endpoint], { maxMessageBytes: 65_536 });

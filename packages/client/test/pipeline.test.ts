@@ -65,7 +65,7 @@ function rig() {
 }
 
 describe("calls", () => {
-  test("of one turn travel together, those that follow its answers too", async () => {
+  test("of one event loop iteration are sent together, and so are those that their responses trigger", async () => {
     const { frames, ask, answer } = rig();
     const follow = async (key: string): Promise<void> => {
       await ask(key);
@@ -84,7 +84,7 @@ describe("calls", () => {
     ]);
   });
 
-  test("leave an idle stream at once, and a busy one together after the turn", async () => {
+  test("are sent at once on an idle stream, and batched on a busy one", async () => {
     const { frames, ask } = rig();
     await settle();
     for (const key of ["a", "b", "c", "d"]) {
@@ -107,7 +107,7 @@ describe("calls", () => {
     expect(revisions).toMatchObject([{ revision: 1 }, { revision: 2 }, { revision: 3 }]);
   });
 
-  test("that are given up before they are sent never are; a late answer is nobody's", async () => {
+  test("that are aborted before sending are never sent, and a late response is ignored", async () => {
     const { frames, ask, answer } = rig();
     const early = new AbortController();
     const late = new AbortController();
@@ -154,7 +154,7 @@ describe("calls", () => {
 });
 
 describe("the stream", () => {
-  test("of a server that stops is ended behind the answers; what was not sent was not done", async () => {
+  test("of a stopping server ends after the responses, and unsent calls are not applied", async () => {
     const { pipeline, frames, state, ask, answer, say } = rig();
     const sent = ask("a");
     await settle();
@@ -169,7 +169,7 @@ describe("the stream", () => {
     expect(state.isAborted).toBe(false);
   });
 
-  test("that breaks leaves open what was sent, and only that", async () => {
+  test("that breaks gives an unknown outcome only to the calls that were sent", async () => {
     const { ask, say } = rig();
     const sent = ask("a");
     await settle();
@@ -186,7 +186,7 @@ describe("the stream", () => {
     await expect(unsent).rejects.toMatchObject({ name: "RpcFailure" });
   });
 
-  test("that is refused is refused for its first frame, and says nothing of frames before the last", async () => {
+  test("that is refused proves only that a sole first frame was not applied", async () => {
     const refusal = () =>
       new RpcFailure({
         status: 3,
@@ -212,7 +212,7 @@ describe("the stream", () => {
     }
   });
 
-  test("of a server that knows none has the calls made by themselves", async () => {
+  test("falls back to unary calls if the server has no pipelines", async () => {
     const { ask, say } = rig();
     const call = ask("a");
     await settle();
@@ -249,7 +249,7 @@ describe("the stream", () => {
     expect([state.isAborted, clock.timerCount]).toEqual([true, 0]);
   });
 
-  test("takes no more once it has carried what a proxy may allow, and ends behind the answers", async () => {
+  test("is retired before a proxy's size limit, and ends after the responses", async () => {
     const { pipeline, state, frames, answer, say } = rig();
     const value = { key: Buffer.from("k"), value: Buffer.alloc(60_000), keyspace: "" };
     const asked: Promise<unknown>[] = [];
@@ -269,7 +269,7 @@ describe("the stream", () => {
 });
 
 describe("a client", () => {
-  test("sends what is asked at once in one frame, and each by itself when told to", async () => {
+  test("sends concurrent calls in one frame, or separately if pipelining is off", async () => {
     const node = await startNode();
     const all = Array.from({ length: 50 }, (_, n) => String(n));
     const client = clientOf([node.endpoint], {}, { clock: new NodeLikeClock() });
@@ -282,7 +282,7 @@ describe("a client", () => {
     expect(node.frames).toEqual([1, 50, 50]);
   });
 
-  test("sends large values by themselves", async () => {
+  test("sends large values as separate calls", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint]);
     const large = "v".repeat(100_000);
@@ -291,7 +291,7 @@ describe("a client", () => {
     expect(await client.get("large")).toBe(large);
   });
 
-  test("goes on by single calls with a server that knows no pipelines", async () => {
+  test("continues by single calls with a server that knows no pipelines", async () => {
     const node = await FakeNode.start(0, false);
     afterTest(() => node.kill());
     const client = clientOf([node.endpoint]);

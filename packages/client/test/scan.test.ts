@@ -180,7 +180,7 @@ describe("how it ends", () => {
   });
 });
 
-describe("a stream that breaks goes on after its last page", () => {
+describe("a stream that breaks continues after its last page", () => {
   test("when the server says that it is stopping", async () => {
     let refusals = 3;
     node.beforePage = (page) => {
@@ -190,7 +190,7 @@ describe("a stream that breaks goes on after its last page", () => {
     expect(node.count("scan")).toBe(4);
   });
 
-  test("with its limit counted on", async () => {
+  test("with the remainder of its limit", async () => {
     let broken = false;
     node.beforePage = (page) => {
       if (page !== 1 || broken) return;
@@ -214,7 +214,7 @@ describe("a stream that breaks goes on after its last page", () => {
     restarted?.kill();
   });
 
-  test("but not when the failure is one that stays", async () => {
+  test("but not after a permanent failure", async () => {
     node.beforePage = (page) => {
       if (page === 1)
         throw titanError(Status.DATA_LOSS, "CORRUPT", { metadata: { file: "7.data" } });
@@ -227,14 +227,14 @@ describe("a stream that breaks goes on after its last page", () => {
     expect(node.count("scan")).toBe(1);
   });
 
-  test("and a stream that never gets anywhere is refused", async () => {
+  test("and a stream that makes no progress is refused", async () => {
     vi.spyOn(node, "pages").mockImplementation(async function* () {
       yield { entries: [], cursor: Buffer.from("same") };
     });
     await expect(keysOf()).rejects.toMatchObject({ code: "CLIENT_PROTOCOL" });
   });
 
-  test("and one that ends well without a single page is not taken for an empty range", async () => {
+  test("and one that ends successfully without a page is not mistaken for an empty range", async () => {
     // eslint-disable-next-line require-yield -- that is the defect
     vi.spyOn(node, "pages").mockImplementation(async function* () {});
     await expect(keysOf()).rejects.toMatchObject({
@@ -246,7 +246,7 @@ describe("a stream that breaks goes on after its last page", () => {
   });
 
   test.each([undefined, 5, 10, 20])(
-    "when the server says well that it ended, before its last page (limit: %s)",
+    "when the server ends it with OK before its last page (limit: %s)",
     async (limit) => {
       const pages = node.pages.bind(node);
       let streams = 0;

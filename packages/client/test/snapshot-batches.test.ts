@@ -30,7 +30,7 @@ async function rig() {
   return { snapshot: await client.snapshot(), sizes };
 }
 
-test("the gets of one turn share calls, unless they have their own bounds or keyspace", async () => {
+test("gets in one event loop iteration share calls, unless they have their own limits or keyspace", async () => {
   const { snapshot, sizes } = await rig();
   const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
   const values = await Promise.all([

@@ -81,6 +81,6 @@ test("a tuple is an array with at least one part", () => {
 test.each([
   ...["", "#", "user:7", "{t}#s:a", "#s:a#", "#s:a$", "#s:%61", "#s:a b", "#x:1", "#a:null"],
   ...["#n:42", "#n:b042", "#n:", "#b:yes", "#d:2030", "#d:never", "#s:\ud800"],
-])("%j is no tuple", (key) => {
+])("%j is not a tuple", (key) => {
   expect(() => decodeKey(key)).toThrow("was not made by encodeKey()");
 });

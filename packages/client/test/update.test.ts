@@ -84,7 +84,7 @@ test("nothing is written for a function that blocks beyond its deadline", async 
   expect(await client.has("k")).toBe(false);
 });
 
-test("an update that was told not-applied is left out of its round's write", async () => {
+test("an update that was reported as not applied is left out of the shared write", async () => {
   const { client } = start();
   const stop = new AbortController();
   const aborted = client.update("k", () => "a", { signal: stop.signal });
@@ -123,7 +123,7 @@ test("the expiry stays, unless one is given or the key was removed in between", 
   expect(await client.get("n")).toBe("1");
 });
 
-test("updates under way are bounded, and end with their client", async () => {
+test("updates in progress are bounded, and end with their client", async () => {
   const client = start().server.client({ maxConcurrentCalls: 1, maxQueuedCalls: 1 });
   const results = Promise.allSettled([1, 2, 3].map(() => client.update("k", never)));
   await client.close();

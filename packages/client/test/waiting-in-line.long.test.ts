@@ -10,7 +10,7 @@ import { NodeLikeClock } from "./fakes/timers.js";
 /** Not a claim about time: machines that run tests are busy. */
 const LONG_TIMEOUT = { timeout: 120_000 };
 
-test("calls in line whose time is over are not sent", async () => {
+test("queued calls past their deadline are not sent", async () => {
   const node = await startNode();
   const arrived = hang(node);
   const clock = new NodeLikeClock();
@@ -49,7 +49,7 @@ test("a call that got its turn late does not cost the others their connection", 
   expect(connect).toHaveBeenCalledTimes(1);
 });
 
-test("of 100,000 calls at once the line takes its share, and refuses the others before they are sent", async () => {
+test("of 100,000 concurrent calls, those beyond the queue limit are refused before they are sent", async () => {
   const transport = new FakeTransport();
   const ports = { clock: new NodeLikeClock(), random: zeroes, transport };
   const client = clientOf(["a:1"], {}, ports);

@@ -69,8 +69,8 @@ function keysOf(events: readonly WatchEvent<string>[]): readonly string[] {
   return events.map((event) => (event.type === "progress" ? "-" : event.key));
 }
 
-describe("what is told", () => {
-  test("comes in order, with what each event has", async () => {
+describe("a watch's output", () => {
+  test("arrives in order, with each event's fields", async () => {
     const entry = { key: Buffer.from("b"), revision: 9 };
     const { client, clock } = rig(() => [
       frame([], 7),
@@ -112,7 +112,7 @@ describe("what is told", () => {
     expect(requests.map((request) => request.from)).toEqual([from, watch.position]);
   });
 
-  test("can be gone on behind from the first progress on, which says that the watch has begun", async () => {
+  test("can be resumed from the first progress event, which marks the start", async () => {
     const { client, clock } = rig(() => [frame([], 7), "silence"]);
     const watch = client.watch();
     expect(watch.position).toEqual([]);
@@ -120,7 +120,7 @@ describe("what is told", () => {
     expect(watch.position).toEqual([{ shard: SHARD, revision: 7 }]);
   });
 
-  test("goes on in the middle of what was written together, and as a whole for other keys", async () => {
+  test("resumes in the middle of a batch, or with the whole batch for other keys", async () => {
     const together = () => [frame([put("a", 9), put("b", 9), put("c", 9), put("d", 10)], 10)];
     const { client, clock, requests } = rig(
       () => [frame([], 4), ...together()],
@@ -186,7 +186,7 @@ describe("what is told", () => {
   }
 });
 
-describe("a stream that ends is followed by one that begins where all had been told", () => {
+describe("a stream that ends is resumed after the last delivered event", () => {
   for (const [how, end] of [
     ["well", []],
     ["with a failure", [failure(14, "NOT_SERVING")]],
@@ -206,7 +206,7 @@ describe("a stream that ends is followed by one that begins where all had been t
     });
   }
 
-  test("on another node when one is silent for longer than it may", async () => {
+  test("on another node if one is silent for too long", async () => {
     const { client, clock, transport } = rig(
       () => [frame([], 8), "silence"],
       () => [frame([put("a", 9)], 9), "silence"],
@@ -221,7 +221,7 @@ describe("a stream that ends is followed by one that begins where all had been t
     expect(transport.sent).toEqual(["a:7420", "b:7420"]);
   });
 
-  test("time that the reader takes counts for neither", async () => {
+  test("time spent in the reader counts towards no timeout", async () => {
     const { client, clock, requests } = rig(() => [
       frame([], 8),
       frame([put("a", 9)], 9),
@@ -236,7 +236,7 @@ describe("a stream that ends is followed by one that begins where all had been t
 });
 
 describe("a watch ends", () => {
-  test("when its history is gone, and says from where there is some", async () => {
+  test("when its history is gone, and reports the oldest available position", async () => {
     const oldest = [{ shard: SHARD, revision: 40 }];
     const { client } = rig(() => [{ changes: [], progress: [], compacted: { oldest } }]);
     const watch = client.watch({ from: [{ shard: SHARD, revision: 2 }] });
@@ -247,12 +247,12 @@ describe("a watch ends", () => {
     expect((await watch.next()).done).toBe(true);
   });
 
-  test("with a failure that stays", async () => {
+  test("on a permanent failure", async () => {
     const { client } = rig(() => [failure(5, "KEYSPACE_UNKNOWN")]);
     await expect(client.watch().next()).rejects.toMatchObject({ code: "CLIENT_NOT_FOUND" });
   });
 
-  test("when nobody says a word for giveUpAfterMs", async () => {
+  test("when no server responds for giveUpAfterMs", async () => {
     const { client, clock, transport } = rig();
     for (const address of ["a:7420", "b:7420"]) transport.reach.set(address, "refused");
     let ended: unknown;
@@ -269,7 +269,7 @@ describe("a watch ends", () => {
     expect(transport.dialled.length).toBeGreaterThan(10);
   });
 
-  test("when it is left, and its stream with it", async () => {
+  test("together with its stream when the reader leaves the loop", async () => {
     const { client, clock, state } = rig(() => [frame([put("a", 8)], 8), "silence"]);
     for await (const event of client.watch()) {
       expect(event.type).toBe("put");
@@ -314,7 +314,7 @@ describe("a watch ends", () => {
   });
 });
 
-test("many watches begin a few at a time, and each of them does", async () => {
+test("many watches start a few at a time, and all of them start", async () => {
   const { client, clock, transport, state } = rigOf(200, []);
   let beginning = 0;
   let most = 0;

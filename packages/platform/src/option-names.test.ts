@@ -15,11 +15,11 @@ test.each([
   [/^sess/, SCAN, "the options of put() must be an object, such as { prefix }, not a RegExp"],
   [new Date(0), PUT, "the options of put() must be an object, not a Date"],
   [5, PUT, "the options of put() must be an object, not a number"],
-])("%j is refused with what is meant", (given, known, message) => {
+])("%j is refused with a suggestion", (given, known, message) => {
   expect(() => checkOptions(given, known, "put()")).toThrow(new TypeError(message));
 });
 
-test("options that are left out, or undefined, are no options", () => {
+test("omitted and undefined options are ignored", () => {
   for (const given of [undefined, null, {}, { ttl: undefined }, { ttlMs: 5 }]) {
     expect(() => checkOptions(given, PUT, "put()")).not.toThrow();
   }

@@ -97,7 +97,7 @@ test.each<[object, RegExp]>([
   [{ successors: [1] }, /successors must be a function/],
   [{ options: { maxInflightMessages: 0 } }, /maxInflightMessages/],
   [{ options: { compaction: 100 } }, /options of compaction must be an object/],
-])("openGroup refuses case %# before it founds the group", async (init, message) => {
+])("openGroup refuses case %# before it bootstraps the group", async (init, message) => {
   world = new HostWorld();
   const { wal } = await world.start(1);
   const opened = world.open(1, new JournalMachine(), { founders: FOUNDERS, ...init });

@@ -129,7 +129,7 @@ describe("a message", () => {
 });
 
 describe("settings", () => {
-  test("an applied index that is none is refused with a RangeError", () => {
+  test("an invalid applied index is refused with a RangeError", () => {
     expect(() => follower().restart(-1)).toThrow(RangeError);
   });
 

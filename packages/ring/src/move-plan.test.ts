@@ -31,7 +31,7 @@ describe("a plan of ranges", () => {
     );
   });
 
-  test("names ranges in order, none empty, and neighbours of one move only once", () => {
+  test("lists non-empty ranges in order, and merges adjacent ones with the same move", () => {
     fc.assert(
       fc.property(rings, rings, (from, to) => {
         const plan = planRangeMoves(from, to);
@@ -49,7 +49,7 @@ describe("a plan of ranges", () => {
 });
 
 describe("a plan of replicas", () => {
-  test("pairs each replica to make with one that it makes superfluous", () => {
+  test("pairs each new replica with the one that it replaces", () => {
     const from = [["a", "b", "c"], ["a", "b"], ["a"], ["a", "b"]];
     const to = [["c", "d", "a"], ["a", "b"], ["b", "c"], ["b"]];
     expect(planReplicaMoves(from, to)).toEqual([

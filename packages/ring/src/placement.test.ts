@@ -101,7 +101,7 @@ describe("a placement", () => {
     );
   });
 
-  test("is the same for the same nodes, however they came", () => {
+  test("does not depend on the order of the nodes", () => {
     fc.assert(
       fc.property(nodes({ minLength: 2 }), sizes, (given, size) => {
         const one = placeShards(new Ring(given, OPTIONS), size);
@@ -111,7 +111,7 @@ describe("a placement", () => {
     );
   });
 
-  test("is refused for numbers that make no sense", () => {
+  test("is refused for invalid numbers", () => {
     const ring = new Ring(named(3));
     expect(() => placeShards(new Ring(), { shards: 1, replicas: 1 })).toThrow(/without nodes/);
     for (const wrong of [{ shards: 0 }, { replicas: 0 }, { replicas: 1.5 }, { loadFactor: 0.9 }]) {

@@ -88,7 +88,7 @@ describe("a node that", () => {
 });
 
 describe("a ring", () => {
-  test("depends on its nodes and not on how they came", () => {
+  test("depends only on its nodes, not on the order of adding them", () => {
     fc.assert(
       fc.property(nodes({ minLength: 2 }), fc.array(fc.string()), (given, keys) => {
         const options = { virtualNodes: 20 };
@@ -104,7 +104,7 @@ describe("a ring", () => {
     );
   });
 
-  test("finds the owner that a look at every point finds", () => {
+  test("finds the same owner as a linear search", () => {
     fc.assert(
       fc.property(nodes({ minLength: 1 }), fc.bigInt(0n, TOKEN_SPACE - 1n), (given, value) => {
         const ring = new Ring(given, { virtualNodes: 10 });
@@ -134,7 +134,7 @@ describe("a ring", () => {
     expect(new Ring().preferenceList("a", 3)).toEqual([]);
   });
 
-  test("places these nodes here for ever", () => {
+  test("keeps its placement stable across releases", () => {
     const ring = new Ring([{ id: "n1" }, { id: "n2", weight: 2 }, { id: "n3", zone: "z" }]);
     const points = [...ring.points()];
     expect(points.length).toBe(2400);
@@ -167,7 +167,7 @@ describe("a ring", () => {
     `);
   });
 
-  test("refuses nodes and options that make no sense", () => {
+  test("refuses invalid nodes and options", () => {
     expect(() => new Ring([{ id: "" }])).toThrow(RangeError);
     expect(() => new Ring([{ id: 7 as unknown as string }])).toThrow(TypeError);
     expect(() => new Ring([{ id: "a", zone: 7 as unknown as string }])).toThrow(TypeError);
@@ -183,7 +183,7 @@ describe("a ring", () => {
 });
 
 describe("a preference list", () => {
-  test("begins with the owner, names nobody twice, and as many as there are", () => {
+  test("begins with the owner, has no duplicates, and is limited by the number of nodes", () => {
     fc.assert(
       fc.property(nodes({ minLength: 1 }), fc.string(), fc.nat(12), (given, key, count) => {
         const ring = new Ring(given, { virtualNodes: 10 });
@@ -195,7 +195,7 @@ describe("a preference list", () => {
     );
   });
 
-  test("gives no zone one more than another that still has a node to give", () => {
+  test("spreads evenly over the zones that have nodes left", () => {
     fc.assert(
       fc.property(nodes({ minLength: 1 }), fc.string(), fc.nat(12), (given, key, count) => {
         const ring = new Ring(given, { virtualNodes: 10 });

@@ -7,7 +7,7 @@ import { TokenRanges } from "./token-ranges.js";
 const token = fc.bigInt(0n, TOKEN_SPACE - 1n).map(toToken);
 
 describe("ranges", () => {
-  test("find the one that a look at each finds, also at their bounds", () => {
+  test("match a linear search, also at their bounds", () => {
     const starts = fc
       .uniqueArray(token, { maxLength: 20 })
       .map((some) => [...new Set([0n as Token, ...some])].toSorted((a, b) => (a < b ? -1 : 1)));
@@ -47,7 +47,7 @@ describe("ranges", () => {
     );
   });
 
-  test("are refused with a hole, out of order, or in a number that makes no sense", () => {
+  test("are refused with a gap, out of order, or with an invalid count", () => {
     const of = (...starts: bigint[]) => new TokenRanges(starts as Token[]);
     expect(() => of()).toThrow(RangeError);
     expect(() => of(1n)).toThrow(/begin at token 0/);

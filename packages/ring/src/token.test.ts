@@ -60,7 +60,7 @@ describe("a token", () => {
     ["{user:7}:name", 0x2679338e453be04fn],
     ["a key of more than thirty-two bytes, so that stripes count", 0xea467f1bf81f72cbn],
     ["schlüssel", 0x9e8f9d29817e144fn],
-  ])("of %j is %i for ever", (key, token) => {
+  ])("of %j is always %i", (key, token) => {
     expect(tokenOf(key)).toBe(token);
   });
 

@@ -12,7 +12,7 @@ function hash(bytes: Uint8Array, seed = 0): bigint {
 }
 
 describe("xxh64", () => {
-  test("gives the published value of nothing at all", () => {
+  test("gives the published hash of empty input", () => {
     expect(hash(new Uint8Array(0))).toBe(0xef46db3751d8e999n);
   });
 

@@ -25,12 +25,12 @@ const cas = (expected: string | undefined, value: string): Action => ({
   value,
 });
 
-describe("what can have been", () => {
+describe("linearizable histories", () => {
   test("nothing", () => {
     expect(checkHistory([]).isLinearizable).toBe(true);
   });
 
-  test("each operation alone, seeing what the one before it left", () => {
+  test("sequential operations, each seeing the previous one's result", () => {
     const operations = oneByOne(
       [get, { value: undefined }],
       [put("a"), {}],
@@ -64,7 +64,7 @@ describe("what can have been", () => {
     expect(checkHistory(history.operations()).isLinearizable).toBe(true);
   });
 
-  test("a call that is still under way may have happened", () => {
+  test("a call that is still in progress may have happened", () => {
     const history = new History();
     history.invoke("slow", "k", put("a"));
     history.invoke("slow", "k", get);
@@ -72,7 +72,7 @@ describe("what can have been", () => {
     expect(checkHistory(history.operations()).isLinearizable).toBe(true);
   });
 
-  test("keys know nothing of each other", () => {
+  test("keys are independent", () => {
     const history = new History();
     history.invoke("p", "a", put("1")).answered();
     history.invoke("p", "b", get).answered({ value: undefined });
@@ -80,7 +80,7 @@ describe("what can have been", () => {
   });
 });
 
-describe("what cannot have been", () => {
+describe("non-linearizable histories", () => {
   const expectViolation = (operations: readonly Operation[], left: number): void => {
     const { isLinearizable, violations } = checkHistory(operations);
     expect(isLinearizable).toBe(false);

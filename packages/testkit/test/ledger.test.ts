@@ -24,7 +24,7 @@ test.each<[string, Found, string[]]>([
   ["a refused write", [...GOOD, "refused"], ["not applied: refused"]],
   ["an invented key", [...GOOD, "invented"], ["not applied: invented"]],
   ["a doubled write", [...GOOD, "acknowledged"], ["exactly once: acknowledged"]],
-])("the ledger judges %s", (_, found, expected) => {
+])("the ledger checks %s", (_, found, expected) => {
   const violations = [...ledger.violations(found)];
   expect(violations.map(([check, text]) => `${check}: ${text.split(" ")[0]}`)).toEqual(expected);
 });

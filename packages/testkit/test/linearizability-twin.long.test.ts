@@ -59,7 +59,7 @@ const aHistory: fc.Arbitrary<Operation[]> = fc
     })),
   );
 
-test("random histories are judged as by trying every order", () => {
+test("the checker agrees with exhaustive search on random histories", () => {
   const counts = { linearizable: 0, not: 0 };
   fc.assert(
     fc.property(aHistory, (operations) => {

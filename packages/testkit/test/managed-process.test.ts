@@ -64,7 +64,7 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
-test("a process that ends by itself is told apart, with what it said", async () => {
+test("a process that exits by itself is reported as such, with its output", async () => {
   const one = make("3");
   one.start();
   await expect(one.listening()).rejects.toThrow("going away");
@@ -79,7 +79,7 @@ test("a process cannot be started twice at once", async () => {
   await one.listening();
 });
 
-test("a temporary directory is there for its time", async () => {
+test("a temporary directory exists until it is disposed of", async () => {
   make();
   const directory = await withTemporaryDirectory("titan-testkit", (directory) => {
     expect(existsSync(directory)).toBe(true);
@@ -88,7 +88,7 @@ test("a temporary directory is there for its time", async () => {
   expect(existsSync(directory)).toBe(false);
 });
 
-test("waiting ends with what was found, or says in vain for what", async () => {
+test("a wait returns its result, or fails with what it was waiting for", async () => {
   make();
   let looks = 0;
   const found = await waitUntil(() => (++looks === 3 ? "it" : undefined), { what: "it" });

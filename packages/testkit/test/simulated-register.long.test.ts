@@ -31,7 +31,7 @@ test(
 );
 
 test.each(FAULTS)(
-  "histories of a register with %s are not, and little is left of them",
+  "histories of a register with %s are not linearizable, and shrink to a small counterexample",
   (fault) => {
     for (let run = 0; run < runs; run += 1) {
       const operations = simulate({ ...shape, seed: seed + run, fault });
@@ -44,7 +44,7 @@ test.each(FAULTS)(
 );
 
 test(
-  "histories of a few dozen operations are judged as by looking for an order",
+  "the checker agrees with a direct search on histories of a few dozen operations",
   () => {
     const counts = { linearizable: 0, not: 0 };
     for (let run = 0; run < runs * 20; run += 1) {

@@ -68,7 +68,7 @@ function proxyWith(weather: Partial<Record<"forth" | "back", Weather>>): Promise
   );
 }
 
-test("bytes go through, both ways, and so does an end", async () => {
+test("data and the end of a stream are forwarded in both directions", async () => {
   const proxy = await proxyWith({});
   const dialler = new Dialler(proxy.address);
   await dialler.ask("hello");
@@ -78,7 +78,7 @@ test("bytes go through, both ways, and so does an end", async () => {
 });
 
 test.each(["forth", "back"] as const)(
-  "what is blocked on the way %s arrives when that is over, and nobody was told",
+  "data that is blocked %s arrives after unblocking, without an error",
   async (direction) => {
     const weather: Partial<Record<"forth" | "back", Weather>> = {};
     const proxy = await proxyWith(weather);
@@ -145,7 +145,7 @@ test("severed connections are reset, and new ones may come", async () => {
   await new Dialler(proxy.address).ask("two");
 });
 
-test("a server that is not there is told as a reset", async () => {
+test("an unreachable server appears as a connection reset", async () => {
   server.close();
   const proxy = await proxyWith({});
   const dialler = new Dialler(proxy.address);
@@ -161,7 +161,7 @@ function hello(from: number, to: number): string {
   return bytes.toString("latin1");
 }
 
-test("a network parts two nodes in one direction and leaves the third alone", async () => {
+test("a one-way partition of two nodes does not affect the third", async () => {
   const network = await ProxyNetwork.create([target, target, target]);
   closing.push(network);
   const dial = async (from: number, to: number): Promise<Dialler> => {

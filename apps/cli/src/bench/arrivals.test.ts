@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { ClosedLoop, OpenLoop } from "./arrivals.js";
 
 describe("an open loop", () => {
-  test("has calls arrive at even distances, the first at once, none at the end", () => {
+  test("schedules calls at even intervals, the first at once and none at the end", () => {
     const loop = new OpenLoop({ ratePerSecond: 4, durationMs: 1_000, maxInFlight: 10 });
     expect([loop.due(0), loop.nextMs]).toEqual([[0], 250]);
     expect([loop.due(249), loop.nextMs]).toEqual([[], 250]);
@@ -17,7 +17,7 @@ describe("an open loop", () => {
     expect(loop.due(350)).toEqual([100, 200, 300]);
   });
 
-  test("does not send what is beyond its bound, nor queue it", () => {
+  test("neither sends nor queues calls beyond its limit", () => {
     const loop = new OpenLoop({ ratePerSecond: 10, durationMs: 1_000, maxInFlight: 2 });
     expect([loop.due(350), loop.inFlight, loop.notSent]).toEqual([[0, 100], 2, 2]);
     loop.settled();
@@ -33,7 +33,7 @@ describe("an open loop", () => {
     [1, 10],
     [1_000_000, 60_000],
   ])(
-    "at %d/s for %d ms, every call is sent or counted as not sent, whoever asks when",
+    "at %d/s for %d ms, every call is sent or counted as not sent, whenever it is polled",
     (ratePerSecond, durationMs) => {
       const total = Math.ceil((ratePerSecond * durationMs) / 1_000);
       for (const steps of [1, 7, 100]) {
@@ -54,7 +54,7 @@ describe("an open loop", () => {
     },
   );
 
-  test("counts an hour of nobody asking without going through it", () => {
+  test("accounts for an hour without polling in constant time", () => {
     const loop = new OpenLoop({ ratePerSecond: 1e6, durationMs: 3_600_000, maxInFlight: 1 });
     expect([loop.due(3_600_000).length, loop.notSent]).toEqual([1, 3_600_000_000 - 1]);
   });

@@ -49,12 +49,12 @@ describe("a histogram", () => {
     }
   });
 
-  test("of nothing has zeros", () => {
+  test("reports zeros when empty", () => {
     const histogram = new Histogram();
     expect([histogram.count, histogram.maxMs, histogram.quantileMs(0.5)]).toEqual([0, 0, 0]);
   });
 
-  test("counts what is too long as the longest that it knows", () => {
+  test("clamps oversized values to its maximum", () => {
     const histogram = histogramOf([2 ** 50]);
     expect(histogram.maxMs).toBe(2 ** 40 / 1_000);
     expect(histogram.quantileMs(1)).toBe(histogram.maxMs);

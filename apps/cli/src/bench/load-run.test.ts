@@ -40,7 +40,7 @@ describe("an open load", () => {
     expect(load.latencies).toEqual(Array.from({ length: 10 }, () => 150));
   });
 
-  test("lasts its time when all answers are there sooner", async () => {
+  test("runs for its full duration even if all responses arrive early", async () => {
     const load = run(openLoop(), () => 1);
     expect((await passTime(load.clock, load.ended)).elapsedMs).toBe(1_000);
   });
@@ -55,7 +55,7 @@ describe("an open load", () => {
     expect(load.latencies).toEqual([0, 250, 150, 50, ...Array.from({ length: 6 }, () => 0)]);
   });
 
-  test("of a server that stalls has all later calls begin on time nevertheless", async () => {
+  test("starts later calls on time although the server stalls", async () => {
     const load = run(openLoop(), (nowMs) => Math.max(10, 510 - nowMs));
     await passTime(load.clock, load.ended);
     expect(load.latencies).toEqual([510, 410, 310, 210, 110, 10, 10, 10, 10, 10]);
@@ -69,14 +69,14 @@ describe("an open load", () => {
     expect([arrivals.notSent, load.clock.nextInMs]).toEqual([7, undefined]);
   });
 
-  test("sends what was due before the end also when nobody looked until after it", async () => {
+  test("sends calls that were due before the end, even if its timer fires late", async () => {
     const load = run(openLoop(), () => 0);
     load.clock.stall(2_000);
     await passTime(load.clock, load.ended);
     expect(load.latencies).toHaveLength(10);
   });
 
-  test("ends at once with Ctrl-C, and takes no answer from then on", async () => {
+  test("stops at once on Ctrl-C, and ignores later responses", async () => {
     const load = run(openLoop(), () => 150);
     for (let step = 0; step < 4; step += 1) {
       load.clock.advance(100);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../../test/seeded-random.js";
 import { drawFrom, parseMix } from "./mix.js";
 
-test("a mix is read, with blanks where people put them", () => {
+test("an operation mix is parsed, ignoring spaces", () => {
   expect([...parseMix("put=1, get = 20")]).toEqual([
     ["put", 1],
     ["get", 20],
@@ -20,7 +20,7 @@ test.each([
   "get=1000001",
   "scan=1",
   "get=1,",
-])("%j is no mix", (text) => {
+])("%j is not a valid mix", (text) => {
   expect(() => parseMix(text)).toThrow("--mix takes operations and their weights");
 });
 

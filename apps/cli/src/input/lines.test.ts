@@ -12,7 +12,7 @@ async function linesIn(bytes: Uint8Array, size: number, maxBytes?: number): Prom
   return lines;
 }
 
-test("lines are the same however the bytes are cut", async () => {
+test("lines are the same however the input is chunked", async () => {
   const bytes = Buffer.from("\ufeffone\r\n\ntwo é😀\nlast");
   for (let size = 1; size <= bytes.length; size++) {
     expect(await linesIn(bytes, size)).toEqual([
@@ -24,12 +24,12 @@ test("lines are the same however the bytes are cut", async () => {
   }
 });
 
-test("nothing has no lines, and an ended line makes no empty one after it", async () => {
+test("empty input has no lines, and a final newline adds no empty line", async () => {
   expect(await linesIn(Buffer.from(""), 1)).toEqual([]);
   expect(await linesIn(Buffer.from("a\n"), 1)).toEqual([{ number: 1, text: "a" }]);
 });
 
-test("a line beyond the bound is refused before it is all there", async () => {
+test("an oversized line is refused before it has been read completely", async () => {
   const refused = "line 2 has more than 10 bytes";
   for (const line of ["x".repeat(11), `${"x".repeat(11)}\n`, "x".repeat(1_000)]) {
     await expect(linesIn(Buffer.from(`ok\n${line}`), 2, 10)).rejects.toThrow(refused);

@@ -17,15 +17,15 @@ async function shownOn(columns: number | undefined, text: string): Promise<strin
 
 const CLEAR = "\r\u001b[K";
 
-test("a status is shown in place and taken away once", async () => {
+test("a status line is updated in place and cleared once", async () => {
   expect(await shownOn(80, "half way")).toBe(`${CLEAR}half way${CLEAR}`);
 });
 
-test("a status is cut so that it does not wrap, 80 columns where the terminal does not say", async () => {
+test("a status line is truncated to the terminal's width, or 80 columns by default", async () => {
   expect(await shownOn(5, "half way")).toBe(`${CLEAR}half${CLEAR}`);
   expect(await shownOn(0, "x".repeat(100))).toBe(`${CLEAR}${"x".repeat(79)}${CLEAR}`);
 });
 
-test("what is no terminal gets no status", async () => {
+test("output that is not a terminal gets no status line", async () => {
   expect(await shownOn(undefined, "half way")).toBe("");
 });

@@ -40,7 +40,7 @@ describe("words of a line", () => {
     },
   );
 
-  test("know where they stand", () => {
+  test("record their positions", () => {
     expect(tokenize(" ab  'c d'")).toEqual([
       { text: "ab", start: 1, end: 3 },
       { text: "c d", start: 5, end: 10 },

@@ -17,7 +17,7 @@ function play(hasTerminal = false) {
   return { events, exits, heard, release, pass };
 }
 
-test("the first Ctrl-C is told, the second one ends the process", () => {
+test("the first Ctrl-C is passed to the handler, and the second ends the process", () => {
   const { events, exits, heard } = play();
   events.emit("SIGINT");
   expect([heard, exits]).toEqual([["interrupt"], []]);
@@ -32,7 +32,7 @@ test("a Ctrl-C that nobody handles ends the process", () => {
   expect(exits).toEqual([130]);
 });
 
-test("who takes the signals of a command gets them all, and alone", () => {
+test("a handler that takes over a command's signals receives them exclusively", () => {
   const { events, exits, heard, pass } = play();
   const stop = pass();
   for (const signal of ["SIGINT", "SIGINT", "SIGTERM"]) events.emit(signal);
@@ -42,7 +42,7 @@ test("who takes the signals of a command gets them all, and alone", () => {
   expect([heard.at(-1), exits]).toEqual(["interrupt", []]);
 });
 
-test("SIGTERM is heard only while it is taken, so that else it ends the process", () => {
+test("SIGTERM is intercepted only while it has a handler, and otherwise ends the process", () => {
   const { events, pass } = play();
   expect(events.listenerCount("SIGTERM")).toBe(0);
   const stop = pass();
@@ -52,7 +52,7 @@ test("SIGTERM is heard only while it is taken, so that else it ends the process"
   expect(events.listenerCount("SIGTERM")).toBe(0);
 });
 
-test("a terminal has told Ctrl-C to the command already", () => {
+test("a terminal has already delivered Ctrl-C to the child command", () => {
   const { events, heard, pass } = play(true);
   pass();
   for (const signal of ["SIGINT", "SIGTERM"]) events.emit(signal);

@@ -100,7 +100,7 @@ test("at feature level 7 no cut is reused, and a whole freeze counts as a delay"
   expect(await shareOf(cluster, 4)).toBeCloseTo(0.1, 2);
 });
 
-test("callers on all nodes share cuts, and writes go on between them", async () => {
+test("callers on all nodes share cuts, and writes continue between them", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   const endMs = clock.monotonicMs() + 1_000;

@@ -73,7 +73,7 @@ test(
     }),
 );
 
-test("encryption that is interrupted at any step goes on at the next start", LONG_TIMEOUT, () =>
+test("encryption that is interrupted at any step continues at the next start", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     await visit(nodes, {});
     const options = await withKeys(nodes, OLD);

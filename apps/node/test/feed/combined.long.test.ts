@@ -138,7 +138,7 @@ test("two hours later, keys that have expired since the moment are left out, or 
   expect(await hoursIn(db.view({ keyspace: "again" }))).toEqual(CHANGED);
 });
 
-test("a standby needs the key, and keeps the times to live through its promotion", async () => {
+test("a standby needs the key, and keeps the TTLs through its promotion", async () => {
   const { db, carts } = await start({ standby: true, shards: 3 });
   await expect(followRestore(db, storage)).rejects.toThrow(/encrypt/);
   const stop = new AbortController();

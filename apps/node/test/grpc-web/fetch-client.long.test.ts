@@ -287,7 +287,7 @@ test("writes and shared watches continue across a shard split", async () => {
   expect(seen.toSorted()).toEqual(keys.toSorted());
 });
 
-test("reads, writes and a watch go on when a node stops before the balancer knows", async () => {
+test("reads, writes and a watch continue when a node stops before the balancer knows", async () => {
   await using client = connect({ exactlyOnce: true });
   await using watch = client.watch({ key: "failover" });
   await watch.next();

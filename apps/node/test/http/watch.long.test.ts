@@ -98,7 +98,7 @@ test("a watch continues and resumes across a split, with frames of many changes"
   }
 });
 
-test("a position from another cluster or keyspace is refused for good", async () => {
+test("a position from another cluster or keyspace is refused permanently", async () => {
   const { admin } = cluster.client();
   await admin.createKeyspace("gone");
   await cluster.caughtUp();

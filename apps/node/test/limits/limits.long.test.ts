@@ -91,7 +91,7 @@ test("a client that floods a node does not get another client refused", LONG_TIM
   ),
 );
 
-test("puts stop while a majority is short of disk space, and deletes go on", LONG_TIMEOUT, () =>
+test("puts stop while a majority is short of disk space, and deletes continue", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(["n1", "n2", "n3"]))];
     const low = new Set(["n2", "n3"]);

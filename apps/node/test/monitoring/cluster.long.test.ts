@@ -113,7 +113,7 @@ test("calls are counted by method and code, and watches while they are open", as
   expect(page).toMatch(/^titan_disk_free_bytes [1-9]/m);
 });
 
-test("a watch is traced from the SDK, and leaving it is no error", async () => {
+test("a watch is traced from the SDK, and leaving it is not an error", async () => {
   await using client = new TitanClient({ ...viaFollower(), interceptors: [openTelemetry()] });
   await using watch = client.watch({ key: "watched" });
   await watch.next();

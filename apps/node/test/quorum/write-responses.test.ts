@@ -37,7 +37,7 @@ test("a retry gets the context of its first attempt", async () => {
   expect(await put(world, 1, 60_000, "id")).toEqual(first);
 });
 
-test("a put is not taken for a retry of a restored value", async () => {
+test("a put is not mistaken for a retry of a restored value", async () => {
   const world = await QuorumNodes.start();
   const saved = [{ value, writtenAtMs: 1, expiresAtMs: undefined }];
   await world.node(1).calls.restore(world.keyspace, key, saved, SCOPE);

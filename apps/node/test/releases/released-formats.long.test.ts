@@ -184,7 +184,7 @@ describe.each(["2d6265e2", "b4920257", "06984175"])("the data of release %s", (r
       expect(await client.keyspace("carts").get("base")).toBe("in the base");
     }));
 
-  test("has journals from which its continuous backup goes on without a new base", () =>
+  test("has journals from which its continuous backup continues without a new base", () =>
     withNodes(async (nodes) => {
       const { writtenAtMs } = unpack(release, nodes);
       await using source = await connect(nodes, "n1");

@@ -164,7 +164,7 @@ test("a large value is read shard by shard, and a single page leaves it to a str
 });
 
 test.each(["PEER_UNREACHABLE", "TIMED_OUT"] as const)(
-  "after %s the scan goes on shard by shard, and so does the next",
+  "after %s the scan continues shard by shard, and so does the next",
   async (code) => {
     const { pages, calls, peer } = await open(2);
     peer.failure = new KvError({ code, message: "failed" });

@@ -143,7 +143,7 @@ describe("counters", () => {
       expect(await store.get("n")).toBe("512");
     }));
 
-  test("keeps the time to live unless given a new one", () =>
+  test("keeps the TTL unless given a new one", () =>
     withRoutedShard(async (store) => {
       await store.settled(store.add(1, 60_000));
       const expiresAtMs = (await store.entry("n"))?.expiresAtMs;

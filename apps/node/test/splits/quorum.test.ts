@@ -68,7 +68,7 @@ describe("after splits", () => {
   });
 
   it.each(["", "{a}", "{b}", "{c}", "{d}"])(
-    "a node with an old map goes on with its listing of %j",
+    "a node with an old map continues with its listing of %j",
     async (prefix) => {
       const world = await QuorumNodes.start();
       const names = NAMES.map((name) => prefix + name);

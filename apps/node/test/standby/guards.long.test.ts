@@ -89,7 +89,7 @@ test.concurrent("a backup of some keyspaces is reported, and a forgotten --follo
   expect((await promote(to, storage, { force: true })).warnings).toContainEqual(omission);
 });
 
-test.concurrent("a restorer moves on to a backup that was started anew in the same place", async () => {
+test.concurrent("a restorer moves on to a backup that was started again in the same place", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, objects } = sites;
   const follower = sites.follow();

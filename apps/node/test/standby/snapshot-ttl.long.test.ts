@@ -3,7 +3,7 @@ import { Sites } from "./sites.js";
 
 const HOUR_MS = 3_600_000;
 
-test("snapshots and live reads show true times to live, although a standby's shards count from 0", async () => {
+test("snapshots and live reads show true TTLs, although a standby's shards count from 0", async () => {
   await using sites = await Sites.start({ nodes: 3, replicationFactor: 1 });
   const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
   await Promise.all(keys.map((key) => sites.from.put(key, "1", { ttlMs: HOUR_MS })));

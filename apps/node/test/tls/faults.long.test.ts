@@ -197,7 +197,7 @@ describe("a client", () => {
     await put(node.address, { insecureSkipVerify: true });
   });
 
-  test("that was refused goes on once its files are renewed", async () => {
+  test("that was refused continues once its files are renewed", async () => {
     const tls = await ca.client("alice", { days: [-2, -1] });
     const client = rig.client({ endpoints: [node.address], tls });
     await expect(client.put("k", "v")).rejects.toThrow(/expired/);

@@ -15,13 +15,13 @@ export interface ClusterPlan {
   readonly nodes: number;
   /** Where the first nodes run. By default, each has its own host and no zone. */
   readonly locations?: readonly NodeLocation[];
-  /** Whether the nodes found the cluster together, or one does and the others join it. */
+  /** Whether the nodes bootstrap the cluster together, or one does and the others join it. */
   readonly founding: "peers" | "join";
-  /** Whether the faults begin while the cluster is still being founded. */
+  /** Whether the faults begin during bootstrap. */
   readonly startsEarly: boolean;
   /** Whether the nodes begin on the first release. */
   readonly isUpgrade: boolean;
-  /** Whether it lasts for hours, which drifting clocks and slow leaks need to show. */
+  /** Whether the run lasts for simulated hours, to expose clock drift and slow leaks. */
   readonly isLong: boolean;
   /** Set if the workloads use a quorum keyspace. */
   readonly quorum?: {

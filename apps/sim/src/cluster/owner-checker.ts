@@ -1,6 +1,7 @@
 /**
- * No token ever has two writable owners. The map says at which index a parent gave a range away, and
- * every key that a replica writes is checked against that, without trusting the replica's own range.
+ * Checks that no token ever has two writable owners. The map records the log index at which a split
+ * moved a range to the child. Every written key is checked against that, not against the replica's
+ * own idea of its range.
  */
 import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "./replica-checker.js";
 import type { SimCluster } from "./sim-cluster.js";
@@ -61,7 +62,7 @@ export class OwnerChecker {
     }
   }
 
-  /** A child that only a minority could found would not survive the loss of one node. */
+  /** A child that only a minority had cloned would not survive the loss of one node. */
   #checkClones(shards: ClusterMap["shards"]): void {
     const { nodes, victim, world } = this.#cluster;
     const child = shards.length - 1;

@@ -1,4 +1,4 @@
-/** Watches the quorum store of every node. */
+/** Checks the invariants of every node's quorum store. */
 import type { Process } from "@titan/testkit/world";
 import type { Cluster } from "../../../node/src/cluster/admin/cluster.js";
 import type { PeerCalls } from "../../../node/src/peer/peer-calls.js";
@@ -77,7 +77,7 @@ export class QuorumChecker {
     );
   }
 
-  /** The first thing that repair has yet to do, with the name of the check that it fails. */
+  /** The first inconsistency that repair has not fixed yet, with the name of the failed check. */
   unrepaired(): readonly [check: string, message: string] | undefined {
     const [problem] = this.#problems(this.#watched.filter(({ process }) => process.isAlive));
     return problem;

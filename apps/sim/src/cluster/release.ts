@@ -1,6 +1,6 @@
 /**
- * Loads a bundle into the sandbox, and wraps the few library calls through which the simulator
- * watches a node and shrinks its thresholds. Those for all releases are public.
+ * Loads a bundle into the sandbox, and wraps library calls to observe the nodes and to lower their
+ * thresholds. The hooks that apply to all releases use only public APIs.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -176,7 +176,7 @@ function watchWrites({ ShardState }: Release): void {
   }
 }
 
-/** Stands for the load that would push a run's few changes out of the watch history. */
+/** Shortens the watch history, to simulate a load that would evict a run's few changes. */
 function shortenHistories({ ChangeHistory }: Release): void {
   // oxlint-disable-next-line typescript/unbound-method
   const { add } = ChangeHistory.prototype;
@@ -218,7 +218,7 @@ function watchVerdicts({ ReplicaCuts, verdictsIn }: Release): void {
   };
 }
 
-/** Holds up single steps of a coordinator, so that whole transactions pass between them. */
+/** Delays individual steps of a coordinator, so that other transactions complete between them. */
 function stallRequests({ ShardRequests, ReplicaCuts, ReadBarrier }: Release): void {
   stall(ShardRequests, ["write", "writeKey", "inspect", "validate"], [30, 200, 600, 2_500]);
   stall(ReplicaCuts, ["mark", "release"], [30, 100, 200, 600]);
@@ -261,7 +261,9 @@ function stall<Steps>(
   }
 }
 
-/** TCP never loses, repeats or reorders, but Raft's transports may, so that is done above it. */
+/**
+ * Drops, duplicates and reorders Raft frames above TCP, since Raft must tolerate such transports.
+ */
 function disturbFrames({ TcpTransport }: Release): void {
   // oxlint-disable-next-line typescript/unbound-method
   const { send } = TcpTransport.prototype;

@@ -15,7 +15,7 @@ const DIGEST_EVERY = 32;
 
 export type { ClusterMap };
 
-/** Only the machine of the meta group has a map, and it has nothing of a shard's. */
+/** The meta group's state machine has only `map`, and a shard's has only the other fields. */
 type MachineInternals = Pick<ShardMachine, "appliedIndex" | "state" | "db"> &
   Partial<ShardMachine> & { readonly map?: ClusterMap };
 
@@ -153,7 +153,7 @@ export class ReplicaChecker {
   }
 }
 
-/** The head says how far the store is written, and replicas write at different times. */
+/** The head record holds the store's persisted position, which differs between replicas. */
 function isHead(key: Uint8Array): boolean {
   return key.length === 3 && key[0] === 0 && key[1] === 0;
 }

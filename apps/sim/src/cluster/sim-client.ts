@@ -1,4 +1,7 @@
-/** An application on a machine of its own, with the SDK. Every call is noted in the history. */
+/**
+ * A simulated application that uses the SDK on its own machine. Every call is recorded in the
+ * history.
+ */
 import type { CallOptions, ClientOptions, TitanClient } from "@titan/client";
 import type { Result } from "@titan/testkit/transactions";
 import { Machine, type Process, type TestRandom } from "@titan/testkit/world";
@@ -7,7 +10,7 @@ import type { SimNode } from "./sim-node.js";
 
 type Call<Answer> = (sdk: TitanClient, options: CallOptions) => Promise<Answer>;
 
-/** No fault explains these. */
+/** Error codes that always indicate a bug, whatever faults were injected. */
 const DEFECTS = /^CLIENT_(INTERNAL|PROTOCOL|INVALID_ARGUMENT|DECODE_FAILED|PERMISSION_DENIED)$/;
 const CALLS_PER_BURST = 3;
 const ANSWER_WITHIN_MS = 30_000;
@@ -20,7 +23,7 @@ export class SimClient {
   readonly options: ClientOptions<"string", "string">;
   /** Functions given to `run` that have not ended. */
   tasks = 0;
-  /** The share of calls that it gives up half-way. */
+  /** The share of calls that it aborts midway. */
   abortChance = 0;
   /** Chooses the node for a call, as a load balancer would. By default the SDK does. */
   chooseAddress: () => string | undefined = () => undefined;
@@ -148,12 +151,12 @@ export class SimClient {
     if (!this.#isRetired) for (const listener of listeners) listener();
   }
 
-  /** Ends the calls that splits set off, before the final checks. */
+  /** Stops the calls that splits trigger, before the final checks. */
   retire(): void {
     this.#isRetired = true;
   }
 
-  /** @returns false if the client was roused first */
+  /** @returns false if the client was woken early */
   #sleepUnlessWoken(delayMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const listener = (): void => this.process.post(() => resolve(false));
@@ -165,7 +168,7 @@ export class SimClient {
     });
   }
 
-  /** Makes a call that may fail, and judges how and when it does. */
+  /** Makes a call that may fail, and checks the error and its timing. */
   async call<Answer>(what: string, call: Call<Answer>): Promise<Result<Answer>> {
     const { world, releases } = this.cluster;
     const options = this.#limits();

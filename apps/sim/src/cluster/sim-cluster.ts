@@ -15,10 +15,10 @@ export interface Releases {
   readonly first: () => Release;
 }
 
-/** The place of a second cluster in the world of the first. */
+/** The name and network of a second cluster in the same simulated world. */
 interface Site {
   readonly primary: SimCluster;
-  /** Begins the names of its nodes. */
+  /** The prefix of its nodes' names. */
   readonly name: string;
   readonly subnet: number;
 }
@@ -52,7 +52,7 @@ export class SimCluster {
   maxHistoryChanges = Infinity;
   /** In runs with splits, called with each key that a replica writes or removes. */
   onWrite: ((shard: number, revision: number, storeKey: Uint8Array) => void) | undefined;
-  /** The one node that may lose data in this run. A second could take a majority with it. */
+  /** The only node that may lose data in this run. A second one could destroy a majority's data. */
   victim: SimNode | undefined;
   /** The node chosen for the latest fault. */
   faultTarget: SimNode | undefined;
@@ -77,12 +77,12 @@ export class SimCluster {
     this.world.network.latencyMs = scenario.latencyMs;
   }
 
-  /** All that run, or will run again. */
+  /** The nodes that are running or will be restarted. */
   get nodes(): SimNode[] {
     return this.#all.filter((node) => !node.isRetired);
   }
 
-  /** Those that the map has as active, and that nobody has asked to leave. */
+  /** The active nodes in the map that have not been asked to leave. */
   get members(): SimNode[] {
     return this.#all.filter((node) => !node.isLeaving && this.entryOf(node)?.state === "active");
   }
@@ -144,7 +144,10 @@ export class SimCluster {
     return isFounding || node.lacksJoin ? {} : { join: others.map(({ address }) => address) };
   }
 
-  /** Whether the node may lose its data: every group has a majority without it. If so, it is the victim. */
+  /**
+   * Makes the node the run's `victim` if every group has a majority without it, and returns whether
+   * it did.
+   */
   sacrifice(node: SimNode): boolean {
     if (this.victim !== undefined) return this.victim === node;
     const isStable = this.members.length === this.nodes.length && this.members.length >= 3;
@@ -153,7 +156,7 @@ export class SimCluster {
     return true;
   }
 
-  /** `titan leave`, repeated until the cluster has taken note. */
+  /** Runs `titan leave` until the cluster accepts it. */
   dismiss(node: SimNode): void {
     node.isLeaving = true;
     const operator = new SimClient(this, "operator");

@@ -1,4 +1,4 @@
-/** A node on its machine, under a supervisor that starts it again whenever it ends by itself. */
+/** A simulated node and its machine, with a supervisor that restarts it whenever it exits. */
 import { setMaxListeners } from "node:events";
 import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
@@ -16,7 +16,7 @@ const RESTART_MS = 2_000;
 /** By the node's own clock. Containers allow 10 s, but a slow disk may add to that. */
 const STOP_WITHIN_MS = 60_000;
 
-/** Log messages by which a node says that it has met a bug. */
+/** Log messages that indicate a bug in the node. */
 const DEFECTS = /unexpected|does not expect|internal error|audit: .*(other|different) data/;
 
 export class SimNode {
@@ -33,7 +33,7 @@ export class SimNode {
   isUpgraded: boolean;
   /** The share of its Raft frames that are lost, doubled or delayed. */
   lossRate = 0;
-  /** Faults have made its disk refuse something, so it may end by itself. */
+  /** Whether disk errors were injected, in which case the node is allowed to exit. */
   hadDiskErrors = false;
   /** It is started as at first, with neither `--peers` nor `--join`. */
   lacksJoin = false;
@@ -106,7 +106,7 @@ export class SimNode {
     this.stateMachines.clear();
   }
 
-  /** As SIGTERM. */
+  /** Stops the node gracefully, like SIGTERM. */
   async #stop(): Promise<void> {
     const { world } = this.cluster;
     const { process, disk } = this.machine;
@@ -189,7 +189,7 @@ export class SimNode {
     const log = (fields: object, message: string): void => world.note(this.id, message, fields);
     const error = (fields: object, message: string): void => {
       log(fields, message);
-      // The other replicas would mend it, and so hide a bug that loses data on a single node.
+      // Repair from other replicas would hide a bug that loses data on a single node.
       if (message.includes("has lost data") && this.cluster.victim !== this) {
         world.fail(
           "stores intact",

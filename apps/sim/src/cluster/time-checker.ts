@@ -1,8 +1,10 @@
-/** How exact the cluster's time has to be, by the rules on time in `docs/reference/guarantees.md`. */
+/**
+ * Computes how inaccurate the cluster's time may be, according to `docs/reference/guarantees.md`.
+ */
 import type { Machine } from "@titan/testkit/world";
 import type { SimCluster } from "./sim-cluster.js";
 
-/** The share by which a monotonic clock runs fast or slow: five times that of a poor quartz. */
+/** The largest relative drift of a monotonic clock: five times that of a poor oscillator. */
 export const MAX_DRIFT = 0.0005;
 /** Nodes compare clocks over round trips of up to a second, and ignore sleeps under half of one. */
 const RESOLUTION_MS = 1_000;
@@ -10,7 +12,7 @@ const RESOLUTION_MS = 1_000;
 export class TimeChecker {
   readonly #cluster: SimCluster;
   readonly #wereSet = new Set<Machine>();
-  /** Machines that had only a wrong wall clock to tell how long they were off. */
+  /** Machines that had to measure their downtime with an incorrect wall clock. */
   readonly #misled = new Set<Machine>();
   readonly #wereSetBack = new Set<Machine>();
   #isKnowable = true;
@@ -19,7 +21,7 @@ export class TimeChecker {
     this.#cluster = cluster;
   }
 
-  /** How much too early a time to live may end. Infinity once wrong clocks may have been believed. */
+  /** How early a TTL may expire. Infinity once the cluster may have adopted an incorrect clock. */
   get toleranceMs(): number {
     return this.#isKnowable ? RESOLUTION_MS : Infinity;
   }

@@ -1,11 +1,11 @@
-/** The calls of the collections workload, each beside a model of what it must answer and change. */
+/** The calls of the collections workload, each with a model of its result and its effect. */
 import type { CallOptions } from "@titan/client";
 import type { Records } from "@titan/collections";
 import type { TestRandom } from "@titan/testkit/world";
 
 export interface Item {
   readonly id: number;
-  /** No other write has this one. */
+  /** Unique to the write that produced this item. */
   readonly version: string;
   readonly email: string;
   readonly group: number;
@@ -51,7 +51,7 @@ export interface Query {
   readonly after?: { readonly item: Item; readonly cursor: string };
 }
 
-/** So few that the calls collide. */
+/** Few enough IDs that calls often conflict. */
 export const IDS = 7;
 const EMAILS = 12;
 const GROUPS = 2;
@@ -115,7 +115,10 @@ export function anyRead(random: TestRandom, item: Item, mayUseRank: boolean): Ac
   ])();
 }
 
-/** A call of the newer version. It sees each record on its shelf, whichever version wrote it. */
+/**
+ * A random call of the newer version, which must see `shelf` in every record, whichever version
+ * wrote it.
+ */
 export function anyUpgraded(random: TestRandom, item: Item, mayWrite: boolean): Action {
   const query = { ...anyQuery(random, false), index: "shelf", group: item.group } as const;
   if (!mayWrite || random.chance(0.6)) return random.pick([page, count])(query);
@@ -128,7 +131,7 @@ function withShelf(item: Item): Item {
   return { ...item, shelf: FIRST_SHELF + item.group };
 }
 
-/** Turns the errors that are answers into the text that the model gives. */
+/** Converts an expected error into the text that the model returns for it. */
 export function answerOf(error: unknown): string {
   if (error instanceof Refusal) return error.message;
   const { code, index = "id" } = Object(error) as { code?: string; index?: string };

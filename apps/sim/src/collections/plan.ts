@@ -1,8 +1,8 @@
-/** What a seed stands for in a run with collections. */
+/** Derives the scenario of a collections run from its seed. */
 import type { TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 
-/** These leave stale replicas that clients still reach, or locks. */
+/** Faults that leave locks behind, or stale replicas that clients can still reach. */
 export const COLLECTION_FAULTS = [
   "isolation",
   "isolation",

@@ -22,7 +22,7 @@ export interface Operation<State> {
 
 interface Position<State> {
   readonly state: State;
-  /** The answered operations that have no place yet, by the time of their invocation. */
+  /** The completed operations that are not in the order yet, sorted by invocation time. */
   readonly rest: readonly Operation<State>[];
   /** A bit for each operation with an unknown outcome that has taken effect. */
   readonly assumed: bigint;

@@ -1,4 +1,7 @@
-/** Outages of a minority that no operator attends to, and operations for them to interrupt. */
+/**
+ * Outages of a minority that the cluster must heal without an operator, and operations that they
+ * interrupt.
+ */
 import { sample } from "@titan/testkit/transactions";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
@@ -12,7 +15,7 @@ import { falseStatus, vagueStatus } from "./status-check.js";
 import { countHosts, factorOf, groupsOf, numberOf } from "./topology.js";
 
 const HEAL_WITHIN_MS = 120_000;
-/** The balancer pauses for 3 s between looks, and waits a second for each answer. */
+/** The balancer pauses for 3 s between polls, and waits a second for each response. */
 const NOTICE_WITHIN_MS = 5_000;
 const STEP_WITHIN_MS = 1_500;
 /** Machines never return at the same moment. This is less than any `--replace-after` of a run. */
@@ -98,7 +101,7 @@ function awaitStep({ cluster: { world, replicas }, random }: InjectFault): Promi
   });
 }
 
-/** Any minority can be chosen, but several nodes that can be replaced have the most to show. */
+/** Chooses a minority, preferring several replaceable nodes because they expose the most bugs. */
 function chooseMinority({ cluster, random }: InjectFault): SimNode[] {
   const { nodes } = cluster;
   const most = Math.floor((nodes.filter((node) => numberOf(node) > 0).length - 1) / 2);

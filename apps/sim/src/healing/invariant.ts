@@ -1,4 +1,6 @@
-/** What a cluster must come to by itself while a minority of its nodes stays down. */
+/**
+ * The state that a cluster must reach without an operator while a minority of its nodes stays down.
+ */
 import { FIRST_SHARD_GROUP, META_GROUP } from "../cluster/replica-checker.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";

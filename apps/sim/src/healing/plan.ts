@@ -107,7 +107,9 @@ export function withOutage(
   };
 }
 
-/** At other than loopback addresses, founders first listen for a former cluster, which costs time. */
+/**
+ * Uses loopback, because at other addresses new nodes spend seconds listening for a former cluster.
+ */
 export function hostAt(index: number): string {
   return `127.0.0.${index + 2}`;
 }

@@ -1,4 +1,6 @@
-/** Removal is final, so every node that the cluster drains by itself needs a reason. */
+/**
+ * Checks that the cluster removes a node only when that is justified, since removal is permanent.
+ */
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import { activeNodes, countZones, factorOf, zoneOf } from "./topology.js";

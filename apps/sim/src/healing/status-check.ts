@@ -1,4 +1,4 @@
-/** Compares the balancer's line in `titan status` with the truth. */
+/** Checks the balancer's line in `titan status` against the cluster's actual state. */
 import type { ClusterMap } from "../cluster/replica-checker.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
@@ -6,11 +6,13 @@ import { numberOf } from "./topology.js";
 
 interface Status {
   readonly line: string;
-  /** What is out of place according to the map of the node that says the line. */
+  /** What is wrong according to the map of the reporting node. */
   readonly problem: string;
 }
 
-/** A claim that all is well while a node drains or a shard lacks a live replica. */
+/**
+ * Finds a status that reports no problem while a node is draining or a shard lacks a live replica.
+ */
 export function falseStatus(cluster: SimCluster, down: readonly SimNode[]): string | undefined {
   const status = statusesWithProblems(cluster, down).find(({ line }) => /in its place/.test(line));
   return status && `the balancer says "${status.line}", but ${status.problem}`;

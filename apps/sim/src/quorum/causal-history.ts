@@ -1,6 +1,6 @@
 /**
- * Checks the siblings of one key against what clients sent and were told. Every value is unique, so
- * the check needs no version vectors and shares no code with the server.
+ * Checks the siblings of one key against the clients' requests and responses. Every value is
+ * unique, so the check needs no version vectors and shares no code with the server.
  */
 
 export type Level = "one" | "quorum" | "all";
@@ -64,7 +64,7 @@ export function* checkRead(history: readonly Write[], read: Read): Generator<Pro
   }
 }
 
-/** A put explains the absence of an earlier one only if its own fate is explained too. */
+/** A put accounts for an earlier one's absence only if it is itself present or accounted for. */
 function explainedWrites(writes: readonly Write[], { values, mayHaveExpired }: Read): Set<Write> {
   const explained = new Set(
     writes.filter(

@@ -5,8 +5,8 @@ import { KEYSPACE } from "./guarantees.js";
 import type { Stage } from "./stage.js";
 
 /**
- * Each majority of five holders is alone in having one key. After the factor has gone back to 3,
- * every majority must find all keys, without anti-entropy, hints, read repair or handovers.
+ * Writes one key to each possible majority of five replicas. After the replication factor returns
+ * to 3, every majority must find all keys, without anti-entropy, hints, read repair or handovers.
  */
 export async function lowerFactor(stage: Stage): Promise<void> {
   const { cluster } = stage;

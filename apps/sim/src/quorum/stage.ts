@@ -1,4 +1,4 @@
-/** What the scripts of `scripts.ts` are written with. */
+/** Helpers for the scripted scenarios in `scripts.ts`. */
 import type { TitanClient } from "@titan/client";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -50,7 +50,7 @@ export class Stage {
     });
   }
 
-  /** A script that misses its situation would pass without checking anything. */
+  /** Fails the run on timeout, since a script that misses its situation would check nothing. */
   async until(what: string, isDone: () => boolean): Promise<void> {
     if (isDone() || (await this.cluster.until(isDone, STEP_WITHIN_MS))) return;
     this.cluster.world.fail("script", `it never happened that ${what}`);

@@ -79,7 +79,7 @@ export const RECOVERY_FAULTS = {
   },
 };
 
-/** These need a standby. They strike in the middle of a delta. */
+/** Faults of the standby, injected while it is applying a delta. */
 export const STANDBY_SITE_FAULTS = {
   async "disturbed restorer"(inject: InjectFault) {
     const { standby } = recoveryOf(inject.cluster);

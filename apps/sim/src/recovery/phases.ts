@@ -33,7 +33,7 @@ export function recoveryOf(cluster: SimCluster): Recovery {
   return recovery;
 }
 
-/** Starts the follower and the standby. The cluster must be founded. */
+/** Starts the backup follower and the standby. The cluster must have been bootstrapped. */
 export async function startRecovery(cluster: SimCluster, plan: RecoveryPlan): Promise<void> {
   for (const name of plan.keyspaces) {
     await runCommand(cluster, name, ({ sdk }) =>

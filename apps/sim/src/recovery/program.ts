@@ -53,7 +53,7 @@ export class Program {
     if (!this.#isEnded && this.client === client) this.client = this.#start();
   }
 
-  /** As SIGTERM. */
+  /** Stops the program gracefully, like SIGTERM. */
   async stop(): Promise<void> {
     const { client } = this;
     this.#isEnded = true;

@@ -1,4 +1,7 @@
-/** `titan restore --at`, first into a new cluster and then over its keys. They may overlap. */
+/**
+ * Simulates `titan restore --at`, first into a new cluster and then over its keys. Restores may
+ * overlap.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { collect } from "@titan/testkit/transactions";
 import { SimClient } from "../cluster/sim-client.js";

@@ -1,4 +1,4 @@
-/** The writes and snapshot reads of a recovery run. `write-log.ts` judges them. */
+/** The writes and snapshot reads of a recovery run. `write-log.ts` checks them. */
 import type { CallOptions, TitanClient } from "@titan/client";
 import { collect, sample } from "@titan/testkit/transactions";
 import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
@@ -14,7 +14,10 @@ import { type Contents, OPENING_BALANCE, writesOf } from "./write-log.js";
 const STEPS_PER_BURST = 2;
 const MAX_LAST_TRANSFERS = 8;
 const SUCCEED_WITHIN_MS = 70_000;
-/** How many commands of a kind set off calls in each burst. Those calls cause further commands. */
+/**
+ * Limits how many commands of a kind trigger calls in each burst, since those calls cause more
+ * commands.
+ */
 const AIMS_PER_BURST = 2;
 
 /** @returns whether it was acknowledged */

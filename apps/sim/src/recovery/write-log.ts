@@ -1,6 +1,8 @@
 /**
- * Knows every write of a recovery run, and judges cuts by them. A write leaves a receipt under each hash
- * tag that it uses, so the receipts in a cut say which writes it holds and what all other keys must be.
+ * Records every write of a recovery run, and checks snapshots and backups against them.
+ *
+ * Each write also stores a *receipt* key under every hash tag that it uses. The receipts in a cut
+ * therefore show which writes it contains, and so what values all other keys must have.
  */
 import type { Result } from "@titan/testkit/transactions";
 import type { SimCluster } from "../cluster/sim-cluster.js";

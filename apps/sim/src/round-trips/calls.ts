@@ -15,7 +15,7 @@ export interface Site extends Library {
 export type Calls = Record<string, (site: Site) => Promise<unknown>>;
 
 const TEN = Array.from({ length: 10 }, (_, id) => id);
-/** It does not describe itself, so opening has to try it on records. */
+/** A schema that cannot be inspected, so opening the collection has to try it on records. */
 const OPAQUE = {
   "~standard": {
     version: 1,

@@ -1,6 +1,6 @@
 /**
- * Measures what a cluster of a given size spends on itself: idle, under a light load, when a machine
- * fails and when it grows by a tenth. The figures are the run's counts.
+ * Measures the overhead of a cluster of a given size: idle, under light load, when a machine fails,
+ * and when it grows by 10 %. The figures are returned as the run's counts.
  */
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import { FIRST_SHARD_GROUP, META_GROUP } from "../cluster/replica-checker.js";
@@ -21,9 +21,9 @@ const IDLE_MS = 30_000;
 const LOAD_SECONDS = 4;
 const SETTLE_WITHIN_MS = 900_000;
 const FAIL_OVER_WITHIN_MS = 10_000;
-/** The balancer looks every three seconds, so a cluster that is settled for longer stays so. */
+/** Longer than the balancer's polling interval, so that no further step can be pending. */
 const SETTLED_FOR_MS = 4_000;
-/** Of real time. */
+/** In real time. */
 const PROGRESS_MS = 20_000;
 
 export async function runScale(seed: number, size: Size, releases: Releases): Promise<SimCluster> {

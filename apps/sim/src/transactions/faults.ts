@@ -1,4 +1,4 @@
-/** Faults that are aimed between the steps of a commit. */
+/** Faults that are injected between the steps of a commit. */
 import type { SimNode } from "../cluster/sim-node.js";
 import { FAULTS, type InjectFault } from "../faults.js";
 import { isolate } from "../quorum/faults.js";

@@ -31,7 +31,7 @@ export async function prepareTransactions(cluster: SimCluster): Promise<void> {
   if (transactions?.hasLateCopies) sendLateCopies(cluster, REPEATED, 0.1);
 }
 
-/** Stands for a first request that is delayed until after its retry. */
+/** Simulates an original request that arrives after its retry. */
 export function sendLateCopies(cluster: SimCluster, types: readonly string[], share: number): void {
   const { world, replicas, releases } = cluster;
   const random = world.random.fork();
@@ -78,7 +78,10 @@ export async function awaitUnlocked(cluster: SimCluster): Promise<void> {
   cluster.world.fail("no locks left", `${locked()} has a prepared part after healing`);
 }
 
-/** A home forgets verdicts at its next decision, so one commit at each must leave only its own. */
+/**
+ * A home shard discards old verdicts at its next decision, so after one more commit only that one
+ * may remain.
+ */
 export async function checkRecords(cluster: SimCluster): Promise<void> {
   const { world } = cluster;
   const hasOldVerdicts = (value: Uint8Array): boolean =>

@@ -1,4 +1,7 @@
-/** Writes that leave a trace each time that they are applied, set against what callers were told. */
+/**
+ * Checks that writes apply exactly once. Each application leaves a trace, which is compared with
+ * the outcome that the caller received.
+ */
 import { Ledger } from "@titan/testkit/history";
 import type { SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";

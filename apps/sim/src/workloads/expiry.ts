@@ -1,4 +1,4 @@
-/** What ends by itself: times to live, locks and leases. Judged by the true time of the world. */
+/** Workloads for TTLs, locks and leases. Expiry is checked against the simulation's true time. */
 import type { Lock } from "@titan/client";
 import { SimClient } from "../cluster/sim-client.js";
 import { MAX_DRIFT } from "../cluster/time-checker.js";
@@ -8,7 +8,7 @@ const TTLS_MS = [2_000, 4_000, 8_000];
 const HOUR_MS = 3_600_000;
 /** A holder learns within two seconds of waking that its time is over. */
 const WAKING_MS = 2_100;
-/** From healing on: the longest time to live, and time for a leader to see that it is over. */
+/** Counted from healing: the longest TTL, plus time for a leader to notice the expiry. */
 const GONE_WITHIN_MS = 20_000;
 
 async function checkGone(checker: SimClient, prefix: string): Promise<void> {

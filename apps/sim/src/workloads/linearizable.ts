@@ -1,4 +1,4 @@
-/** Histories that one order of the calls must explain: of single keys, and of transactions. */
+/** Linearizability workloads, for single keys and for transactions. */
 import type { CallOptions, TitanClient, TxnResult } from "@titan/client";
 import {
   type Action,
@@ -99,7 +99,7 @@ export const registers: Workload = checkedWorkload(
 const COLUMNS = ["a", "b", "c"];
 
 /**
- * Three keys of one shard are judged as one register, whose value is theirs joined by "|".
+ * Three keys of one shard are checked as one register, whose value is their values joined by "|".
  * Transactions on them are strictly serializable exactly if that register is linearizable.
  */
 export const transactions: Workload = checkedWorkload(

@@ -1,4 +1,7 @@
-/** More calls at once than a node admits. It must stay within its bound, and give all places back. */
+/**
+ * Sends more concurrent calls than a node admits. The node must keep to its limit, and release
+ * every slot.
+ */
 import { Ledger } from "@titan/testkit/history";
 import type { SimClient } from "../cluster/sim-client.js";
 import { checkOutcomes, incrementsOf } from "./exactly-once.js";

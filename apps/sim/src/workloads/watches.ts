@@ -1,11 +1,13 @@
-/** Watches must tell every change once and in order, and mirrors must end up equal to the cluster. */
+/**
+ * Watches must report every change once and in order, and mirrors must end up equal to the cluster.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Mirror, TitanClient, WatchEvent, WatchPosition } from "@titan/client";
 import type { SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const CATCH_UP_WITHIN_MS = 60_000;
-/** One watch for each, all of one client and so on one stream: how often its reader pauses. */
+/** How often each watch's reader pauses. All belong to one client, and so share a stream. */
 const PAUSE_CHANCES = [0, 0, 0.3];
 
 /** An acknowledged change. */
@@ -29,7 +31,9 @@ async function eventually(
   }
 }
 
-/** One unbroken history, read by watches that each go on where the last one was left. */
+/**
+ * Reads one continuous history through a series of watches, each resuming from the previous one.
+ */
 class WatchReader {
   readonly #client: SimClient;
   readonly #pauseChance: number;
@@ -70,7 +74,7 @@ class WatchReader {
     return [...this.#values.values()].includes(value);
   }
 
-  /** The first change that it should have been told by now, and was not. */
+  /** The first change that should have been delivered by now, but was not. */
   missing(changes: readonly Change[]): Change | undefined {
     const hasEnded = this.#isCompacted || !this.#client.process.isAlive;
     return changes.find(({ key, shard, revision, value, beganMs }) => {

@@ -2,7 +2,10 @@ import type { TitanClient } from "@titan/client";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 
-/** Sets the cluster's clients to work. @returns the verdict, for when the cluster has healed */
+/**
+ * Starts a workload on the cluster's clients.
+ * @returns the check to run after the cluster has healed
+ */
 export type Workload = (cluster: SimCluster) => (checker: SimClient) => Promise<void>;
 
 /** Keys and values in the order in which a scan gives them. */

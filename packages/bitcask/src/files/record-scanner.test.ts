@@ -38,7 +38,7 @@ test("every record is visited once, across windows and beyond their size", async
   expect(seen).toEqual(starts.map((start, index) => [start, sizes[index]]));
 });
 
-test("a scan stops at the first bytes that are no record", async () => {
+test("a scan stops at the first invalid record", async () => {
   const { fileSystem, source, starts, end } = await fileOf([10, 10, 10], 0);
   fileSystem.flipBit("/f", (starts[1] as number) + 30, 0);
   let count = 0;
@@ -50,7 +50,7 @@ test("a scan stops at the first bytes that are no record", async () => {
   expect(short).toEqual({ offset: starts[1], fault: "header is truncated" });
 });
 
-test("a later record is a witness only when it says that the damage had been synced", async () => {
+test("a later record proves corruption only if it shows that the damaged bytes had been synced", async () => {
   for (const [unsynced, hasWitness] of [
     [0, true],
     [1000, false],

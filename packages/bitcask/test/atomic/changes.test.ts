@@ -44,7 +44,7 @@ test.each(CALLS)("%s has an unknown outcome when its fsync fails", async (_, cal
   await expect(call(db)).rejects.toMatchObject({ code: "BITCASK_SYNC_FAILED", outcome: "unknown" });
 });
 
-test("deleteRange goes on over many batches, and close waits for it", async () => {
+test("deleteRange continues over many batches, and close waits for it", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   const puts = db.putMany([...jobs(3000), { key: "other", value: "" }]);

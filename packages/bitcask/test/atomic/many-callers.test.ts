@@ -11,7 +11,7 @@ const POLLS = Object.entries<(db: Bitcask) => Promise<unknown>>({
   update: (db) => db.update("k", () => undefined),
 });
 
-test.each(POLLS)("a loop of %s that writes nothing lets the event loop turn", async (_, poll) => {
+test.each(POLLS)("a loop of %s that writes nothing yields to the event loop", async (_, poll) => {
   await using db = await new StoreFixture().open();
   let hasTurned = false;
   setImmediate(() => {

@@ -66,7 +66,7 @@ test("keys do not expire while it runs", async () => {
   expect(seen).toEqual([undefined, "v", ["v"]]);
 });
 
-test("it may read more than a transaction's limit, and gives the event loop turns", async () => {
+test("it may read more than a transaction's limit, and yields to the event loop", async () => {
   const { db } = await open();
   const keys = range(101_000).map(String);
   let hasTurned = false;

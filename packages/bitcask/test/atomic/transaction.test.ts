@@ -392,7 +392,7 @@ test("close waits for transactions, and a read-only store allows those that read
 });
 
 test.each(["memory", "disk"] as const)(
-  "a consistent getMany judges expiry once (%s)",
+  "a consistent getMany evaluates expiry at one instant (%s)",
   async (index) => {
     const { fixture, raw } = await open({ index });
     const keys = Array.from({ length: 30 }, (_, at) => `k${at}`);

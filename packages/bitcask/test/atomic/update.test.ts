@@ -63,7 +63,7 @@ test("what the function throws is rethrown, with nothing written", async () => {
   expect(db.stats().writes.records).toBe(0);
 });
 
-test("no answer rests on a queued value that the disk refuses", async () => {
+test("no result depends on a queued value that the disk refuses", async () => {
   const { fixture, db } = await open();
   await db.put("n", 1);
   fixture.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });

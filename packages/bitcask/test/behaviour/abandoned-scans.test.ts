@@ -9,7 +9,7 @@ import { collect, DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 /** More than may be open at once. */
 const MANY = 4200;
 
-test("the newest key by one step of a scan with a limit, again and again, leaves nothing open", async () => {
+test("repeatedly reading one entry from a limited scan leaks nothing", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   await db.put("a", "1");
@@ -72,7 +72,7 @@ test("a burst of more scans than may be open finishes, and leaves nothing open",
 test.each([
   ["scan", (db: Bitcask) => db.entries()],
   ["backup", (db: Bitcask) => db.backup()],
-])("a forgotten %s gives its files back once the collector has found it", async (_, begin) => {
+])("an abandoned %s releases its files when it is garbage-collected", async (_, begin) => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never", autoMerge: false });
   await db.put("a", "1");

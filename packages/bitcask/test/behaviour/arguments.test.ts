@@ -52,7 +52,7 @@ test("keys of 65,535 bytes and empty values are fine", async () => {
   });
 });
 
-test("options that make no sense are refused by name", async () => {
+test("invalid options are refused by name", async () => {
   const fixture = new StoreFixture();
   await expect(fixture.open({ colour: 1 } as never)).rejects.toThrow(/has no option "colour"/);
   await expect(fixture.open({ dataFileMaxBytes: 1.5 })).rejects.toThrow(/dataFileMaxBytes/);
@@ -61,7 +61,7 @@ test("options that make no sense are refused by name", async () => {
   await expect(Bitcask.open("")).rejects.toThrow(TypeError);
 });
 
-test("options by the names that other stores have are refused, with the right one", async () => {
+test("option names from other stores are refused, with the correct name", async () => {
   await withStore(async (db) => {
     const other = (options: object) => options as never;
     await expect(db.put("k", "v", other({ ttl: 5 }))).rejects.toThrow(/"ttl": use ttlMs/);
@@ -78,7 +78,7 @@ test("options by the names that other stores have are refused, with the right on
   });
 });
 
-test("bytes are bytes, whatever realm made them", async () => {
+test("byte arrays from any realm are accepted", async () => {
   await withStore(async (db) => {
     const bytes = runInNewContext("new Uint8Array([1, 2])") as Uint8Array;
     expect(bytes).not.toBeInstanceOf(Uint8Array);
@@ -129,7 +129,7 @@ test("without createIfMissing a missing store is not made", async () => {
   expect(fixture.fileSystem.paths()).toEqual([]);
 });
 
-test("more writes than may wait are refused; those admitted are kept, in order", async () => {
+test("writes beyond the queue limit are refused, and admitted ones are stored in order", async () => {
   await withStore(
     async (db) => {
       const puts = Array.from({ length: 12 }, (_, index) => db.put("k", `${index}`));

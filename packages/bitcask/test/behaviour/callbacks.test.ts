@@ -22,7 +22,7 @@ async function storeOnDisk(
 test.each([
   ["with an image", 1],
   ["without one", 1000],
-])("an opening %s that is told to stop lets go of files and lock", async (_, minImagedKeys) => {
+])("a cancelled opening %s releases its files and lock", async (_, minImagedKeys) => {
   const fixture = await storeOnDisk({ minImagedKeys });
   for (const readOnly of [true, false]) {
     await expect(fixture.open({ readOnly, onOpenProgress: stop })).rejects.toMatchObject({ cause });
@@ -34,7 +34,7 @@ test.each([
 test.each([
   ["verification", verify],
   ["repair", repair],
-])("a %s that is told to stop lets go of them, too", async (_, care) => {
+])("a cancelled %s releases its files and lock", async (_, care) => {
   const fixture = await storeOnDisk();
   const { fileSystem, clock } = fixture;
   const ports = { fileSystem, clock };
@@ -43,7 +43,7 @@ test.each([
   await (await fixture.open()).close();
 });
 
-test("a backup that is told to stop gives its files back", async () => {
+test("a cancelled backup releases its files", async () => {
   const fixture = await storeOnDisk();
   const db = await fixture.open();
   const backup = db.backup();

@@ -39,7 +39,7 @@ test("a clock that was years ahead for a moment leaves no trace", async () => {
   await again.close();
 });
 
-test("merges under a clock that is ahead remove nothing that comes back when it is right", async () => {
+test("merges under a fast clock remove no key that is still live once the clock is corrected", async () => {
   const fixture = new StoreFixture();
   // Nobody knows for how long this machine has run: between two openings its clock is all there is.
   fixture.clock.uptime = () => undefined;
@@ -66,7 +66,7 @@ test("merges under a clock that is ahead remove nothing that comes back when it 
   await right.close();
 });
 
-test("a write that is being synced while the clock is put right lives as long as it was told to", async () => {
+test("a write that is being synced during a clock correction keeps its TTL", async () => {
   const fixture = new StoreFixture();
   const before = await fixture.open();
   await before.put("kept", "1");
@@ -204,7 +204,7 @@ test("a store whose time stood still in an earlier release heals when it is open
   }
 });
 
-test("a clock that is set while the store is open is no time that passed, after a power cut either", async () => {
+test("a clock change while the store is open does not count as elapsed time, even after a power cut", async () => {
   const fixture = new StoreFixture();
   fixture.clock.jumpWall(-YEARS);
   const db = await fixture.open();
@@ -221,7 +221,7 @@ test("a clock that is set while the store is open is no time that passed, after 
   await again.close();
 });
 
-test("a clock that is put right shortly after the start costs no key, whether the store is used then or not", async () => {
+test("a clock correction shortly after startup loses no key, whether or not the store is in use", async () => {
   const fixture = new StoreFixture();
   fixture.clock.jumpWall(-YEARS);
   const db = await fixture.open();
@@ -240,7 +240,7 @@ test("a clock that is put right shortly after the start costs no key, whether th
   await again.close();
 });
 
-test("a value that was overwritten stays so when the one after it has expired and is merged", async () => {
+test("an overwritten value does not return when its successor expires and is merged", async () => {
   const fixture = new StoreFixture();
   fixture.clock.uptime = () => undefined;
   const options = { dataFileMaxBytes: 64 * 1024 };

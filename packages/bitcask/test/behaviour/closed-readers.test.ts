@@ -46,7 +46,7 @@ for (const [name, begin] of READERS) {
   });
 }
 
-test("nobody reads the index of keys while it is put into order for its image", async () => {
+test("the index has no readers while it is sorted for its image", async () => {
   const { fixture, seen } = await onOwnDisk();
   const db = await fixture.open(options);
   await db.put(keyOf(1), "later 1");
@@ -82,7 +82,7 @@ test("nobody reads the index of keys while it is put into order for its image", 
   await again.close();
 });
 
-test("files that a reader held beyond the close go at the next opening", async () => {
+test("files that a reader held past the close are removed at the next open", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 600, autoMerge: false });
   await fill(db);

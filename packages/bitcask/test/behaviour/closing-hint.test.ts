@@ -4,7 +4,7 @@ import { StoreFixture, text } from "./store-fixture.js";
 
 const options = { dataFileMaxBytes: 4096 };
 
-test("a store that was closed opens by hints alone, and appends behind what they cover", async () => {
+test("a cleanly closed store opens from hint files alone, and appends after them", async () => {
   const fixture = new StoreFixture();
   const first = await fixture.open(options);
   for (let index = 0; index < 30; index++) await first.put(`key-${index}`, `value ${index}`);
@@ -23,7 +23,7 @@ test("a store that was closed opens by hints alone, and appends behind what they
   await third.close();
 });
 
-test("little is left without a hint, and a disk that is full keeps no store from closing", async () => {
+test("a small amount of data gets no hint file, and a full disk does not prevent closing", async () => {
   const fixture = new StoreFixture();
   const first = await fixture.open(options);
   await first.put("a", "1");

@@ -52,7 +52,7 @@ describe("a store that compresses", () => {
     await again.close();
   });
 
-  test("leaves alone what is small and what does not get small enough", async () => {
+  test("does not compress small or incompressible values", async () => {
     const fixture = new StoreFixture();
     const db = await fixture.open(DEFLATE);
     const small = "a".repeat(255);
@@ -97,7 +97,7 @@ describe("a store that compresses", () => {
     expect(await verify(DIRECTORY, { encryption, ports })).toMatchObject({ ok: true });
   });
 
-  test("gives no bomb more room than the value that was stored", async () => {
+  test("limits decompression to the original size of the value", async () => {
     const fixture = new StoreFixture();
     const bomb: Codec = {
       ...deflateCodec(9),
@@ -113,7 +113,7 @@ describe("a store that compresses", () => {
     await db.close();
   });
 
-  test("refuses options that make no sense", async () => {
+  test("refuses invalid options", async () => {
     const fixture = new StoreFixture();
     const open = (options: unknown) => fixture.open(options as BitcaskOptions);
     const codec = deflateCodec();

@@ -39,7 +39,7 @@ describe.each(["memory", "disk"] as const)("with a %s index, count", (index) => 
     await expect(db.count()).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
   });
 
-  test("lets the event loop turn, and ends at its signal", async () => {
+  test("yields to the event loop, and stops when aborted", async () => {
     const { db, fixture } = await open();
     const end = new AbortController();
     slowDown(fixture);

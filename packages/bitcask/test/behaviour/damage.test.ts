@@ -39,7 +39,7 @@ describe("a damaged value", () => {
   });
 
   test.each(["the store", "a snapshot"])(
-    "keeps no other value of getMany back, of %s",
+    "does not block the other values of getMany, of %s",
     async (of) => {
       const lost: unknown[] = [];
       const onDamage = ({ key }: BitcaskError) => lost.push(text(key));
@@ -51,7 +51,7 @@ describe("a damaged value", () => {
     },
   );
 
-  test("is left out of scans that ask for it, and counts for no limit", async () => {
+  test("is skipped by scans on request, and does not count towards their limit", async () => {
     const lost: unknown[] = [];
     const onDamage = ({ key }: BitcaskError) => lost.push(text(key));
     const seen: unknown[] = [];
@@ -90,7 +90,7 @@ describe("a damaged value", () => {
     expect(fixture.names()).not.toContain("0000000001.data");
   });
 
-  test("ends other scans with an error that says where to go on", async () => {
+  test("ends other scans with an error that says where to continue", async () => {
     const seen: unknown[] = [];
     let gt: Uint8Array | undefined = new Uint8Array(0);
     while (gt !== undefined) {
@@ -115,7 +115,7 @@ describe("a damaged value", () => {
   });
 });
 
-test("a bad sector costs what lies in it: merges go on without the file, and repair saves the rest", async () => {
+test("a bad sector loses only its own records: merges skip the file, and repair saves the rest", async () => {
   const at = Buffer.from(fixture.fileSystem.contents(FILE)).indexOf("key-80");
   const { fileSystem } = fixture;
   const sector = Math.floor(at / 4096) * 4096;

@@ -83,7 +83,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await again.close();
   });
 
-  test("is refused without its key, with another key of that id, and with a key that is no key", async () => {
+  test("is refused with a missing, wrong or malformed key", async () => {
     const fixture = new ModeFixture(mode);
     const db = await fixture.open(ONE);
     await fill(db);
@@ -110,7 +110,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await again.close();
   });
 
-  test("refuses options that make no sense", async () => {
+  test("refuses invalid options", async () => {
     const fixture = new ModeFixture(mode);
     const open = (encryption: unknown) => fixture.open({ encryption } as BitcaskOptions);
     const key = KEYS[1];
@@ -121,7 +121,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await expect(open({ keyId: 1, key, cipher: "rot13" })).rejects.toThrow(TypeError);
   });
 
-  test("changes its key: new files at once, old ones by a merge, after which the old key is needless", async () => {
+  test("rotates its key: new files at once and old ones by a merge, after which the old key is not needed", async () => {
     const fixture = new ModeFixture(mode);
     const plain = await fixture.open(NOTE);
     await fill(plain, 10);
@@ -155,7 +155,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await last.close();
   });
 
-  test("never encrypts two records with one nonce, also where a torn or refused end is written anew", async () => {
+  test("never encrypts two records with one nonce, also where a torn or refused end is written again", async () => {
     const fixture = new ModeFixture(mode);
     const nonces = new Set<string>();
     const collectNonces = (): void => {
@@ -209,7 +209,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
   });
 });
 
-describe.each(INDEX_MODES)("looking after an encrypted store with a %s index", (mode) => {
+describe.each(INDEX_MODES)("maintenance of an encrypted store with a %s index", (mode) => {
   test("verify, backup, restore, checkpoint and reading beside a writer take the key", async () => {
     const fixture = new ModeFixture(mode);
     const db = await fixture.open({ ...ONE, ...NOTE });

@@ -57,19 +57,22 @@ describe.each(MODES)("while writes never pause, with sync: %s,", (sync) => {
     ["small puts one by one", 1, 10],
     ["large puts one by one", 1, 200_000],
     ["many puts at once", 600, 10],
-  ])("the event loop gets a turn after 5 ms of the disk: %s", async (_, count, valueBytes) => {
-    const loop = new BusyLoop(WRITE_MS);
-    const value = new Uint8Array(valueBytes);
-    await loop.watch(sync, async (db) => {
-      for (let round = 0; round < 20; round++) {
-        const puts = Array.from({ length: count }, (_, index) => db.put(`key-${index}`, value));
-        await Promise.all(puts);
-      }
-    });
-    expect(loop.mostBlockedMs).toBeLessThanOrEqual(MAX_BLOCKED_MS + WRITE_MS);
-  });
+  ])(
+    "the store yields to the event loop after 5 ms of disk I/O: %s",
+    async (_, count, valueBytes) => {
+      const loop = new BusyLoop(WRITE_MS);
+      const value = new Uint8Array(valueBytes);
+      await loop.watch(sync, async (db) => {
+        for (let round = 0; round < 20; round++) {
+          const puts = Array.from({ length: count }, (_, index) => db.put(`key-${index}`, value));
+          await Promise.all(puts);
+        }
+      });
+      expect(loop.mostBlockedMs).toBeLessThanOrEqual(MAX_BLOCKED_MS + WRITE_MS);
+    },
+  );
 
-  test("the event loop gets a turn after some groups, and not for every put", async () => {
+  test("the store yields to the event loop after several commit groups, not after every put", async () => {
     const loop = new BusyLoop(0);
     await loop.watch(sync, async (db) => {
       for (let round = 0; round < 5 * MAX_BLOCKED_GROUPS; round++) await db.put("key", "value");
@@ -79,7 +82,7 @@ describe.each(MODES)("while writes never pause, with sync: %s,", (sync) => {
   });
 });
 
-test("a timed sync that is due goes with the next write, though its timer has had no turn", async () => {
+test("an overdue interval sync happens with the next write, even if its timer has not fired", async () => {
   const loop = new BusyLoop(0);
   const db = await loop.fixture.open({ sync: "interval", syncIntervalMs: 100 });
   for (let round = 0; round < 35; round++) {
@@ -93,20 +96,23 @@ test("a timed sync that is due goes with the next write, though its timer has ha
 test.each([
   ["plain", {}],
   ["encrypted", { encryption: { keyId: 1, key: new Uint8Array(32).fill(1) } }],
-])("the event loop turns between the blocks of a hint: %s", async (_, options) => {
-  const loop = new BusyLoop(0);
-  const turnsAt: number[] = [];
-  loop.fixture.fileSystem.onOperation = ({ path }) => {
-    if (path.endsWith(".hint.tmp")) turnsAt.push(loop.turns);
-  };
-  const work = async (db: Bitcask) => {
-    await Promise.all(Array.from({ length: 60_000 }, (_, index) => db.put(`key-${index}`, "")));
-    await db.merge({ all: true });
-  };
-  await loop.watch("never", work, options);
-  // The entries take almost two megabytes, and their file a few writes once they are packed.
-  expect(Math.max(...turnsAt) - Math.min(...turnsAt)).toBeGreaterThan(25);
-});
+])(
+  "the store yields to the event loop between the blocks of a hint file: %s",
+  async (_, options) => {
+    const loop = new BusyLoop(0);
+    const turnsAt: number[] = [];
+    loop.fixture.fileSystem.onOperation = ({ path }) => {
+      if (path.endsWith(".hint.tmp")) turnsAt.push(loop.turns);
+    };
+    const work = async (db: Bitcask) => {
+      await Promise.all(Array.from({ length: 60_000 }, (_, index) => db.put(`key-${index}`, "")));
+      await db.merge({ all: true });
+    };
+    await loop.watch("never", work, options);
+    // The entries take almost two megabytes, and their file a few writes once they are packed.
+    expect(Math.max(...turnsAt) - Math.min(...turnsAt)).toBeGreaterThan(25);
+  },
+);
 
 function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));

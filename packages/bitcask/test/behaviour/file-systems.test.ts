@@ -46,7 +46,7 @@ describe("a store and its copies work", () => {
   });
 
   test.each(["EPERM", "ENOSYS", "ENOTSUP", "EMLINK", "EXDEV"])(
-    "where hard links of data end with %s: they are copied",
+    "by copying where hard links fail with %s",
     async (code) => {
       const fixture = new StoreFixture();
       const fault = { type: "error", code } as const;
@@ -57,7 +57,7 @@ describe("a store and its copies work", () => {
   );
 
   test.each(["EINVAL", "EPERM", "ENOTSUP", "EISDIR", "EACCES"])(
-    "where syncing a directory answers %s, which is told once per opening",
+    "where a directory sync fails with %s, which is reported once per open",
     async (code) => {
       const events = await useAll(
         new StoreFixture(undefined, { refuses: { "sync-directory": code } }),
@@ -71,7 +71,7 @@ describe("a store and its copies work", () => {
   );
 });
 
-test("a directory whose sync fails stops the store: that is no lack, but a failure", async () => {
+test("a failed directory sync stops the store, unlike an unsupported one", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open(SMALL_FILES);
   await db.put("a", "1");
@@ -144,7 +144,7 @@ describe("on a real disk", () => {
     }
   }
 
-  test("what systems leave in folders harms no store and keeps no copy out", async () => {
+  test("files that operating systems add to folders affect neither a store nor a copy", async () => {
     await inFolder(async (folder) => {
       const [store, copy, restored] = ["store", "copy", "restored"].map((name) =>
         join(folder, name),

@@ -138,7 +138,7 @@ test("deletions ahead of a refused write are done, those behind it are not", asy
   await db.close();
 });
 
-test("a share that finds no room only when it syncs refuses the write, and the store goes on", async () => {
+test("a network share that reports a full disk only at sync refuses the write, and the store continues", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -153,7 +153,7 @@ test("a share that finds no room only when it syncs refuses the write, and the s
   await again.close();
 });
 
-test("where files may not grow further, the next one is begun", async () => {
+test("a new data file is started at the file system's size limit", async () => {
   const fixture = new StoreFixture(undefined, { maxFileBytes: 100_000 });
   const db = await fixture.open();
   for (let n = 0; n < 20; n += 1) await db.put(`key-${n}`, new Uint8Array(20_000));

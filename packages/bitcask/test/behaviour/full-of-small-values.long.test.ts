@@ -48,7 +48,7 @@ test.each(Object.entries(ORDERS))("clear() removes keys that lie %s", async (_, 
 });
 
 test.each(Object.entries(ORDERS))(
-  "deletions of keys %s leave room for the merge that lets them go on",
+  "deletions of keys %s leave room for the merge that lets them continue",
   async (_, place) => {
     const db = await filled(new StoreFixture(), place);
     for (const key of db.keysSync()) {
@@ -91,7 +91,7 @@ test.each([
   ["deleteRange", "memory", true],
   ["clear()", "memory", true],
 ] as const)(
-  "%s empties a full disk with a %s index; puts go on: %s",
+  "%s empties a full disk with a %s index; puts continue: %s",
   async (how, index, hasWriter) => {
     const db = await filled(new StoreFixture(), ORDERS["all over the files"], index);
     const state = { isWriting: hasWriter };

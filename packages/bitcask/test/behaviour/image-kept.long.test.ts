@@ -4,7 +4,7 @@ import type { Bitcask } from "../../src/index.js";
 import { IMAGE, keyOf, onOwnDisk, options, shown } from "./imaged-store.js";
 import type { StoreFixture } from "./store-fixture.js";
 
-test("a store in which nothing was written leaves its image as it lies there, and opens from it", async () => {
+test("a store without new writes keeps its index image, and opens from it", async () => {
   const { fixture, seen } = await onOwnDisk();
   const before = await fixture.read(IMAGE);
   const written: number[] = [];
@@ -21,7 +21,7 @@ test("a store in which nothing was written leaves its image as it lies there, an
   expect((await fixture.read(IMAGE)).equals(before)).toBe(true);
 });
 
-test("whatever has changed, no image of before counts", async () => {
+test("any change invalidates the previous index image", async () => {
   const changes: ((db: Bitcask, fixture: StoreFixture) => Promise<unknown>)[] = [
     (db) => db.put(keyOf(1), "another value"),
     (db) => db.delete(keyOf(1)),
@@ -45,7 +45,7 @@ test("whatever has changed, no image of before counts", async () => {
   }
 });
 
-test("a kept image that somebody removed or spoilt meanwhile is written anew, or costs time", async () => {
+test("a removed or corrupt index image is rewritten, or only slows the next open", async () => {
   const { fixture, seen } = await onOwnDisk();
   const db = await fixture.open(options);
   await fixture.fileSystem.unlink(fixture.path(IMAGE));

@@ -60,7 +60,7 @@ test("a lookup of a long key reads no more than the pieces with its record and i
   await db.close();
 });
 
-test("after the first write the rest is read and the image let go, while calls go on", async () => {
+test("after the first write, the rest of the image is loaded in the background and released", async () => {
   const { fixture, seen } = await onOwnDisk();
   const db = await fixture.open(options);
   const before = fixture.fileSystem.openHandleCount;
@@ -94,7 +94,7 @@ test("a store closed at once after its first write has lost nothing", async () =
   }
 });
 
-test("an image that rots while the store is open stops it; opened again, nothing is lost", async () => {
+test("image corruption stops an open store, and nothing is lost after reopening", async () => {
   for (const readOnly of [false, true]) {
     const { fixture, seen } = await onOwnDisk();
     const db = await fixture.open({ ...options, readOnly });
@@ -133,7 +133,7 @@ test("a disk that fails in the background stops the store before anything wrong 
   await again.close();
 });
 
-test("a scan of a store that was just opened reads what it comes to, not the whole index", async () => {
+test("a scan right after opening loads only the parts of the index that it needs", async () => {
   const { fixture } = await onOwnDisk();
   const db = await fixture.open(options);
   const reads = imageReads(fixture);

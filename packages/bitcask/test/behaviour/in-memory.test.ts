@@ -120,7 +120,7 @@ testWithDirectory("a directory of that name without a store is left alone", asyn
   expect([readdirSync(MEMORY), warnings]).toEqual([["notes"], []]);
 });
 
-test("it is an ordinary name in a file system that the caller gives", async () => {
+test(":memory: is an ordinary path in a custom file system", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   await (await Bitcask.open(MEMORY, { ports })).close();
   expect([ports.fileSystem.paths(), warnings]).toEqual([

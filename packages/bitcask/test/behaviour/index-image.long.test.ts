@@ -10,7 +10,7 @@ import { type OperationKind, SeededRandom } from "../../src/testing/index.js";
 import { closedStore, IMAGE, keyOf, onOwnDisk, options, shown } from "./imaged-store.js";
 import { StoreFixture, text } from "./store-fixture.js";
 
-test("a store that was closed shows the same again, reads no hint and no record, and goes on", async () => {
+test("a closed store reopens from its image with the same data, without reading hints or records", async () => {
   const { fixture, seen } = await onOwnDisk();
   expect(fixture.names()).toContain(IMAGE);
   const reads: string[] = [];
@@ -57,7 +57,7 @@ test("a reader uses the image, and leaves it", async () => {
   expect(fixture.names()).toContain(IMAGE);
 });
 
-test("after a crash hints and records count, also beside an image of an earlier closing", async () => {
+test("after a crash, hints and records are read even if an older image exists", async () => {
   const { fixture } = await onOwnDisk();
   const image = await fixture.read(IMAGE);
   const db = await fixture.open(options);
@@ -75,7 +75,7 @@ test("after a crash hints and records count, also beside an image of an earlier 
   await again.close();
 });
 
-test("an image beside other files is not used, whatever its generation says", async () => {
+test("an image is not used with different data files, even if its generation matches", async () => {
   const { fixture, seen, active } = await onOwnDisk();
   const path = `${String(active).padStart(10, "0")}.data`;
   const bytes = await fixture.read(path);
@@ -89,7 +89,7 @@ test("an image beside other files is not used, whatever its generation says", as
   await db.close();
 });
 
-test("an image that knows of bytes which the manifest does not is not used", async () => {
+test("an image that covers more data than the manifest is not used", async () => {
   const { fixture, seen, active } = await onOwnDisk();
   const path = `${String(active).padStart(10, "0")}.data`;
   const bytes = await fixture.read(path);
@@ -116,7 +116,7 @@ function withFileSize(image: Buffer, { from, to }: { from: number; to: number })
   return bytes;
 }
 
-test("a store without a key can have an image, too", async () => {
+test("an empty store can have an image, too", async () => {
   const fixture = new StoreFixture();
   const always: InternalOptions = { minImagedKeys: 0 };
   const db = await fixture.open(always);
@@ -131,7 +131,7 @@ test("a store without a key can have an image, too", async () => {
   await later.close();
 });
 
-test("nothing is written behind the clean end, however long its record takes", async () => {
+test("nothing is written after the clean-close record, however slow that is", async () => {
   const fixture = new StoreFixture();
   const always: InternalOptions = { minImagedKeys: 0 };
   const db = await fixture.open(always);
@@ -166,7 +166,7 @@ test("nothing is written behind the clean end, however long its record takes", a
   await again.close();
 });
 
-test("damage anywhere in the image costs time and nothing else", async () => {
+test("damage anywhere in the image only slows the open", async () => {
   const { fixture, seen } = await onOwnDisk();
   const image = await fixture.read(IMAGE);
   const random = new SeededRandom(3);
@@ -221,7 +221,7 @@ test("an image or a hint that cannot be read keeps no store from opening", async
   }
 });
 
-test("an image whose next piece cannot be read either is given up for its first fault", async () => {
+test("an image with several unreadable pieces is abandoned with the first error", async () => {
   const { fixture, seen } = await onOwnDisk();
   const { faults } = fixture.fileSystem;
   const read = { kind: "read", path: /image$/ } as const;
@@ -234,7 +234,7 @@ test("an image whose next piece cannot be read either is given up for its first 
   await db.close();
 });
 
-test("without a descriptor for the image the store is refused, for its files need some as well", async () => {
+test("opening fails if there is no file descriptor for the image", async () => {
   const { fixture } = await onOwnDisk();
   fixture.fileSystem.faults.add({
     kind: "open",
@@ -263,7 +263,7 @@ test("an image that cannot be written keeps no store from closing, and leaves no
   }
 });
 
-test("an index that cannot be put into the order of keys, half-way, costs the image and nothing else", async () => {
+test("a failure while sorting the index loses only the image", async () => {
   const { fixture, seen } = await onOwnDisk();
   const db = await fixture.open(options);
   await db.put(keyOf(1), "later 1");
@@ -281,7 +281,7 @@ test("an index that cannot be put into the order of keys, half-way, costs the im
   await again.close();
 });
 
-test("none is written for a small store, without the option, or with the other kind of order used", async () => {
+test("no image is written for a small store or without the option, or used with another ordering", async () => {
   const small = new StoreFixture();
   const db = await small.open(options);
   await db.put("a", "1");
@@ -300,7 +300,7 @@ test("none is written for a small store, without the option, or with the other k
   await ordered.close();
 });
 
-test("an index that may not take so much memory is refused from its image, too", async () => {
+test("the index's memory limit also applies when loading an image", async () => {
   const { fixture: big } = await onOwnDisk();
   const db = await big.open({ ...options, maxKeydirBytes: 64 * 1024 * 1024 });
   for (let from = 0; from < 150_000; from += 5000) {
@@ -342,7 +342,7 @@ test("an index that had many more keys leaves a small image", async () => {
   await again.close();
 });
 
-test("an image that takes more memory than is allowed is left for hints that take less", async () => {
+test("hint files are used instead of an image that would exceed the memory limit", async () => {
   const fixture = new StoreFixture();
   const unordered = { ...options, ordered: false };
   const db = await fixture.open(unordered);

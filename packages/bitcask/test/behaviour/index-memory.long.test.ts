@@ -15,8 +15,8 @@ async function withStore(
 
 const full = { code: "BITCASK_INDEX_FULL" };
 
-describe("a store whose index may take no more memory", () => {
-  test("refuses fresh keys before they are written; overwriting, deleting and batches of both go on", async () => {
+describe("a store whose index is at its memory limit", () => {
+  test("refuses fresh keys before they are written; overwriting, deleting and batches of both continue", async () => {
     const fixture = new StoreFixture();
     const options = { maxKeydirBytes: 4 * MIB, sync: "never" as const };
     const db = await fixture.open(options);

@@ -63,7 +63,7 @@ describe.each(
     }
   });
 
-  test("refuses what is no list", async () => {
+  test("refuses what is not a list", async () => {
     await expect(db.getMany("ab" as never)).rejects.toThrow("getMany() requires an array of keys");
     await expect(db.batch({} as never)).rejects.toThrow("batch() requires an array of operations");
   });

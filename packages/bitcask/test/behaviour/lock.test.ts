@@ -64,7 +64,7 @@ test("a holder on another machine is respected, with advice", async () => {
   await expect(fixture.open()).rejects.toThrow(/elsewhere.*remove the file/s);
 });
 
-test("a lock file that names nobody is not guessed about", async () => {
+test("a lock file without an owner is not taken over", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.close();
@@ -75,7 +75,7 @@ test("a lock file that names nobody is not guessed about", async () => {
   });
 });
 
-test("a holder that cannot be looked up is asked, and respected unless it is surely dead", async () => {
+test("a lock holder that cannot be looked up is probed, and respected unless it is certainly dead", async () => {
   const fixture = new StoreFixture();
   await fixture.open();
   const { fileSystem, clock } = fixture;
@@ -98,7 +98,7 @@ test("a holder that cannot be looked up is asked, and respected unless it is sur
   await db.close();
 });
 
-test("the holder shows itself while it has the store open", async () => {
+test("the lock holder can be detected while it has the store open", async () => {
   const fixture = new StoreFixture();
   const shown: string[] = [];
   const { fileSystem, clock } = fixture;

@@ -69,7 +69,7 @@ test("of many callers, some are answered while the writes of others are on their
   await db.close();
 });
 
-test("callers of whom few would be left behind are not divided: they share one sync", async () => {
+test("writes share one sync if dividing them would leave only a few", async () => {
   const crowd = new Crowd();
   const db = await crowd.fixture.open();
   await crowd.run(db, 600);
@@ -77,7 +77,7 @@ test("callers of whom few would be left behind are not divided: they share one s
   await db.close();
 });
 
-test("nothing that many callers see can be taken back by a power cut", async () => {
+test("a power cut undoes nothing that concurrent callers have seen", async () => {
   const crowd = new Crowd();
   const { fixture } = crowd;
   const { fileSystem, clock } = fixture;
@@ -122,7 +122,7 @@ describe.each([
   ["sync", "EIO", "unknown"],
 ] as const)("a %s that fails with %s", (kind, code, outcome) => {
   test.each([0, 1, 2, 3, 4, 5])(
-    "after %i others costs many callers nothing that was answered",
+    "after %i others loses no acknowledged write of concurrent callers",
     async (skip) => {
       const crowd = new Crowd();
       const db = await crowd.fixture.open();

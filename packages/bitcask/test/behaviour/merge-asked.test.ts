@@ -30,7 +30,7 @@ async function fillFile(db: Bitcask, name: string): Promise<void> {
   }
 }
 
-test("a merge that somebody waits for is not held up by the ration of one queued before it", async () => {
+test("an awaited merge is not delayed by the rate limit of an earlier one", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 4 * MIB });
   await fillFile(db, "a");
@@ -39,7 +39,7 @@ test("a merge that somebody waits for is not held up by the ration of one queued
   await db.close();
 });
 
-test("once nobody waits, work in the background is rationed again", async () => {
+test("background merges are rate-limited again once no caller waits", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 4 * MIB, autoMerge: false });
   await fillFile(db, "a");
@@ -71,7 +71,7 @@ test("a merge of everything that is asked for during another rewrites every file
   await db.close();
 });
 
-test("a writer on a disk that takes 2.5 ms gives a merge a turn after each put", async () => {
+test("on a disk that takes 2.5 ms, a writer yields to a merge after each put", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ autoMerge: false });
   for (let key = 0; key < 400; key++) await db.put(`key-${key % 300}`, Buffer.alloc(4096));
@@ -94,7 +94,7 @@ test("a writer on a disk that takes 2.5 ms gives a merge a turn after each put",
   await db.close();
 });
 
-describe("a hint that is under way when a merge is asked for", () => {
+describe("a hint that is in progress when a merge is asked for", () => {
   /** @returns a store that is reading its first file, and whether it has written that file's hint */
   async function hinting(keys: number) {
     const fixture = new StoreFixture();
@@ -159,7 +159,7 @@ describe("while keys move to a merge's new file", () => {
     return afterPuts;
   }
 
-  test("that file is no garbage: below the bound, puts go on", async () => {
+  test("that file does not count as garbage, so puts continue below the limit", async () => {
     expect(await mergeAfterPuts(2.3 * MIB)).toMatchObject({ isRunning: true, completedSteps: 0 });
   });
 

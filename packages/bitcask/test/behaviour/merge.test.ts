@@ -23,7 +23,7 @@ async function until(condition: () => boolean): Promise<void> {
   }
 }
 
-test("a merge in the background tells how it begins, goes on and ends", async () => {
+test("a background merge reports its start, progress and end", async () => {
   const events: BitcaskEvent[] = [];
   const fixture = new StoreFixture();
   const db = await fixture.open({ ...SMALL_FILES, onEvent: (event) => events.push(event) });

@@ -27,7 +27,7 @@ async function keysIn(path: string): Promise<number> {
   return keys;
 }
 
-test("one that was opened by a relative path goes on when the working directory changes", async () => {
+test("one that was opened by a relative path continues when the working directory changes", async () => {
   const before = process.cwd();
   const opening = Bitcask.open(relative(before, directory), SMALL_FILES);
   process.chdir(folder);

@@ -5,7 +5,7 @@ import { StoreFixture } from "./store-fixture.js";
 const KEYS = 20_000;
 
 test.each(["records", "hints"])(
-  "the event loop turns while an index is built from %s",
+  "the store yields to the event loop while building an index from %s",
   async (source) => {
     const fixture = new StoreFixture();
     const dataFileMaxBytes = source === "hints" ? 64 * 1024 : 16 * 1024 * 1024;

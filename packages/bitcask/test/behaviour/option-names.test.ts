@@ -13,7 +13,7 @@ test.each<[object, string]>([
   [{ start: "a" }, '"start": use gte'],
   [{ end: "b" }, '"end": use lt'],
   [{ prefix: "a" }, '"prefix": valid options are gt, gte, lt, lte'],
-])("a Level range of %j is not taken for the whole store", async (range, advice) => {
+])("a Level range of %j is not mistaken for the whole store", async (range, advice) => {
   await using db = level();
   await db.put("z", "1");
   await expect(db.clear(range)).rejects.toThrow(advice);
@@ -21,7 +21,7 @@ test.each<[object, string]>([
   expect(await db.keys().all()).toEqual(["z"]);
 });
 
-test("a Level put refuses another store's time to live, and lets what is for hooks through", async () => {
+test("a Level put refuses another store's TTL option, and passes on options for hooks", async () => {
   await using db = level();
   await expect(db.put("a", "1", { EX: 5 } as object)).rejects.toThrow("use ttlMs");
   await db.put("b", "1", { ttl: undefined, author: "hook" } as object);
@@ -31,12 +31,12 @@ test("a Level put refuses another store's time to live, and lets what is for hoo
 test.each([
   [{ readonly: true }, "use readOnly"],
   [{ encryptionKey: "secret" }, "use encryption"],
-])("a Level database does not open with %j passed over", async (options, advice) => {
+])("a Level database refuses to open rather than ignore %j", async (options, advice) => {
   const cause = { message: expect.stringContaining(advice) };
   await expect(level(options).open()).rejects.toMatchObject({ cause });
 });
 
-test("repair, verify and restore refuse what they do not know before they do anything", async () => {
+test("repair, verify and restore refuse unknown options before doing anything", async () => {
   const options = { dryRun: true, ports: { fileSystem: new StoreFixture().fileSystem } };
   await expect(repair(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
   await expect(verify(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
@@ -86,7 +86,7 @@ test("ports may be an object that a program shares with its other parts", async 
   await (await Bitcask.open(DIRECTORY, { ports })).close();
 });
 
-test("Node's own fs among the ports is not taken for a misnamed file system", async () => {
+test("Node's own fs among the ports is not mistaken for a misnamed file system", async () => {
   const ports = { clock: new StoreFixture().clock, fs: await import("node:fs/promises") };
   await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toMatchObject({
     code: "BITCASK_NOT_FOUND",

@@ -94,7 +94,7 @@ test("the store of a worker thread that was stopped opens in the same process", 
   await db.close();
 });
 
-test("a copy of an open store opens, and the original goes on", async () => {
+test("a copy of an open store opens, and the original continues", async () => {
   const original = await Bitcask.open(directory);
   await original.put("a", "1");
   await cp(directory, join(folder, "copy"), { recursive: true });
@@ -106,7 +106,7 @@ test("a copy of an open store opens, and the original goes on", async () => {
   await original.close();
 });
 
-test("a number that belongs to another process by now keeps nobody out", async () => {
+test("a process ID that has been reused does not keep the store locked", async () => {
   class ByNumber extends NodeProcessTable {
     override self() {
       return { ...super.self(), pid: process.ppid, startToken: "" };
@@ -156,7 +156,7 @@ describe.runIf(canBeApart)("in containers", () => {
     expect((await startApart({ host: "app-2" })).said).toBe("open");
   });
 
-  test("the machine outside sees whether one lives", async () => {
+  test("the host detects whether a container's owner is alive", async () => {
     const { child } = await startApart({ host: "app" });
     await expect(Bitcask.open(directory)).rejects.toThrow(/on app holds it; close the store there/);
     await kill(child);
@@ -172,7 +172,7 @@ describe.runIf(canBeApart)("in containers", () => {
     expect((await startApart({ host: "app", by })).said).toBe("open");
   });
 
-  test("after the machine went down, one of another name gets the store", async () => {
+  test("after a machine crash, a container with another name gets the store", async () => {
     await kill((await start([])).child);
     const boot = join(folder, "boot");
     await writeFile(boot, "11111111-2222-4333-8444-555555555555\n");
@@ -195,7 +195,7 @@ describe.runIf(canBeApart)("in containers", () => {
     await expect.poll(refusal).toContain("on guest holds it; it is on another machine");
   });
 
-  test("where nothing can tell, the error says what to look for and what to remove", async () => {
+  test("if the owner's state cannot be determined, the error says what to check and remove", async () => {
     const { child } = await start([]);
     await kill(child);
     const { said } = await startApart({ host: "app" });

@@ -125,7 +125,7 @@ test("a merge without room gives up, leaves no file behind, and can be repeated"
   await db.close();
 });
 
-test("once a merge has stopped the store, no write that waited meanwhile is called a success", async () => {
+test("after a merge has stopped the store, no waiting write is reported as successful", async () => {
   const outcomes: string[] = [];
   for (let head = 0; head < 24; head += 1) {
     const fixture = new StoreFixture();
@@ -190,7 +190,7 @@ test("an exception inside of a commit stops the store instead of leaving writes 
 describe("without a descriptor left", () => {
   const outOfDescriptors = { type: "error", code: "EMFILE" } as const;
 
-  test("a rotation refuses its write, and goes on when there is one", async () => {
+  test("a rotation refuses its write, and continues when there is one", async () => {
     const fixture = new StoreFixture();
     const db = await fixture.open({ dataFileMaxBytes: 512 });
     await db.put("a", new Uint8Array(400));

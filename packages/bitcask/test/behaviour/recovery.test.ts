@@ -17,7 +17,7 @@ function bytesOf(fixture: StoreFixture, name: string): Buffer {
   return bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 1);
 }
 
-test("a torn end is cut and reported; what was acknowledged before is there", async () => {
+test("a torn tail is truncated and reported, and acknowledged writes are kept", async () => {
   const fixture = new StoreFixture();
   const db = await filled(fixture);
   void db;
@@ -35,7 +35,7 @@ test("a torn end is cut and reported; what was acknowledged before is there", as
   await last.close();
 });
 
-test("a batch whose end is missing never happened", async () => {
+test("an incomplete batch is discarded", async () => {
   const fixture = new StoreFixture();
   const db = await filled(fixture);
   const before = bytesOf(fixture, ACTIVE).length;
@@ -53,7 +53,7 @@ test("a batch whose end is missing never happened", async () => {
   await again.close();
 });
 
-test("damage ahead of records that prove it synced is refused, and nothing is changed", async () => {
+test("damage in data that later records prove synced is refused, and nothing is changed", async () => {
   const fixture = new StoreFixture();
   await filled(fixture);
   fixture.kill();
@@ -148,7 +148,7 @@ test("files that are not the store's are left alone and reported", async () => {
   expect(bytesOf(fixture, "0000000002.data").equals(Buffer.alloc(100, 1))).toBe(true);
 });
 
-test("writes go on while a merge runs, and scans keep what it replaces", async () => {
+test("writes continue while a merge runs, and scans keep what it replaces", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 512, autoMerge: false, sync: "never" });
   for (let index = 0; index < 60; index++) await db.put(`k${index % 12}`, `old ${index}`);

@@ -16,7 +16,7 @@ function usedBytes(fixture: StoreFixture, name: string): number {
   return bytes.findLastIndex((byte) => byte !== 0) + 1;
 }
 
-test("durable writes reserve zeros ahead, which closing cuts off", async () => {
+test("durable writes preallocate zeros, which closing truncates", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -36,7 +36,7 @@ test("writes that are not synced at once reserve nothing", async () => {
   await db.close();
 });
 
-test("a reserve left by a killed process is no torn tail, and is cut", async () => {
+test("preallocated space left by a killed process is truncated, and is not a torn tail", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -54,7 +54,7 @@ test("a reserve left by a killed process is no torn tail, and is cut", async () 
   await last.close();
 });
 
-test("a clean close leaves no zeros to be told of", async () => {
+test("a clean close leaves no preallocated space to report", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -64,7 +64,7 @@ test("a clean close leaves no zeros to be told of", async () => {
   await again.close();
 });
 
-test("a last synced group that reads as zeros cannot be told from a reserve, and is told of as one", async () => {
+test("a zeroed last commit group is indistinguishable from preallocated space, and is reported as that", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -137,7 +137,7 @@ test("zeros ahead of a record that proves them synced are damage", async () => {
   await expect(fixture.open()).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
 });
 
-test("a reserve is sound to verify and to readers beside the writer", async () => {
+test("verify and concurrent readers accept preallocated space", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -151,7 +151,7 @@ test("a reserve is sound to verify and to readers beside the writer", async () =
   await db.close();
 });
 
-test("a full disk costs the reserve, not the write", async () => {
+test("a full disk prevents preallocation, but not the write", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes() + 300;

@@ -19,7 +19,7 @@ function activeFile(fixture: StoreFixture): string {
   return fixture.path(names.sort().at(-1) as string);
 }
 
-test("rot in the first record of a fresh active file is refused, not cut with all behind it", async () => {
+test("corruption in a new active file's first record is refused, rather than truncated", async () => {
   const fixture = new StoreFixture();
   await withFreshFile(fixture, 6);
   fixture.kill();
@@ -65,7 +65,7 @@ test("no data file is larger than allowed, however many writes are called at onc
   }
 });
 
-test("a record that no file can hold has one for itself, with nothing called beside it", async () => {
+test("a record that exceeds the file size limit gets a file of its own", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open(SMALL_FILES);
   const large = new Uint8Array(10_000);

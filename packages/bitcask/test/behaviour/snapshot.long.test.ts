@@ -56,7 +56,7 @@ test("files that merges replace stay until the snapshot is released", async () =
   await db.close();
 });
 
-test("one that is released, or whose store is closed, says so at every read", async () => {
+test("reads fail on a released snapshot, and on one whose store is closed", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");

@@ -28,7 +28,7 @@ const logins = (count: number, ttlMs: number) =>
     ttlMs,
   }));
 
-test("keys that ran out leave memory and disk although nobody asks for them", async () => {
+test("expired keys are removed from memory and disk without being accessed", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
   await db.put("kept", "1");
@@ -44,7 +44,7 @@ test("keys that ran out leave memory and disk although nobody asks for them", as
   await again.close();
 });
 
-test("an older value beneath one that ran out does not come back, whichever file is merged first", async () => {
+test("an older value of an expired key does not return, whichever file is merged first", async () => {
   const fixture = new StoreFixture();
   const options = { dataFileMaxBytes: 600, autoMerge: false } as const;
   const db = await fixture.open(options);
@@ -65,7 +65,7 @@ test("an older value beneath one that ran out does not come back, whichever file
   await again.close();
 });
 
-test("a small state that is saved again and again stays small, in the log that takes writes, too", async () => {
+test("repeatedly overwriting a small state keeps the store small, including its active file", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   const state = Buffer.alloc(MIB);
@@ -75,7 +75,7 @@ test("a small state that is saved again and again stays small, in the log that t
   expect(dataBytes(fixture)).toBeLessThan(10 * MIB);
 });
 
-test("whoever overwrites faster than merges can copy is slowed down, and the disk keeps to its bound", async () => {
+test("a writer that outpaces merges is throttled, so disk usage stays bounded", async () => {
   const fixture = new StoreFixture();
   const fileBytes = MIB;
   const db = await fixture.open({ sync: "never", dataFileMaxBytes: fileBytes });
@@ -107,7 +107,7 @@ test.each([
   expect(fixture.clock.timerCount).toBe(0);
 });
 
-test("writes that never pause put the merge of what was deleted off by half a minute at most", async () => {
+test("continuous writes delay the merge of deleted data by at most 30 seconds", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
   await db.put("large", Buffer.alloc(100 * KIB));

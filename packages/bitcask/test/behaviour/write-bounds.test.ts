@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Codec } from "../../src/index.js";
 import { StoreFixture, text } from "./store-fixture.js";
 
-test("a codec that throws refuses its own call, also when that had to wait outside", async () => {
+test("a codec that throws fails only its own call, even one that waited for the queue", async () => {
   const picky: Codec = {
     id: 78,
     name: "picky",
@@ -27,7 +27,7 @@ test("a codec that throws refuses its own call, also when that had to wait outsi
   await db.close();
 });
 
-test("writes outside wait up to a bound in bytes; those beyond are refused", async () => {
+test("writes wait for a full queue up to a byte limit, and further ones are refused", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ maxQueuedBytes: 500, maxWaitingBytes: 1000 });
   const value = "v".repeat(400);
@@ -48,7 +48,7 @@ test("writes outside wait up to a bound in bytes; those beyond are refused", asy
   await db.close();
 });
 
-test("a write larger than the bound waits outside when nothing else does", async () => {
+test("a write larger than the limit may wait if no other is waiting", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ maxQueuedBytes: 500, maxWaitingBytes: 1000 });
   await Promise.all([db.put("a", "v".repeat(400)), db.put("b", new Uint8Array(5000))]);
@@ -56,7 +56,7 @@ test("a write larger than the bound waits outside when nothing else does", async
   await db.close();
 });
 
-test("syncs that wait outside one behind the other take up one place", async () => {
+test("consecutive syncs that wait for the queue take one slot", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ maxQueuedBytes: 500 });
   const puts = [db.put("a", "v".repeat(400)), db.put("b", "v".repeat(400))];
@@ -67,7 +67,7 @@ test("syncs that wait outside one behind the other take up one place", async () 
   await db.close();
 });
 
-test("syncs that nothing comes between are one, however many are called", async () => {
+test("consecutive syncs are coalesced", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ maxQueuedWrites: 3, sync: "never" });
   const put = db.put("a", "1");

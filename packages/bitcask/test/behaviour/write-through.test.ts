@@ -72,7 +72,7 @@ describe.runIf(process.platform === "linux")("writing through", () => {
     await db.close();
   });
 
-  test("a full disk refuses the write, and the store goes on once there is space", async () => {
+  test("a full disk refuses the write, and the store continues once there is space", async () => {
     const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
     await db.put("a", "1");
     disk.calls.length = 0;

@@ -270,7 +270,7 @@ describe("the bitcask command", () => {
     expect(await machine.fileSystem.stat("/nowhere")).toBeUndefined();
   });
 
-  test("prints its help, and ends quietly when nobody reads on", async () => {
+  test("prints its help, and exits quietly if its output is closed", async () => {
     const machine = portsOver(await sampleStore());
     for (const argv of [["--help"], ["help"], ["dump", "-h"]]) {
       const help = await run(machine, argv);

@@ -117,7 +117,7 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
   });
 
   test.runIf(IS_THOROUGH).each(OTHER_FORMS)(
-    "spares a store that is %s",
+    "does not harm a store that is %s",
     async (form) => {
       const seed = seedFrom(process.env, 1);
       const options = { ...base, ...FORMS[form] };
@@ -129,12 +129,12 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
     300_000,
   );
 
-  test("spares a store under random workloads as well", async () => {
+  test("does not harm a store under random workloads", async () => {
     const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
     await exploreRandom(index, seed, index === "disk" && !IS_THOROUGH ? 6 : 12, bounds);
   });
 
-  test("is told from one that loses more: a disk whose syncs lie is found out", async () => {
+  test("is distinguished from a disk whose syncs lie", async () => {
     for (const kind of ["sync", "sync-directory"] as const) {
       const fault = { type: "lying-sync" } as const;
       const rule = { kind, times: Number.POSITIVE_INFINITY, fault };
@@ -146,7 +146,7 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
   });
 
   test.runIf(SECONDS > 0)(
-    "goes on being spared for TITAN_SECONDS",
+    "does no harm during a run of TITAN_SECONDS",
     async () => {
       const first = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
       const end = performance.now() + SECONDS * 1000;

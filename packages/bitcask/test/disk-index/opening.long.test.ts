@@ -97,7 +97,7 @@ test("a missing run is rebuilt by a writer, and a reader can do without the runs
   expect([reader.stats().keys, [...db.keysSync()].length]).toEqual([2000, 2000]);
 });
 
-test("keys that exceed the memory are refused with the way out", async () => {
+test("keys that exceed the memory limit are refused with a remedy", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   for (let key = 0; key < 400; key++) await db.put(`${key}`.padEnd(40_000), "");

@@ -28,7 +28,7 @@ function* imageOffsets(size: number): Generator<number> {
   yield* offsets(size, 1, size - IMAGE_END_BYTES);
 }
 
-describe("a bit that rots at rest", () => {
+describe("a bit that flips on disk", () => {
   test.each(FORM_NAMES)(
     "is found or harmless in a store that is %s; no wrong value is served",
     async (form) => {
@@ -96,7 +96,7 @@ describe("a bit that rots at rest", () => {
     },
   );
 
-  test("in the lock of a process that lives lets no second one in", async () => {
+  test("in a live process's lock file admits no second process", async () => {
     const machine = new Machine();
     const db = await machine.open();
     const path = `${DIRECTORY}/lock`;

@@ -85,7 +85,7 @@ const FORMS_TRIED: readonly FormName[] =
   process.env["TITAN_THOROUGH"] === "1" ? FORM_NAMES : ["plain"];
 
 test.each(FORMS_TRIED.flatMap((form) => INDEX_MODES.map((index) => [form, index] as const)))(
-  "whatever is done to a file of a %s store with a %s index, nothing wrong is shown",
+  "no manual change to a file of a %s store with a %s index yields wrong data",
   async (form, index) => {
     const options = smallFiles(form, index);
     const { disk, state } = await closedStore(options);

@@ -7,7 +7,7 @@ import { afterEach, expect, test, vi } from "vitest";
 afterEach(() => vi.resetModules());
 
 test.each(["DATA_FILE_VERSIONS", "MANIFEST_VERSIONS"])(
-  "a release whose %s go further opens stores of version 1, and this one refuses what that writes",
+  "a release with newer %s opens stores of version 1, and this release refuses its stores",
   async (kind) => {
     const directory = await mkdtemp(join(tmpdir(), "bitcask-later-"));
     try {

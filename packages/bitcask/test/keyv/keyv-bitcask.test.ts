@@ -66,7 +66,7 @@ test("namespaces share a store and are cleared and iterated each on its own", as
   expect(store.stats().keys).toBe(0);
 });
 
-test("a ttl is the store's expiry: fractions round up, none and Infinity last, zero and less remove", async () => {
+test("a ttl sets the expiry: fractions round up, none and Infinity never expire, and zero or less deletes", async () => {
   const fixture = new StoreFixture();
   const store = await Bitcask.open(DIRECTORY, fixture.options());
   const adapter = new KeyvBitcask(store);
@@ -110,7 +110,7 @@ test("deleteMany tells whether any key was there", async () => {
   expect(await adapter.deleteMany(["a", "b"])).toBe(false);
 });
 
-test("values that are no strings, and ttls that are no numbers, are refused", async () => {
+test("non-string values and non-numeric ttls are refused", async () => {
   const adapter = new StoreFixture().adapter();
   await expect(adapter.set("a", { no: "string" })).rejects.toBeInstanceOf(TypeError);
   await expect(adapter.set("a", "1", Number.NaN)).rejects.toBeInstanceOf(TypeError);

@@ -101,7 +101,7 @@ test("a seek backwards, past the end of a walk that began late, still sees the o
   expect(await iterator.nextv(9)).toEqual(["b"]);
 });
 
-test("an iterator made while a write is under way does not show it, not even after a seek", async () => {
+test("an iterator made while a write is in progress does not show it, not even after a seek", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create();
   await db.put("k", "0");
@@ -127,7 +127,7 @@ test("an iterator made while a write is under way does not show it, not even aft
   expect(await iterator.nextv(9)).toEqual(["a", "k"]);
 });
 
-test("a seek target may be changed by its owner before the next read", async () => {
+test("the caller may modify a seek target before the next read", async () => {
   const db = new LevelFixture().create<Uint8Array>({ keyEncoding: "view" });
   await db.put(Uint8Array.of(1), "one");
   await db.put(Uint8Array.of(2), "two");
@@ -138,7 +138,7 @@ test("a seek target may be changed by its owner before the next read", async () 
   expect(await iterator.next()).toBe("two");
 });
 
-test("clear removes a range of many batches, up to its limit, from the end it is told", async () => {
+test("clear removes a range of many batches, up to its limit, in either direction", async () => {
   const db = new LevelFixture().create({ maxBatchBytes: 1000 });
   const keys = Array.from({ length: 100 }, (_, index) => `key-${String(index).padStart(3, "0")}`);
   await Promise.all(keys.map((key) => db.put(key, "")));
@@ -245,7 +245,7 @@ test("an explicit snapshot serves every kind of read, from a sublevel too, until
   await db.close();
 });
 
-test("sync, merge and stats are there; those that can wait for the opening do", async () => {
+test("sync, merge and stats are available, and the asynchronous ones wait for the open", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create();
   expect(db.status).toBe("opening");

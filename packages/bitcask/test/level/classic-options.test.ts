@@ -29,7 +29,7 @@ test.each<[object, object]>([
   expect(open.mock.calls.map(([, given]) => given)).toMatchObject([expected, expected]);
 });
 
-test("a second opener with multithreading is told what to pass instead", async () => {
+test("a second opener with multithreading learns what to pass instead", async () => {
   const fixture = new LevelFixture();
   await using db = fixture.create();
   await db.open();

@@ -205,7 +205,7 @@ class Life {
 }
 
 test.each(INDEX_MODES)(
-  "iterators keep their view over random lives with a %s index",
+  "iterators keep their view under random operations with a %s index",
   async (index) => {
     let store: Bitcask;
     const open = Bitcask.open.bind(Bitcask);

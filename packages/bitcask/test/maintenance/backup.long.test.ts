@@ -50,7 +50,7 @@ describe("backup and restore", () => {
     await db.close();
   });
 
-  test("show the store as of the first chunk while writes and merges go on", async () => {
+  test("show the store as of the first chunk while writes and merges continue", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     const expected = await contentsOf(db);

@@ -46,7 +46,7 @@ describe("checkpoint", () => {
     expect((await read(fileSystem.snapshot(), TARGET)).get("large")).toHaveLength(2 * 1024 * 1024);
   });
 
-  test("under writes that never pause gets its turn, and holds whole batches only", async () => {
+  test("completes under continuous writes, and contains only whole batches", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     const state = { isDone: false };

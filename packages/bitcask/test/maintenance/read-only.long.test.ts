@@ -65,7 +65,7 @@ describe("a store open for reading only", () => {
     expect(fileSystem.openHandleCount).toBe(0);
   });
 
-  test("opens beside writes, rotations and merges under way, at a state that was once the store's", async () => {
+  test("opens beside writes, rotations and merges in progress, at a state that was once the store's", async () => {
     const { ports } = portsOver(new MemoryDisk());
     const writer = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     // The two halves of a batch are always the same, and never go back.

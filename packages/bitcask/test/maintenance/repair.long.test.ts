@@ -53,7 +53,7 @@ describe("repair", () => {
     expect(fileSystem.paths().map((path) => [path, fileSystem.contents(path)])).toEqual(before);
   });
 
-  test("after any flipped bit keeps all but what the bit hit, and moves the original aside", async () => {
+  test("loses only the record with a flipped bit, and moves the original file aside", async () => {
     const original = await sampleStore();
     const before = await read(original);
     const seed = seedFrom(process.env, 1);
@@ -112,7 +112,7 @@ describe("repair", () => {
     expect(after.get("last")).toBe("of all");
   });
 
-  test("makes a damaged deletion again that the hint knows of", async () => {
+  test("recreates a damaged deletion from the hint file", async () => {
     const machine = portsOver((await damagedStore()).disk);
     await repair(DIRECTORY, { ports: machine.ports });
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports: machine.ports });

@@ -11,7 +11,7 @@ function bytesOf(disk: MemoryDisk): Map<string, Buffer> {
 }
 
 describe("verify", () => {
-  test("says of a sound store that it is sound, and how much it read", async () => {
+  test("reports an intact store as intact, with the amount read", async () => {
     const disk = await sampleStore();
     const report = await verify(DIRECTORY, portsOver(disk));
     expect(report.damages).toEqual([]);
@@ -107,7 +107,7 @@ describe("verify", () => {
     ]);
   });
 
-  test("takes a torn end for what it is, not for damage", async () => {
+  test("does not report a torn tail as damage", async () => {
     const { fileSystem, ports } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ports, autoMerge: false });
     await db.put("torn", "t".repeat(100), { sync: "never" });

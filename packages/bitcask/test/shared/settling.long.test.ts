@@ -149,7 +149,7 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     expect([await db.getMany(["n", "last"]), db.isOwner]).toEqual([[`${count + 1}`, "1"], true]);
   });
 
-  test("a write that the disk refused is not taken for a later one", async () => {
+  test("a write that the disk refused is not mistaken for a later one", async () => {
     const { directory, arm } = await startFaulty(
       // From the refusal on, no reply leaves the owner.
       `if (n === 1) {

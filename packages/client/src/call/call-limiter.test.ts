@@ -5,7 +5,7 @@ import { CallLimiter } from "./call-limiter.js";
 
 const never = new AbortController().signal;
 
-test("slots are given at once while there are any, then in the order of the line", async () => {
+test("free slots are granted at once, and later ones in queue order", async () => {
   const limiter = new CallLimiter(2, 10);
   expect([limiter.tryAcquire(), limiter.tryAcquire(), limiter.tryAcquire()]).toEqual([
     true,
@@ -23,7 +23,7 @@ test("slots are given at once while there are any, then in the order of the line
   expect(limiter.load()).toEqual({ running: 2, waiting: 0 });
 });
 
-test("a slot that is handed over cannot be taken by who comes later", () => {
+test("a later caller cannot steal a slot that is being handed over", () => {
   const limiter = new CallLimiter(1, 1);
   limiter.tryAcquire();
   void limiter.wait(never);
@@ -33,7 +33,7 @@ test("a slot that is handed over cannot be taken by who comes later", () => {
   expect(limiter.tryAcquire()).toBe(true);
 });
 
-test("who leaves the line frees its place and gets no slot", async () => {
+test("a caller that leaves the queue frees its place and gets no slot", async () => {
   const limiter = new CallLimiter(1, 1);
   limiter.tryAcquire();
   const stop = new AbortController();

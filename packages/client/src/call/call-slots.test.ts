@@ -37,7 +37,7 @@ test("while the shards answer, they use all slots but the one for calls without 
   expect([keyOf(0), undefined].map((key) => slots.tryAcquire(key))).toEqual([undefined, undefined]);
 });
 
-test("shards that do not answer leave the last one its share", () => {
+test("unresponsive shards cannot take the last healthy shard's share", () => {
   const slots = open();
   for (let shard = 1; shard < SHARDS; shard += 1) takeAll(slots, shard);
   expect(takeAll(slots, 0)).toHaveLength(SHARE);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type ClientOptions, resolveOptions } from "./options.js";
 
-test("nothing set gives the defaults that the documentation names", () => {
+test("empty options give the documented defaults", () => {
   expect(resolveOptions({})).toEqual({
     endpoints: [{ host: "127.0.0.1", port: 7420, address: "127.0.0.1:7420" }],
     keys: "string",
@@ -28,7 +28,7 @@ test("nothing set gives the defaults that the documentation names", () => {
   });
 });
 
-test("the same endpoint twice is one", () => {
+test("duplicate endpoints are merged", () => {
   const { endpoints } = resolveOptions({ endpoints: ["a", "A:7420", "http://a:7420", "b"] });
   expect(endpoints.map(({ address }) => address)).toEqual(["a:7420", "b:7420"]);
 });

@@ -123,7 +123,7 @@ describe("an endpoint that failed is left alone", () => {
     expect(await resultOf(connecting, 25)).toMatchObject({ link: { endpoint: { host: "b" } } });
   });
 
-  test("for as long as one failure asks, however many calls met it", async () => {
+  test("for one backoff per failure, however many calls it affected", async () => {
     const pool = poolOf("a");
     const { link, connection } = await pool.connect();
     for (let n = 0; n < 1_000; n++) link.broke(connection, "cut");
@@ -154,7 +154,7 @@ test("a connection that breaks is replaced by one to the next endpoint", async (
   expect(link.endpoint.host).toBe("b");
 });
 
-test("turning from an endpoint prefers the next, without dropping the first", async () => {
+test("deprioritizing an endpoint prefers the next, without disconnecting the first", async () => {
   const pool = poolOf("a", "b");
   const first = await pool.connect();
   pool.turnFrom(first.link);

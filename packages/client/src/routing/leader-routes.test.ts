@@ -25,12 +25,12 @@ describe("a topology", () => {
     expect(leadersOf(learned(clusterMap({ leaders: [2, 0] })))).toEqual(["n2:7420", undefined]);
   });
 
-  test("makes nothing of it when there is one node", () => {
+  test("does no routing in a single-node cluster", () => {
     const map = clusterMap({ leaders: [1, 1], nodes: [1] });
     expect(leadersOf(learned(map))).toEqual([undefined, undefined]);
   });
 
-  test("believes what nodes say since", () => {
+  test("follows later leader hints from nodes", () => {
     const topology = learned(clusterMap({ leaders: [1, 2] }));
     expect(topology.hint(1, 3)).toBe(true);
     expect(leadersOf(topology)).toEqual(["n1:7420", "n3:7420"]);
@@ -48,7 +48,7 @@ describe("a topology", () => {
     expect(leadersOf(topology)).toEqual(["n1:7420", undefined]);
   });
 
-  test("takes no older map", () => {
+  test("ignores an older map", () => {
     const topology = learned(clusterMap({ leaders: [1, 2], epoch: 5 }));
     topology.learn(clusterMap({ leaders: [3, 3], epoch: 4 }));
     expect(leadersOf(topology)).toEqual(["n1:7420", "n2:7420"]);
@@ -60,7 +60,7 @@ describe("a topology", () => {
     expect(leadersOf(topology)).toEqual(["n1:7420", undefined]);
   });
 
-  test("does without a node whose address is none", () => {
+  test("skips a node with an invalid address", () => {
     const map = clusterMap({ leaders: [1, 2] });
     const [first] = map.nodes;
     if (first !== undefined) first.grpcAddr = "ftp://n1";
@@ -69,7 +69,7 @@ describe("a topology", () => {
     expect(topology.endpoints.map(({ address }) => address)).toEqual(["n2:7420", "n3:7420"]);
   });
 
-  test("refuses a map whose ranges are none, and stays as it is", () => {
+  test("refuses a map with invalid ranges, and stays unchanged", () => {
     const topology = learned(clusterMap({ leaders: [1, 2] }));
     const bad = clusterMap({ leaders: [3, 3], epoch: 9 });
     const [first] = bad.shards;

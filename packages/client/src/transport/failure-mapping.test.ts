@@ -22,7 +22,7 @@ describe("codes", () => {
     }
   });
 
-  test("every gRPC status has a code, and an unknown reason is judged by its status", () => {
+  test("every gRPC status has a code, and an unknown reason is classified by its status", () => {
     const known: readonly string[] = CLIENT_ERROR_CODES;
     for (let status = 0; status <= 17; status++) {
       const bare = classifyFailure(failure(status), READ).code;
@@ -67,7 +67,7 @@ describe("outcomes", () => {
       retryAfterMs: undefined,
     });
 
-  test("a request over the limit of this side is not applied, a write whose answer is over it may be", () => {
+  test("an oversized request is not applied, but a write with an oversized response may be", () => {
     const request = classifyFailure(oversized("Attempted to send message with …", true), WRITE);
     expect(request).toMatchObject({
       code: "CLIENT_INVALID_ARGUMENT",
@@ -84,13 +84,16 @@ describe("outcomes", () => {
   test.each([
     ["Received message larger than max (5 vs 4)", false, "the response is too large"],
     ["Attempted to send message with a size larger than 4", true, "send a smaller request"],
-  ])("a message over gRPC's limit: what to do is said (%s)", (message, neverSent, advice) => {
-    const refused = oversized(message, neverSent);
-    const where = { endpoint: "n:1", attempts: 1 };
-    const error = toClientError(refused, classifyFailure(refused, WRITE), where);
-    expect(error.message).toContain(`n:1: ${message}; ${advice}`);
-    expect(error.message).toContain("raise maxMessageBytes");
-  });
+  ])(
+    "the error for a message over gRPC's limit says what to do (%s)",
+    (message, neverSent, advice) => {
+      const refused = oversized(message, neverSent);
+      const where = { endpoint: "n:1", attempts: 1 };
+      const error = toClientError(refused, classifyFailure(refused, WRITE), where);
+      expect(error.message).toContain(`n:1: ${message}; ${advice}`);
+      expect(error.message).toContain("raise maxMessageBytes");
+    },
+  );
 
   test("a call that was never sent is not applied, and sent again", () => {
     const init = { status: UNAVAILABLE, message: "", info: undefined, retryAfterMs: undefined };
@@ -111,7 +114,7 @@ describe("retries", () => {
     expect(classifyFailure(cut, READ).retry).toBe(true);
   });
 
-  test("what passes is retried, what stays is not", () => {
+  test("transient failures are retried, and permanent ones are not", () => {
     const overloaded = failure(RESOURCE_EXHAUSTED, "OVERLOADED", { outcome: "not-applied" });
     const full = failure(RESOURCE_EXHAUSTED, "DISK_FULL", { outcome: "not-applied" });
     expect(classifyFailure(overloaded, WRITE).retry).toBe(true);
@@ -122,7 +125,7 @@ describe("retries", () => {
   });
 });
 
-test("a broken endpoint is told from one that another may do better than", () => {
+test("a broken endpoint is distinguished from one that should only be deprioritized", () => {
   expect(classifyFailure(failure(UNAVAILABLE), READ).endpoint).toBe("broken");
   expect(classifyFailure(failure(UNAVAILABLE, "NOT_SERVING"), READ).endpoint).toBe("broken");
   expect(classifyFailure(failure(UNAVAILABLE, "STORE_FAILED"), READ).endpoint).toBe("broken");

@@ -105,7 +105,7 @@ test("a signal cancels its watch, even before it was sent, and the last one ends
 test.each([
   ["a server without the service", failureOf(STATUS.UNIMPLEMENTED), 99],
   ["too large a frame", failureOf(8, "Received message larger than max (9 vs 8)"), undefined],
-])("after %s, watches go on in streams of their own", async (_why, failure, revision) => {
+])("after %s, watches continue in streams of their own", async (_why, failure, revision) => {
   const { server, stream, watch } = connect();
   const next = watch().next();
   server.error(failure);

@@ -70,7 +70,7 @@ test("a cluster that has moved continues without a gap", async () => {
   expect(await rig.restored("latest")).toEqual(moved.state());
 });
 
-test("an outdated list of nodes is taken for neither a copy nor a move", async () => {
+test("an outdated list of nodes is mistaken for neither a copy nor a move", async () => {
   const { rig, follower } = await followed();
   await follower.stop();
   Object.assign(rig, { address: "former:7420", startedMs: rig.nowMs, epoch: 2, mapLag: 1 });

@@ -87,7 +87,7 @@ describe("moments", () => {
     expect(await Promise.all([before, before + 1_000, rig.nowMs].map(countAt))).toEqual([1, 2, 2]);
   });
 
-  test("bases go on after one of the chosen keyspaces is dropped", async () => {
+  test("bases continue after one of the chosen keyspaces is dropped", async () => {
     const rig = new Rig();
     rig.keyspaces = [...rig.keyspaces, { name: "shop", id: 2, defaultTtlMs: 0 }];
     rig.follow({ keyspaces: ["default", "shop"], baseIntervalMs: 3_000 });
@@ -194,7 +194,7 @@ describe("gaps", () => {
   });
 
   test.each(["reaches", "has overflowed"])(
-    "so does one that has caught up, if the history %s",
+    "a rolled-back cluster that has caught up gets a full backup too, if the history %s",
     async (history) => {
       const { rig, follower } = await started();
       await follower.stop();
@@ -256,7 +256,7 @@ describe("damage", () => {
     expect(await (await openFeed(rig.storage)).next(3)).toEqual({ type: "gap" });
   });
 
-  test("a damaged last cut is not taken for the end, and a follower goes on after it", async () => {
+  test("a damaged last cut is not mistaken for the end, and a follower continues after it", async () => {
     const { rig, follower } = await started();
     const name = deltaName((await follower.stop())?.sequence ?? 0);
     rig.objects.set(name, new Uint8Array(3));
@@ -266,7 +266,7 @@ describe("damage", () => {
     expect(await rig.restored("latest")).toEqual(rig.state());
   });
 
-  test("a function for ordinary backups says what a feed is", async () => {
+  test("a function for ordinary backups explains that it was given a continuous one", async () => {
     const { rig } = await started();
     await expect(verifyBackup(rig.storage)).rejects.toThrow("is a continuous backup");
   });
@@ -285,7 +285,7 @@ describe("faults", () => {
     expect(await rig.restored("latest")).toEqual(rig.state());
   });
 
-  test("of two followers that start together, one goes on", async () => {
+  test("of two followers that start together, one continues", async () => {
     const rig = new Rig();
     const followers = [rig.follow(), rig.follow()];
     await rig.busy(8);

@@ -42,7 +42,7 @@ test("namespaces share a client and are cleared and iterated each on its own", a
   expect([await a.get("k"), await ab.get("k"), await b.get("k")]).toEqual([undefined, 2, 3]);
 });
 
-test("a ttl is the server's: fractions round up, none and Infinity last, zero and less remove", async () => {
+test("a ttl sets the expiry: fractions round up, none and Infinity never expire, and zero or less deletes", async () => {
   const node = await startNode();
   const adapter = new KeyvTitan({ endpoints: [node.endpoint] });
   await adapter.set("short", "1", 99.5);
@@ -60,7 +60,7 @@ test("a ttl is the server's: fractions round up, none and Infinity last, zero an
   await adapter.disconnect();
 });
 
-test("what is no string or no time is refused, and nothing is sent", async () => {
+test("invalid values and ttls are refused, and nothing is sent", async () => {
   const node = await startNode();
   const adapter = new KeyvTitan({ endpoints: [node.endpoint] });
   await expect(adapter.set("k", 7)).rejects.toThrow("stores strings, not number");

@@ -43,7 +43,7 @@ test("the server closes although its clock is stopped and a client holds a lock"
   expect(lock.signal.aborted).toBe(true);
 });
 
-test("scan() refuses what is no snapshot, and a consistency beside one", async () => {
+test("scan() refuses what is not a snapshot, and a consistency beside one", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   const snapshot = await client.snapshot();

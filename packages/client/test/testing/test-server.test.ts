@@ -23,7 +23,7 @@ async function keysOf(of: TitanClient = client): Promise<string[]> {
 }
 
 describe("a server", () => {
-  test("shows all its clients the same, each with the values and keys that it asks for", async () => {
+  test("shows the same data to all clients, each in its own encoding", async () => {
     const json = server.client({ values: "json" });
     const bytes = server.client({ values: "bytes", keys: "bytes" });
     await json.put("k", { a: [1] });
@@ -39,7 +39,7 @@ describe("a server", () => {
     expect(await other.client().get("k")).toBeUndefined();
   });
 
-  test("keeps bytes of its own, whatever becomes of those that it was given or gave", async () => {
+  test("copies the bytes that it receives and returns", async () => {
     const bytes = client.withValues("bytes");
     const given = Uint8Array.of(1);
     await bytes.put("k", given);
@@ -56,7 +56,7 @@ describe("a server", () => {
     await own.close();
   });
 
-  test("stands behind the adapters, too", async () => {
+  test("works with the adapters", async () => {
     const storage = createStorage({ driver: titanDriver({ client, base: "app" }) });
     await storage.setItem("theme", { dark: true });
     expect(await storage.getItem("theme")).toEqual({ dark: true });
@@ -69,7 +69,7 @@ describe("a server", () => {
     expect(await failureOf(client.get("k"))).toMatchObject({ code: "CLIENT_CLOSED" });
   });
 
-  test("has the limits that it is told", async () => {
+  test("enforces the configured limits", async () => {
     await using small = createTestServer({ maxValueBytes: 3, shards: 1, maxBatchOperations: 1 });
     const of = small.client();
     expect(await failureOf(of.put("k", "1234"))).toMatchObject({
@@ -85,7 +85,7 @@ describe("a server", () => {
     expect(() => createTestServer({ nodes: 3 } as object)).toThrow('no option "nodes"');
   });
 
-  test("is empty after a clear, which watches are told of, and its revisions go on", async () => {
+  test("is empty after clear(), notifies watches, and keeps increasing its revisions", async () => {
     const { revision } = await client.put("k", "1");
     await client.admin.createKeyspace("other");
     await using watch = client.watch();
@@ -100,7 +100,7 @@ describe("a server", () => {
 });
 
 describe("time", () => {
-  test("passes when it is told to, and what has expired is gone", async () => {
+  test("can be advanced, which expires keys", async () => {
     await client.put("k", "1", { ttlMs: 60_000 });
     await server.advance(30_000);
     expect(await client.getEntry("k")).toMatchObject({ value: "1" });
@@ -109,7 +109,7 @@ describe("time", () => {
     expect(await keysOf()).toEqual([]);
   });
 
-  test("that stands still makes times to live exact", async () => {
+  test("that stands still makes TTLs exact", async () => {
     await using still = createTestServer({ clock: "stopped" });
     const of = still.client();
     await of.put("k", "1", { ttlMs: 1_000 });
@@ -121,7 +121,7 @@ describe("time", () => {
     expect(await of.get("k")).toBeUndefined();
   });
 
-  test("that passes at once is seen step by step: keys expire in order, each told when it is due", async () => {
+  test("advances step by step, so that keys expire and are reported in order", async () => {
     await client.put("{x}late", "1", { ttlMs: 2_000_000 });
     await client.put("{x}early", "1", { ttlMs: 1_000_000 });
     await using watch = client.watch();
@@ -166,7 +166,7 @@ describe("time", () => {
     }
   });
 
-  test("may be that of a clock of somebody's own", async () => {
+  test("can come from a custom clock", async () => {
     const time = { nowMs: 5 };
     const clock = { monotonicMs: () => time.nowMs, schedule: () => () => undefined };
     await using own = createTestServer({ clock });
@@ -189,7 +189,7 @@ describe("a failure", () => {
     expect(await client.get("k")).toBe(left);
   });
 
-  test("is hidden by the client where it hides a real one", async () => {
+  test("is retried by the client whenever a real one would be", async () => {
     server.failNext({ method: "get", times: 2 });
     expect(await client.get("k")).toBeUndefined();
     server.failNext({ method: "put", reason: "NOT_LEADER" });
@@ -212,7 +212,7 @@ describe("a failure", () => {
     expect(await client.get("k")).toBe("1");
   });
 
-  test("comes as often as it is asked for, to the calls that it is for, one after the other", async () => {
+  test("is injected the requested number of times into the matching calls, in order", async () => {
     server.failNext({ method: "delete", reason: "NOT_A_COUNTER", times: 2 });
     server.failNext({ method: "delete", reason: "TOO_STALE" });
     await client.put("k", "1");
@@ -224,7 +224,7 @@ describe("a failure", () => {
     expect(await client.delete("k")).toBe(true);
   });
 
-  test("may be asked for without end, until a clear", async () => {
+  test("can be injected indefinitely, until clear()", async () => {
     server.failNext({ reason: "NOT_A_COUNTER", times: Number.POSITIVE_INFINITY });
     for (let call = 0; call < 20; call += 1) await failureOf(client.increment("n"));
     server.clear();
@@ -234,7 +234,7 @@ describe("a failure", () => {
     await expect(async () => server.advance(0.5)).rejects.toThrow(RangeError);
   });
 
-  test("happens to an exactly-once write once, and the write, too", async () => {
+  test("hits an exactly-once write once, and the write is applied once", async () => {
     const once = server.client({ exactlyOnce: true });
     server.failNext({ method: "increment", outcome: "applied" });
     server.failNext({ method: "increment", outcome: "unknown" });
@@ -245,7 +245,7 @@ describe("a failure", () => {
     expect(await once.increment("n")).toMatchObject({ value: 1 });
   });
 
-  test("of an exactly-once write that the server refused is what comes of it again", async () => {
+  test("of a refused exactly-once write is repeated on a retry", async () => {
     await client.put("n", "text");
     const once = server.client({ exactlyOnce: true });
     server.failNext({ method: "increment", outcome: "applied" });
@@ -254,7 +254,7 @@ describe("a failure", () => {
 });
 
 describe("a server that is slow or gone", () => {
-  test("answers late, and has done what timed out", async () => {
+  test("responds late, and applies a write that timed out", async () => {
     server.delay(10_000);
     const ended = failureOf(client.put("k", "1", { timeoutMs: 1_000 }));
     await server.advance(1_000);
@@ -277,7 +277,7 @@ describe("a server that is slow or gone", () => {
     expect(await patient).toBe("1");
   });
 
-  test("cuts off what is under way when it stops", async () => {
+  test("cuts off what is in progress when it stops", async () => {
     server.delay(10_000);
     const ended = failureOf(client.put("k", "1"));
     await server.advance(0);
@@ -285,7 +285,7 @@ describe("a server that is slow or gone", () => {
     expect(await ended).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: "unknown" });
   });
 
-  test("does not interrupt a watch: it goes on where it was", async () => {
+  test("does not interrupt a watch: it resumes where it was", async () => {
     await using watch = client.watch({ prefix: "{k}" });
     await watch.next();
     const reported: string[] = [];
@@ -303,7 +303,7 @@ describe("a server that is slow or gone", () => {
     expect(reported).toEqual(["1", "2", "3"]);
   });
 
-  test("remembers changes within bounds, beyond which a watch is told to begin anew", async () => {
+  test("keeps a bounded history, beyond which a watch must start over", async () => {
     await using small = createTestServer({ historyChanges: 3 });
     const of = small.client();
     for (let n = 0; n < 4; n += 1) await of.put("k", String(n));

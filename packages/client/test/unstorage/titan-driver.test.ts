@@ -43,7 +43,7 @@ test("a storage keeps values of all kinds, by keys with or without a base", asyn
   expect(await client.get("elsewhere")).toBe("stays");
 });
 
-test("times to live are seconds, of the call or of the driver", async () => {
+test("TTLs are seconds, of the call or of the driver", async () => {
   const client = testClient();
   const storage = createStorage({ driver: titanDriver({ client, ttl: 100 }) });
   await storage.setItem("usual", "1");
@@ -53,7 +53,7 @@ test("times to live are seconds, of the call or of the driver", async () => {
   expect(await storage.getMeta("short", { nativeOnly: true })).toMatchObject({ ttl: 2 });
 });
 
-test("two storages with bases of their own do not meet", async () => {
+test("two storages with different bases are isolated", async () => {
   const client = testClient();
   const [a, ab] = ["a", "ab"].map((base) =>
     createStorage({ driver: titanDriver({ client, base }) }),

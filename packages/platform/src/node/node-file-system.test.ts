@@ -16,7 +16,7 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test("directories are made with all above them, also by several at once, and not over a file", async () => {
+test("directories are created recursively, also concurrently, but not over a file", async () => {
   const root = await mkdtemp(join(tmpdir(), "titan-directories-"));
   try {
     const path = join(root, "a", "b", "c");

@@ -9,13 +9,13 @@ import { NodeProcessTable } from "./process-table.js";
 const table = new NodeProcessTable();
 const self = table.self();
 
-test("this process is alive; one that got its number later is not the same", () => {
+test("this process is alive, and a later one with the same PID is distinguished from it", () => {
   expect(self.pid).toBe(process.pid);
   expect(table.isAlive(self)).toBe("alive");
   expect(table.isAlive({ ...self, startToken: "" })).toBe("alive");
 });
 
-test("a number that nobody has is dead; of another host nothing is known", () => {
+test("an unused PID is dead, and a process on another host is unknown", () => {
   expect(table.isAlive({ ...self, pid: 2 ** 22 + 1 })).toBe("dead");
   expect(table.isAlive({ ...self, pid: -1 })).toBe("dead");
   expect(table.isAlive({ ...self, host: "elsewhere" })).toBe("unknown");
@@ -33,7 +33,7 @@ describe.runIf(self.startToken !== "")("where processes can be told apart", () =
     expect(table.isAlive({ ...self, startToken: `${boot}/${namespace}/1` })).toBe("dead");
   });
 
-  test("a number of another namespace says nothing, whoever has it here", () => {
+  test("a PID from another namespace is unknown, even if it exists here", () => {
     expect(table.isAlive(inContainer)).toBe("unknown");
     expect(table.isAlive({ ...inContainer, pid: process.pid })).toBe("unknown");
   });
@@ -52,7 +52,7 @@ describe.runIf(self.startToken !== "")("where processes can be told apart", () =
     expect(await table.answers(inContainer, path)).toBe("dead");
   });
 
-  test("nobody is asked who ran on another machine or before the last boot", async () => {
+  test("a process from another machine or an earlier boot is not probed", async () => {
     const path = join(directory, "lock.socket");
     const startToken = `another-boot/${namespace}/${ticks}`;
     expect(await table.answers({ ...self, startToken }, path)).toBe("unknown");

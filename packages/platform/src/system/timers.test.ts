@@ -4,7 +4,7 @@ import { monotonicMs, pause, schedule, yieldToEventLoop } from "./timers.js";
 
 afterEach(() => vi.useRealTimers());
 
-test("what waits goes on while a test holds the timers", async () => {
+test("waits complete while a test has fake timers", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "setImmediate", "performance"] });
   await yieldToEventLoop();
   await pause(1);
@@ -14,7 +14,7 @@ test("what waits goes on while a test holds the timers", async () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("time never goes back, also when a test begins it anew, and goes on as the test says", () => {
+test("time never goes back when a test resets its clock, and then follows that clock", () => {
   const before = monotonicMs();
   vi.useFakeTimers();
   const begun = monotonicMs();
@@ -25,7 +25,7 @@ test("time never goes back, also when a test begins it anew, and goes on as the 
   expect(monotonicMs()).toBeGreaterThanOrEqual(begun + 60_000 - 1);
 });
 
-test("work in slices goes on when Node's own timers were replaced before it was loaded", async () => {
+test("work in slices continues when Node's own timers were replaced before it was loaded", async () => {
   const replaced = vi.spyOn(timers, "setImmediate");
   vi.resetModules();
   const loaded = await import("./timers.js");

@@ -6,7 +6,7 @@ function decisions(...options: number[]): CrashDecision[] {
   return options.map((count, index) => ({ label: `decision ${index}`, options: count }));
 }
 
-test("with nothing unsynced there is one crash", () => {
+test("with nothing unsynced, a crash has only one possible result", () => {
   expect([...crashChoices([], new SeededRandom(1))]).toEqual([[]]);
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeMachine } from "./fake-process-table.js";
 
-test("a killed process is dead, and stays dead when its number runs again", () => {
+test("a killed process stays dead when its PID is reused", () => {
   const machine = new FakeMachine();
   const observer = machine.start(1);
   const holder = machine.start(2).self();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "./manual-clock.js";
 
-test("calls come in the order of their times, then of their scheduling, each at its own time", () => {
+test("timers fire at their due times, and in scheduling order when those are equal", () => {
   const clock = new ManualClock();
   const seen: string[] = [];
   const note = (name: string) => (): void => {
@@ -17,7 +17,7 @@ test("calls come in the order of their times, then of their scheduling, each at 
   expect(clock.timerCount).toBe(0);
 });
 
-test("a call scheduled by a call comes in the same span when it falls due there", () => {
+test("a timer that another schedules fires within the same advance if it is due", () => {
   const clock = new ManualClock();
   const seen: number[] = [];
   const tick = (): void => {

@@ -86,7 +86,7 @@ describe("what a power cut leaves of bytes", () => {
     expect([...sizes].sort((left, right) => left - right)).toEqual([0, 512, 1024, 1300]);
   });
 
-  test("an unsynced cut may be lost, half done or done; a synced one is done", () => {
+  test("an unsynced truncation may be lost, partial or complete, and a synced one is complete", () => {
     const disk = diskWith("abcd");
     disk.file("/file").truncate(2);
 
@@ -95,7 +95,7 @@ describe("what a power cut leaves of bytes", () => {
     expect(outcomes(disk)).toEqual(["/file=ab"]);
   });
 
-  test("a cut and a new write leave no byte from beyond the cut under the new size once synced", () => {
+  test("after a truncation, a write and a sync, no truncated byte reappears", () => {
     const disk = diskWith("abcdefgh");
     disk.file("/file").truncate(2);
     disk.file("/file").write(encoder.encode("X"), 5);
@@ -220,7 +220,7 @@ describe("what a power cut leaves of names", () => {
   });
 });
 
-describe("the disk after a cut", () => {
+describe("the disk after a power cut", () => {
   test("losing nothing gives what programs saw", () => {
     const disk = diskWith("one");
     disk.file("/file").write(encoder.encode("three"), 0);
@@ -239,7 +239,7 @@ describe("the disk after a cut", () => {
     expect(disk.crash(allKept(disk)).crashDecisions()).toEqual([]);
   });
 
-  test("a clone and its original go their own ways", () => {
+  test("a clone is independent of its original", () => {
     const disk = diskWith("one");
     disk.file("/file").write(encoder.encode("two"), 0);
     const twin = disk.clone();

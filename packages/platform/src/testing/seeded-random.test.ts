@@ -10,7 +10,7 @@ test("a seed replays its sequence; another seed gives another", () => {
   expect(draw(new SeededRandom(42))).not.toEqual(draw(new SeededRandom(43)));
 });
 
-test("what a fork draws does not change what its parent draws next", () => {
+test("a fork does not affect its parent's sequence", () => {
   const [quiet, busy] = [new SeededRandom(1), new SeededRandom(1)];
   quiet.fork();
   draw(busy.fork());

@@ -30,7 +30,7 @@ const configChange: fc.Arbitrary<ConfigChange> = fc
 const MALFORMED = expect.objectContaining({ code: "RAFT_CONFIG_CHANGE_MALFORMED" });
 
 describe("the encoding of configuration changes", () => {
-  test("decoding undoes it", () => {
+  test("round-trips", () => {
     fc.assert(
       fc.property(configChange, (change) => {
         expect(decodeConfigChange(encodeConfigChange(change))).toEqual(change);
@@ -38,7 +38,7 @@ describe("the encoding of configuration changes", () => {
     );
   });
 
-  test("decoding undoes that of a single change", () => {
+  test("round-trips for a single change", () => {
     fc.assert(
       fc.property(memberChange, (change) => {
         const decoded = decodeConfigChange(encodeSingleConfigChange(change));
@@ -66,7 +66,7 @@ describe("the encoding of configuration changes", () => {
     expect(decodeConfigChange(encodeConfigChange(LEAVE_JOINT))).toEqual(LEAVE_JOINT);
   });
 
-  test("its bytes stay as they are: logs outlive programs", () => {
+  test("is stable, because logs outlive releases", () => {
     const change = {
       transition: "explicit",
       changes: parseMemberChanges("v1 l300 r2 u4"),
@@ -86,14 +86,14 @@ describe("the encoding of configuration changes", () => {
     expect(() => decodeConfigChange(entry)).toThrow(MALFORMED);
   });
 
-  test("a normal entry holds none", () => {
+  test("is absent from a normal entry", () => {
     expect(() => decodeConfigChange({ type: "normal", data: new Uint8Array(0) })).toThrow(
       MALFORMED,
     );
   });
 });
 
-describe("the written form", () => {
+describe("the text form", () => {
   test("reads what it writes", () => {
     fc.assert(
       fc.property(fc.array(memberChange), (changes) => {
@@ -108,7 +108,7 @@ describe("the written form", () => {
   });
 });
 
-describe("the way a change goes", () => {
+describe("the transition of a change", () => {
   const change = (text: string, transition: ConfigChange["transition"] = "auto"): ConfigChange => ({
     transition,
     changes: parseMemberChanges(text),

@@ -39,7 +39,7 @@ describe("the window of inflight messages", () => {
     expect(window).toMatchObject({ count: left, bytes });
   });
 
-  test("goes round without losing its order, growing as it must", () => {
+  test("wraps around and grows without losing its order", () => {
     const window = new Inflights(20, Number.POSITIVE_INFINITY);
     let freed = 0;
     for (let index = 1; index <= 200; index += 1) {

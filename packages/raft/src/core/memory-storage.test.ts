@@ -36,7 +36,7 @@ describe("storage in memory", () => {
     expect(known).toEqual([undefined, 3, 4, 6, undefined]);
   });
 
-  test("reads entries, cut to size but never to nothing", () => {
+  test("limits reads by size, but returns at least one entry", () => {
     const [first] = entries(4, 4);
     const size = first === undefined ? 0 : entryBytes(first);
     const read = (low: number, high: number, bytes: number): number[] =>

@@ -16,7 +16,7 @@ function progress(init: { match?: number; next?: number; state?: Progress["state
 }
 
 describe("progress", () => {
-  test("probing goes on from what is sure, or from behind a snapshot that was sent", () => {
+  test("probing resumes from the match index, or after a snapshot that was sent", () => {
     const replicating = progress({ match: 1, next: 5, state: "replicate" });
     replicating.becomeProbe();
     expect(replicating).toMatchObject({ state: "probe", match: 1, next: 2 });
@@ -67,7 +67,7 @@ describe("progress", () => {
     if (row.decreased && row.state === "probe") expect(one.isPaused).toBe(false);
   });
 
-  test("a follower is told of a commit once, and again when what was in flight is lost", () => {
+  test("a commit index is sent to a follower once, and again if messages in flight are lost", () => {
     const one = progress({ match: 3, next: 6, state: "replicate" });
     expect(one.canBumpCommit(toLogIndex(4))).toBe(true);
     one.sentCommitIndex(toLogIndex(4));

@@ -33,7 +33,7 @@ function slowAcked(voters: ReadonlySet<NodeId>, acked: (id: NodeId) => number | 
 }
 
 describe("a majority", () => {
-  test("has acknowledged what the slow, obvious count says", () => {
+  test("has the same acknowledged index as a naive count", () => {
     fc.assert(
       fc.property(voterSet, acks, (voters, given) => {
         const acked = (id: NodeId): number | undefined => given[String(id)];
@@ -59,7 +59,7 @@ describe("a majority", () => {
     );
   });
 
-  test("never has two winners: who loses one half cannot win", () => {
+  test("never has two winners, since losing either half loses the election", () => {
     fc.assert(
       fc.property(voterSet, votes, (voters, cast) => {
         fc.pre(voters.size > 0);

@@ -130,7 +130,7 @@ describe("the log", () => {
     expect(log.guessMatch(at)).toEqual(expected);
   });
 
-  test("commits by counting only what is of the leader's term", () => {
+  test("commits only entries of the leader's term by counting replicas", () => {
     const { log } = logOf({ unstable: [1, 2] });
     expect(log.maybeCommit(toLogIndex(1), toTerm(2))).toBe(false);
     expect(log.maybeCommit(toLogIndex(3), toTerm(2))).toBe(false);
@@ -151,7 +151,7 @@ describe("the log", () => {
     expect(indexes(log.nextCommitted(false))).toEqual([3, 4]);
   });
 
-  test("unstable entries are handed out only to those who ask for them", () => {
+  test("unstable entries are returned only on request", () => {
     const { log } = logOf({ stable: [1], unstable: [1] });
     log.commitTo(toLogIndex(2));
     expect(indexes(log.nextCommitted(false))).toEqual([1]);

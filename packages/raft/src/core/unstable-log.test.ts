@@ -80,7 +80,7 @@ describe("the unstable log", () => {
     expect(unstable.hasNextEntries).toBe(false);
   });
 
-  test("a report about the index of a snapshot is none about entries", () => {
+  test("marking a snapshot's index stable does not affect entries", () => {
     const unstable = log();
     unstable.restore(snapshot(1, 4));
     unstable.truncateAndAppend(entries(5, 1));
@@ -109,7 +109,7 @@ describe("the unstable log", () => {
       offset: 3,
       next: 3,
     },
-  ])("appending $what, in flight entries that go are handed out anew", (row) => {
+  ])("appending $what returns replaced in-flight entries again", (row) => {
     const unstable = log(1, 1);
     unstable.acceptInProgress();
     unstable.truncateAndAppend(entries(row.first, ...row.news));
@@ -127,7 +127,7 @@ describe("the unstable log", () => {
     expect(() => unstable.slice(toLogIndex(7), toLogIndex(6))).toThrow(broken);
   });
 
-  test("what it handed out does not change when it does", () => {
+  test("later changes do not affect the entries that it has returned", () => {
     const unstable = log(1, 1);
     const taken = unstable.nextEntries();
     unstable.truncateAndAppend(entries(5, 2));

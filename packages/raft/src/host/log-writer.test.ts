@@ -12,7 +12,7 @@ function entryAt(index: number): Entry {
   return { index: toLogIndex(index), term: TERM, type: "normal", data: new Uint8Array(100) };
 }
 
-test("each part of a job that is cut says what is committed of the entries so far", async () => {
+test("each part of a split write has a commit index within the entries written so far", async () => {
   const batches: (readonly GroupUpdate[])[] = [];
   class Log extends MemoryGroupLogs {
     override append(updates: readonly GroupUpdate[]): Promise<void> {
@@ -59,7 +59,7 @@ test("each part of a job that is cut says what is committed of the entries so fa
   expect(parts.at(-1)).toEqual({ commit: 25, last: 40 });
 });
 
-test("what a group that is gone wanted written is not tried again when there was no space for it", async () => {
+test("a closed group's write is not retried after a full disk", async () => {
   const batches: (readonly GroupUpdate[])[] = [];
   class Log extends MemoryGroupLogs {
     override append(updates: readonly GroupUpdate[]): Promise<void> {
@@ -95,7 +95,7 @@ test("what a group that is gone wanted written is not tried again when there was
   expect(batches.map((updates) => updates.map(({ group }) => group))).toEqual([[1, 2], [2]]);
 });
 
-test("a full index holds back entries and what follows them, and lets votes and cuts pass", async () => {
+test("a full index blocks entries and later writes, but not votes or compaction", async () => {
   const order: string[] = [];
   let isFull = true;
   class Log extends MemoryGroupLogs {

@@ -8,7 +8,7 @@ test("addresses of names, IPv4 and IPv6 are read, and written back", () => {
   expect(toHostPort("[fe80::1%eth0]:9")).toEqual({ host: "fe80::1%eth0", port: 9 });
 });
 
-test("anything else is refused, and port 0 but for listening", () => {
+test("other addresses are refused, and port 0 is allowed only for listening", () => {
   const wrongs = ["", "host", "host:", ":1", "host:65536", "::1:80", "a b:1", "host:1x", "host:0"];
   for (const wrong of wrongs) expect(() => toHostPort(wrong), wrong).toThrow(RangeError);
   expect(toHostPort("host:0", 0).port).toBe(0);

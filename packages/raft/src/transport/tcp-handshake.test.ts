@@ -45,7 +45,7 @@ test("hello and welcome are read as they were written, and not before they are w
   );
 });
 
-test("no bytes make the decoders throw, and none but sound ones make a message", () => {
+test("the decoders never throw, and accept only valid messages", () => {
   const damaged = fc
     .tuple(anyHello, fc.nat(), fc.integer({ min: 1, max: 255 }))
     .map(([hello, at, flip]) => {

@@ -37,7 +37,7 @@ function cut(bytes: Buffer, sizes: readonly number[]): Buffer[] {
   return [...pieces, bytes.subarray(at)];
 }
 
-test("records come out as they went in, however the bytes were cut on the way", () => {
+test("records round-trip however the bytes are chunked", () => {
   fc.assert(
     fc.property(
       fc.array(anyRecord, { maxLength: 8 }),
@@ -55,7 +55,7 @@ test("records come out as they went in, however the bytes were cut on the way", 
   );
 });
 
-test("no bytes make a reader throw, or hand on what nobody sent", () => {
+test("arbitrary bytes never make a reader throw or invent a record", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 1 })), (pieces) => {
       expect(read(pieces.map((piece) => Buffer.from(piece))).found).toEqual([]);
@@ -63,7 +63,7 @@ test("no bytes make a reader throw, or hand on what nobody sent", () => {
   );
 });
 
-test("a body in pieces is put together once, and handed on as bytes of its own", () => {
+test("a fragmented body is assembled once, into its own buffer", () => {
   const body = new Uint8Array(3000).fill(7);
   const bytes = Buffer.concat(encodeRecords([{ kind: RECORD_KIND.frame, body }]));
   const { found } = read(cut(bytes, [1, 1, 1, 1, 1, 1, 1, 1, 1, 1000]));
@@ -86,7 +86,7 @@ test("a flipped bit anywhere is noticed, and nothing after it is handed on", () 
   }
 });
 
-test("a body is given room as it comes, not as it is announced", () => {
+test("memory for a body is allocated as it arrives, not from its declared length", () => {
   const reader = new RecordReader({ maxBytes: () => 2 ** 28, onRecord: () => undefined });
   const header = Buffer.alloc(8);
   header.writeUInt32LE(RECORD_KIND.frame * 2 ** 28 + 2 ** 28 - 1);

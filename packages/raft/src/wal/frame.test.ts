@@ -36,7 +36,7 @@ describe("a frame", () => {
     expect(decoded).toMatchObject({ records: records.map((record) => ({ record })) });
   });
 
-  test("is refused when a whole record of another batch stands in it", () => {
+  test("is refused if it contains a record of another batch", () => {
     const frame = frameOf(records);
     const stale = entries(2, "stale");
     encodeRecord(frame, stale, frame.length - 8 - recordBytes(stale), SALT);
@@ -47,7 +47,7 @@ describe("a frame", () => {
     expect(decodeFrame(frameOf(records), SALT + 1)).toBe("record header checksum");
   });
 
-  test("tells its groups even when payloads are bad", () => {
+  test("reports its groups even if payloads are corrupt", () => {
     const frame = frameOf(records);
     frame[40 + 32 + 17] = 0;
     expect(decodeFrame(frame, SALT)).toBe("record payload checksum");

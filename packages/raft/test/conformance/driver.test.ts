@@ -113,7 +113,7 @@ describe("the interaction driver", () => {
 describe("commands of one directive", () => {
   const TWO = "add-nodes 2 voters=(1,2) index=2\n----\n\n";
 
-  test("go on after one that fails, with all its output", () => {
+  test("continue after one that fails, with all its output", () => {
     const printed = play(`${TWO}raft-log 1\npropose 1 x\nraft-log 2\n----\n`).at(-1);
     const empty = "log is empty: first index=3, last index=2";
     expect(printed).toBe(`${empty}raft proposal dropped${empty}`);

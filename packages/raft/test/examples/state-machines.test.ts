@@ -54,7 +54,7 @@ describe("a ledger on disk", () => {
   });
 });
 
-describe("the suite finds fault with a state machine", () => {
+describe("the conformance suite rejects a state machine", () => {
   /** Titles of the tests that fail. */
   async function failures(suite: Omit<Parameters<typeof stateMachineConformance>[0], "test">) {
     const tests: [string, () => Promise<void>][] = [];

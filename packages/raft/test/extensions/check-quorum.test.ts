@@ -48,7 +48,7 @@ describe("check of the quorum", () => {
     expect(node.core.status().role).toBe("follower");
   });
 
-  test("without it, a leader that hears from nobody stays for ever", () => {
+  test("without it, a leader that hears from nobody stays forever", () => {
     const node = new TestNode({ id: 1, options: { ...PAPER, electionTicks: TICKS } });
     node.becomeLeader();
     node.tick(10 * TICKS);

@@ -7,8 +7,8 @@ import { bytes, entriesOf, PAPER, TestNode } from "../support/test-node.js";
 
 const SHARE = { ...PAPER, shareCommitInElections: true };
 
-describe("commits told in elections", () => {
-  test("a candidate says what it knows, and so does who refuses it", () => {
+describe("commit indexes in election messages", () => {
+  test("a vote request and its rejection both carry the sender's commit index", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1, 1], commit: 1, options: SHARE });
     const refused = node.step(voteRequest({ from: 2, to: 1, term: 2, last: at(1, 1) }));
     expect(refused).toMatchObject([{ granted: false, committed: at(1, 1) }]);
@@ -45,7 +45,7 @@ describe("commits told in elections", () => {
     expect(node.config.voters).toEqual([1, 2, 3, 4]);
   });
 
-  test("a campaign goes on where it learns of nothing that matters to it", () => {
+  test("a campaign continues if the newly committed entries change no configuration", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1, 1], options: SHARE });
     node.core.campaign();
     node.drain();

@@ -57,7 +57,7 @@ describe("learners", () => {
     expect(sent).toEqual([voteResponse({ from: 3, to: 2, term: 2, granted: true })]);
   });
 
-  test("a learner that was promoted behind its back still lets a leader be elected", () => {
+  test("a learner that does not know of its promotion still lets a leader be elected", () => {
     const cluster = withLearner();
     cluster.campaign(1);
     cluster.isolate(3);

@@ -141,20 +141,23 @@ describe("configuration changes", () => {
     expect(refusal(() => proposeTo(cluster.node(1), "")).reason).toBe("not-joint");
   });
 
-  test.each(["auto", "implicit"] as const)("an %s joint change is left by itself", (transition) => {
-    const cluster = Cluster.of(3, STRICT);
-    cluster.campaign(1);
-    proposeTo(cluster.node(1), "l3 l4", transition);
-    cluster.settle();
-    expect(cluster.node(2).config).toMatchObject({
-      voters: [1, 2],
-      votersOutgoing: [],
-      learners: [3, 4],
-      learnersNext: [],
-    });
-  });
+  test.each(["auto", "implicit"] as const)(
+    "an %s joint configuration is left automatically",
+    (transition) => {
+      const cluster = Cluster.of(3, STRICT);
+      cluster.campaign(1);
+      proposeTo(cluster.node(1), "l3 l4", transition);
+      cluster.settle();
+      expect(cluster.node(2).config).toMatchObject({
+        voters: [1, 2],
+        votersOutgoing: [],
+        learners: [3, 4],
+        learnersNext: [],
+      });
+    },
+  );
 
-  test("a joint change is left although leadership was being handed over when it could have been", () => {
+  test("a joint configuration is left even if a leadership transfer delayed that", () => {
     const cluster = Cluster.of(3, STRICT);
     cluster.campaign(1);
     const { core } = cluster.node(1);
@@ -221,7 +224,7 @@ describe("configuration changes", () => {
     expect(cluster.node(2).config.voters).toEqual([2, 3]);
   });
 
-  test("a leader told to stay although removed counts itself no more, and takes no proposals", () => {
+  test("a removed leader that is configured to stay no longer counts itself, and takes no proposals", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -234,7 +237,7 @@ describe("configuration changes", () => {
     expect(refusal(() => node.core.propose(bytes("y"))).code).toBe("RAFT_REMOVED");
   });
 
-  test("who refuses a candidate tells it of commits, so that a demoted leader blocks nobody (9)", () => {
+  test("a vote rejection carries the commit index, so that a demoted leader blocks no election (9)", () => {
     const share = { ...PAPER, stepDownOnRemoval: true, shareCommitInElections: true };
     const options = (isShared: boolean): RaftCoreOptions => ({
       ...share,
@@ -270,7 +273,7 @@ describe("configuration changes", () => {
     expect(isElected(true)).toBe(true);
   });
 
-  test("a newcomer is sent to at once", () => {
+  test("replication to a new member starts at once", () => {
     const node = new TestNode({ id: 1, voters: [1], options: PAPER });
     node.becomeLeader();
     proposeTo(node, "v2");
@@ -278,7 +281,7 @@ describe("configuration changes", () => {
     expect(sent[0]).toMatchObject({ to: 2, previous: at(1, 1) });
   });
 
-  test("the answer of a node that is no member is refused", () => {
+  test("the answer of a node that is not a member is refused", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.becomeLeader();
     const code = node.core.step(appendResponse({ from: 9, to: 1, term: 1, index: 1 }));
@@ -313,7 +316,7 @@ describe("configuration changes", () => {
     expect(node.core.status().lastIndex).toBe(before);
   });
 
-  test("a change that cannot follow is refused when applied, and changes nothing", () => {
+  test("an inapplicable change is refused when applied, and changes nothing", () => {
     const node = new TestNode({ id: 1, voters: [1], options: PAPER });
     const before = node.core.status();
     const entry = {

@@ -9,7 +9,7 @@ import { PAPER, TestNode } from "../support/test-node.js";
 const PRE_VOTE: RaftCoreOptions = { ...PAPER, preVote: true };
 
 describe("pre-vote", () => {
-  test("asking changes neither term nor vote", () => {
+  test("a pre-vote request changes neither term nor vote", () => {
     const node = new TestNode({ id: 1, term: 3, vote: 2, options: PRE_VOTE });
     node.core.campaign();
     const sent = ofType(node.drain(), "pre-vote-request");
@@ -58,7 +58,7 @@ describe("pre-vote", () => {
     expect(cluster.node(2).core.status().term).toBe(2);
   });
 
-  test("a refusal from a later term brings the asker up to it", () => {
+  test("a rejection from a later term raises the pre-candidate's term", () => {
     const node = new TestNode({ id: 1, term: 3, options: PRE_VOTE });
     node.core.campaign();
     node.drain();
@@ -90,7 +90,7 @@ describe("pre-vote", () => {
     expect(node.core.status().role).toBe("candidate");
   });
 
-  test("a question about an earlier term is answered, so that nobody waits for ever", () => {
+  test("a pre-vote request from an earlier term is answered, so that its sender is not stuck", () => {
     const node = new TestNode({ id: 1, term: 5, options: PRE_VOTE });
     const sent = node.step(voteRequest({ from: 2, to: 1, term: 3, isPreVote: true }));
     expect(sent).toEqual([
@@ -98,7 +98,7 @@ describe("pre-vote", () => {
     ]);
   });
 
-  test("a leader of an earlier term is told of the later one and steps down", () => {
+  test("a leader of an earlier term learns of the later one and steps down", () => {
     const cluster = Cluster.of(3, PRE_VOTE);
     cluster.campaign(1);
     const lost = cluster.node(3);

@@ -14,7 +14,7 @@ function ranked(priorities: readonly number[], options: RaftCoreOptions = PAPER)
 }
 
 describe("election priority", () => {
-  test("of equal logs, that of the higher priority is elected", () => {
+  test("with equal logs, the node with the higher priority is elected", () => {
     const cluster = ranked([1, 5, 5]);
     cluster.campaign(1);
     expect(cluster.leader()).toBeUndefined();
@@ -28,7 +28,7 @@ describe("election priority", () => {
     expect(sent).toEqual([voteResponse({ from: 1, to: 2, term: 2, granted: true })]);
   });
 
-  test("a node that cannot lead itself stands in nobody's way", () => {
+  test("a node that cannot lead does not block lower priorities", () => {
     const voter = new TestNode({ id: 1, options: { ...PAPER, priority: 9 } });
     voter.core.setEligible(false);
     const sent = voter.step(voteRequest({ from: 2, to: 1, term: 1, priority: 0 }));

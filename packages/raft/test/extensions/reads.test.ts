@@ -134,7 +134,7 @@ describe("reads", () => {
     expect(node.readStates).toHaveLength(1);
   });
 
-  test("a retried context is answered once per asking, each by its own confirmation", () => {
+  test("a repeated context is answered once per request, each after its own confirmation", () => {
     const node = leaderOf(3);
     node.core.readIndex(5);
     node.core.readIndex(5);

@@ -64,7 +64,7 @@ describe("leadership transfer", () => {
     expect(cluster.leader()?.id).toBe(3);
   });
 
-  test("a follower passes the wish on to the leader", () => {
+  test("a follower forwards the request to the leader", () => {
     const cluster = led();
     transfer(cluster, 3, 2);
     expect(cluster.leader()?.id).toBe(3);

@@ -128,7 +128,7 @@ test.each([
   await expectUnharmed(leader, term);
 });
 
-test("who is no member neither reads nor moves the leadership", async () => {
+test("a non-member can neither read nor transfer leadership", async () => {
   const leader = await three();
   const { term, id } = leader.status();
   const ends = { from: STRANGER, to: id };
@@ -160,7 +160,7 @@ test.each([
   expect(joiner.status()).toMatchObject({ state: "running", config: { voters: [] } });
 });
 
-test("types of a newer release are passed over, and entries of an unknown type drop the frame", async () => {
+test("types of a newer release are skipped, and entries of an unknown type drop the frame", async () => {
   const leader = await three();
   const { term } = leader.status();
   // Length 3, code 200, group 1, one byte.
@@ -185,7 +185,7 @@ test("a command over the limit is refused, alone, and is in nobody's log", async
   await expectUnharmed(leader, term);
 });
 
-test("calls with impossible arguments are the caller's mistake, and the group's to survive", async () => {
+test("invalid arguments fail the call, and the group survives", async () => {
   const leader = await three();
   const { term } = leader.status();
   expect(() => leader.transferLeadership(0)).toThrow(RangeError);

@@ -10,7 +10,7 @@ const init: Partial<GroupInit> = { founders: { voters: [1] }, options: { compact
 const uncut: Partial<GroupInit> = { founders: { voters: [1] } };
 const DELAY_MS = 20;
 
-describe("a group that is closed while its log is being cut, and opened again", () => {
+describe("a group that is closed during log compaction, and reopened", () => {
   let world = new HostWorld();
   let group: RaftGroup;
   const delays = { count: 0 };

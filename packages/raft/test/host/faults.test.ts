@@ -153,7 +153,7 @@ describe("partitions", () => {
     for (const { lines } of machines.values()) expect(lines).toEqual(["kept"]);
   });
 
-  test("a proposal of which nothing is heard in its time has an unknown outcome", async () => {
+  test("a proposal that times out has an unknown outcome", async () => {
     world = new HostWorld();
     await threeJournals();
     const leader = await world.leader();
@@ -163,7 +163,7 @@ describe("partitions", () => {
     ).rejects.toMatchObject({ code: "RAFT_HOST_TIMEOUT", outcome: "unknown" });
   });
 
-  test("a proposal whose place a snapshot has taken has an unknown outcome, told at once", async () => {
+  test("a proposal whose index a snapshot has covered fails at once with an unknown outcome", async () => {
     world = new HostWorld();
     const machines = new Map(VOTERS.map((id) => [id, new JournalMachine()]));
     const options = { compaction: { everyEntries: 5, keepEntries: 0 } };
@@ -192,7 +192,7 @@ describe("partitions", () => {
     });
   });
 
-  test("reads of one turn are counted one by one, and each keeps its own timeout", async () => {
+  test("reads of one pass are counted individually, and each keeps its own timeout", async () => {
     world = new HostWorld();
     await threeJournals();
     const leader = await world.leader();
@@ -219,7 +219,7 @@ describe("partitions", () => {
 });
 
 describe("a log that fails", () => {
-  test("stops all groups of the host with unknown outcomes; the others go on", async () => {
+  test("stops all groups of the host with unknown outcomes; the others continue", async () => {
     const logFailures: unknown[] = [];
     world = new HostWorld({
       host: { observer: { onLogFailed: (error) => logFailures.push(error) } },

@@ -70,7 +70,7 @@ async function proposeAll(leader: RaftGroup, count: number): Promise<number> {
 }
 
 describe("a full index", () => {
-  test("makes room by itself: the longest logs are cut, and nothing is lost", async () => {
+  test("frees space by compacting the longest logs, and loses nothing", async () => {
     const events: string[] = [];
     const machines = await start(events);
     const first = await world.leader(1);
@@ -92,7 +92,7 @@ describe("a full index", () => {
     expect(first.role).toBe("leader");
   });
 
-  test("that nothing can be cut for refuses proposals, and goes on when there is room", async () => {
+  test("refuses proposals if nothing can be compacted, and continues once there is space", async () => {
     const machines = await start();
     const leader = await world.leader(1);
     const { id } = leader.status();

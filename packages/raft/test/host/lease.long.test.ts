@@ -82,7 +82,7 @@ class OddClock implements Clock {
 }
 
 describe("a leader's lease", () => {
-  test("serves reads at once, and only when it is asked for", async () => {
+  test("serves reads at once, and only if it is enabled", async () => {
     const [leader, follower] = await leased();
     expect(await isServedAtOnce(leader!)).toBe(true);
     // A follower still has to hear from the leader, but that has to ask nobody.
@@ -104,7 +104,7 @@ describe("a leader's lease", () => {
     expect(await isServedAtOnce(plain[0]!)).toBe(false);
   });
 
-  test("runs from when its promises were asked for, not from when they came", async () => {
+  test("counts from when the promises were requested, not when they arrived", async () => {
     const [leader] = await leased();
     await world.run(300);
     // The last asking was at most a tick ago.
@@ -116,7 +116,7 @@ describe("a leader's lease", () => {
     expect(await isServedAtOnce(leader!)).toBe(false);
   });
 
-  test("is over before anybody else leads, whoever would like to", async () => {
+  test("expires before any other member can lead", async () => {
     const [leader, second, third] = await leased();
     isolate(1);
     const isolatedMs = world.clock.monotonicMs();
@@ -133,7 +133,7 @@ describe("a leader's lease", () => {
     expect(await isServedAtOnce(leader!)).toBe(false);
   });
 
-  test("is not helped to its end by a member that campaigns in spite of its promise", async () => {
+  test("is not cut short by a member that campaigns despite its promise", async () => {
     const [leader, second, third] = await leased();
     await world.run(150);
     // Cut off from the third for so long that the third is free to vote.
@@ -188,7 +188,7 @@ describe("a leader's lease", () => {
     expect(leader!.status().hasLease).toBe(false);
   });
 
-  test("is lost when the process stood still", async () => {
+  test("is lost after the process was paused", async () => {
     const clocks = new Map<number, OddClock>();
     const clockOf = (id: number, clock: ManualClock): Clock => {
       const own = new OddClock(clock);
@@ -215,7 +215,7 @@ describe("a leader's lease", () => {
     expect(leader!.status().hasLease).toBe(true);
   });
 
-  test("takes no part in keeping a group awake", async () => {
+  test("does not keep a group from quiescing", async () => {
     await leased();
     await world.until(() => {
       return [...world.machines.values()].every(({ host }) => host.status().sleepingGroups === 1);
@@ -225,7 +225,7 @@ describe("a leader's lease", () => {
     await world.settled(world.host(1).group(1)!.readIndex());
   });
 
-  test("is refused settings that make no sense", async () => {
+  test("refuses invalid settings", async () => {
     world = new HostWorld({ host: { leaderLease: true, maxClockDrift: 0.5 } });
     await expect(world.start(1)).rejects.toThrow("maxClockDrift");
   });

@@ -130,7 +130,7 @@ describe("members", () => {
     await world.settled(next.propose(bytes("goes on")));
   });
 
-  test("leadership goes where it is asked to go", async () => {
+  test("leadership is transferred to the requested member", async () => {
     await start();
     const leader = await world.leader();
     const target = [1, 2, 3].find((id) => id !== leader.status().id)!;
@@ -188,7 +188,7 @@ describe("a group that was removed from a host", () => {
     await world.run(5000);
   }
 
-  test("is not founded again, though the program still names the founders", async () => {
+  test("is not bootstrapped again, although the program still passes founders", async () => {
     await handOn();
     for (const id of [1, 2, 3]) {
       const { role, lastIndex, config } = world.host(id).group(1)!.status();
@@ -228,7 +228,7 @@ describe("a group that was removed from a host", () => {
     expect(back.status().config.learners).toEqual([gone]);
   });
 
-  test("is not founded again where it had not even begun", async () => {
+  test("is not bootstrapped again, even if it had never started", async () => {
     world = new HostWorld();
     await world.start(1);
     await world.open(1, new JournalMachine(), { founders });

@@ -20,7 +20,7 @@ async function observed(observer: HostObserver, machine = new JournalMachine()) 
   return leader!;
 }
 
-describe("a host's observer is told", () => {
+describe("a host's observer is notified", () => {
   test("of each write to the log, what was in it and how it was written", async () => {
     const writes: LogWrite[] = [];
     const leader = await observed({ onWrite: (write) => writes.push(write) });
@@ -33,7 +33,7 @@ describe("a host's observer is told", () => {
     expect(writes[0]!.ms).toBeGreaterThanOrEqual(0);
   });
 
-  test("of proposals by the turn, with the time from there to their being applied", async () => {
+  test("of the proposals of each pass, with the time until they were applied", async () => {
     const applied: [number, number, number][] = [];
     const leader = await observed({ onApplied: (...reported) => applied.push(reported) });
     applied.length = 0;
@@ -50,7 +50,7 @@ describe("a host's observer is told", () => {
     for (const [, , ms] of applied) expect(ms).toBeGreaterThanOrEqual(2);
   });
 
-  test("of what the state machine was given, by the batch", async () => {
+  test("of each batch that the state machine applies", async () => {
     const commands: [number, number, number][] = [];
     const machine = new JournalMachine();
     machine.isSlow = true;
@@ -62,7 +62,7 @@ describe("a host's observer is told", () => {
     expect(commands.map(([group, count]) => [group, count])).toEqual([[1, 2]]);
   });
 
-  test("of reads by the round", async () => {
+  test("of each round of reads", async () => {
     const reads: [number, number, number][] = [];
     const leader = await observed({ onReads: (...reported) => reads.push(reported) });
     await world.settled(Promise.all([leader.readIndex(), leader.readIndex()]));

@@ -72,7 +72,7 @@ describe("an idle group", () => {
     await world.settled(next.propose(bytes("goes on")));
   });
 
-  test("stays awake while a member that led before waits for what became of a proposal", async () => {
+  test("stays awake while a former leader waits for a proposal's outcome", async () => {
     world = new HostWorld();
     await world.startGroup(3, () => new JournalMachine());
     const old = await world.leader();
@@ -92,7 +92,7 @@ describe("an idle group", () => {
     await world.until(() => sleepers() === 3);
   });
 
-  test("one of whose members restarts wakes for it", async () => {
+  test("wakes when a member restarts", async () => {
     const { leader } = await asleep();
     const victim = [1, 2, 3].find((id) => id !== leader.status().id)!;
     const files = await world.kill(victim);
@@ -103,7 +103,7 @@ describe("an idle group", () => {
     expect(group.leader).toBe(leader.status().id);
   });
 
-  test("of which a member is behind stays awake", async () => {
+  test("stays awake while a member is behind", async () => {
     world = new HostWorld();
     await world.startGroup(3, () => new JournalMachine());
     const leader = await world.leader();
@@ -114,7 +114,7 @@ describe("an idle group", () => {
     expect(sleepers()).toBe(0);
   });
 
-  test("whose members disagree about sleeping stays awake, and goes on", async () => {
+  test("whose members disagree about sleeping stays awake, and continues", async () => {
     world = new HostWorld();
     await world.startGroup(3, () => new JournalMachine());
     const leader = await world.leader();

@@ -126,7 +126,7 @@ describe("a session", () => {
     return { leader, client: await world.settled(leader.openSession()) };
   }
 
-  test("that was ended refuses its commands, without knowing what became of them", async () => {
+  test("that has ended refuses its commands with an unknown outcome", async () => {
     const { leader, client } = await alone();
     await world.settled(leader.closeSession(client));
     const session = { client, request: 1, answeredThrough: 0 };
@@ -152,7 +152,7 @@ describe("a session", () => {
     });
   });
 
-  test("refuses numbers that are none at once", async () => {
+  test("refuses invalid numbers at once", async () => {
     const { leader } = await alone();
     const session = { client: 1, request: -1, answeredThrough: 0 };
     expect(() => leader.propose(bytes("x"), { session })).toThrow(RangeError);

@@ -17,7 +17,7 @@ function change(words: string) {
 describe("snapshots", () => {
   const compaction = { everyEntries: 10, keepEntries: 2 };
 
-  test("a member that fell behind the log is sent a snapshot, and goes on from there", async () => {
+  test("a member that fell behind the log is sent a snapshot, and continues from there", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new JournalMachine());
     await world.startGroup(3, (id) => machines[id - 1]!, { options: { compaction } });
@@ -34,7 +34,7 @@ describe("snapshots", () => {
     expect(machines[late - 1]!.lines).toEqual(machines[leader.status().id - 1]!.lines);
   });
 
-  test("the same with state machines on disk", async () => {
+  test("a lagging member with a state machine on disk is sent a snapshot, too", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new DiskJournalMachine());
     await world.startGroup(3, (id) => machines[id - 1]!, { options: { compaction } });
@@ -73,7 +73,7 @@ describe("snapshots", () => {
     },
   );
 
-  test("a newcomer to a group whose log begins with its founding needs no file", async () => {
+  test("a new member needs no snapshot file if the log is complete since bootstrap", async () => {
     world = new HostWorld();
     const machines = new Map([1, 2, 3, 4].map((id) => [id, new JournalMachine()]));
     await world.startGroup(3, (id) => machines.get(id)!);
@@ -86,7 +86,7 @@ describe("snapshots", () => {
     expect(machines.get(4)!.restores).toBeLessThanOrEqual(1);
   });
 
-  test("a newcomer to a group that has had no command gets the state of one on disk, too", async () => {
+  test("a new member gets an on-disk state even if the group has had no command", async () => {
     world = new HostWorld();
     await world.startGroup(3, () => new DiskJournalMachine());
     const leader = await world.leader();
@@ -96,7 +96,7 @@ describe("snapshots", () => {
     await world.until(() => joined.status().config.learners.length === 1);
   });
 
-  test("so it does when the last entries opened sessions, which are no matter of the state machine", async () => {
+  test("a new member gets an on-disk state even if the last entries only opened sessions", async () => {
     world = new HostWorld();
     await world.startGroup(3, () => new DiskJournalMachine());
     const leader = await world.leader();
@@ -132,7 +132,7 @@ describe("snapshots", () => {
   });
 
   test.each(["in-memory", "on-disk"] as const)(
-    "a transfer that is cut again and again goes on where it stopped (%s)",
+    "a repeatedly interrupted transfer resumes where it stopped (%s)",
     async (kind) => {
       world = new HostWorld({ wal: { segmentBytes: 4 * 1024 * 1024 } });
       const make = () => (kind === "in-memory" ? new JournalMachine() : new DiskJournalMachine());
@@ -159,7 +159,7 @@ describe("snapshots", () => {
     },
   );
 
-  test("a member catches up by a snapshot although the log is cut again and again meanwhile", async () => {
+  test("a member catches up by a snapshot although the log is repeatedly compacted meanwhile", async () => {
     world = new HostWorld({ host: { maxSnapshotBytesPerSecond: 500_000 } });
     const machines = [1, 2, 3].map(() => new JournalMachine());
     const often = { everyEntries: 40, keepEntries: 10 };
@@ -185,7 +185,7 @@ describe("snapshots", () => {
     await world.until(() => kept() < 100);
   });
 
-  test("transfers are held to their pace, all together", async () => {
+  test("all snapshot transfers share one rate limit", async () => {
     world = new HostWorld();
     const pace = new Pace(world.clock, 1000);
     const done: number[] = [];

@@ -85,7 +85,7 @@ afterEach(async () => {
   rig = new Rig();
 });
 
-describe("a turn", () => {
+describe("a pass of the host", () => {
   test("writes what a hundred groups have to write in one batch", async () => {
     await rig.start(100);
     await rig.lead();
@@ -181,7 +181,7 @@ describe("a turn", () => {
 });
 
 describe("limits", () => {
-  test("a batch larger than one write is cut, and its entries are all there", async () => {
+  test("a batch larger than one write is split, and loses no entry", async () => {
     await rig.start(1, { maxWriteBytes: 2000 });
     await rig.lead();
     const log = rig.logs.get(1)!;
@@ -236,7 +236,7 @@ describe("limits", () => {
 });
 
 describe("what goes wrong", () => {
-  test("frames that are none are dropped and counted, and harm nothing", async () => {
+  test("malformed frames are dropped and counted, and harm nothing", async () => {
     const drops: string[] = [];
     await rig.start(1, { observer: { onDropped: (_, reason) => drops.push(reason) } });
     const handler = rig.network.end(1)!.handler!;
@@ -289,7 +289,7 @@ describe("what goes wrong", () => {
     expect(failed).toEqual([2]);
   });
 
-  test("a log without space refuses proposals, keeps what it has, and goes on when there is room", async () => {
+  test("a log without space refuses proposals, keeps what it has, and continues when there is room", async () => {
     const space: boolean[] = [];
     await rig.start(1, { observer: { onSpace: (isShort) => space.push(isShort) } });
     await rig.lead();
@@ -311,7 +311,7 @@ describe("what goes wrong", () => {
     for (const id of VOTERS) expect(rig.machines.get(`${id}/1`)!.lines).toEqual(["first"]);
   });
 
-  test("a log without file descriptors is not called full, and goes on when it has one", async () => {
+  test("a log without file descriptors is not called full, and continues when it has one", async () => {
     const reported: string[] = [];
     const onSpace = (isShort: boolean) => reported.push(`space ${isShort}`);
     const onDescriptors = (isShort: boolean) => reported.push(`descriptors ${isShort}`);
@@ -354,7 +354,7 @@ describe("what goes wrong", () => {
     expect(rig.hosts.get(1)!.status()).toMatchObject({ isFit: true, isShortOfSpace: false });
   });
 
-  test("a snapshot's pointer that comes in a frame is not believed", async () => {
+  test("a snapshot reference that arrives in a frame is not trusted", async () => {
     const drops: string[] = [];
     await rig.start(1, { observer: { onDropped: (_, reason) => drops.push(reason) } });
     await rig.lead();
@@ -390,7 +390,7 @@ describe("what goes wrong", () => {
     await caught;
   });
 
-  test("an event loop that stood still makes one tick, not a burst of them", async () => {
+  test("a stalled event loop causes one tick, not a burst", async () => {
     const late: number[] = [];
     await rig.start(1, { observer: { onStall: (lateMs) => late.push(lateMs) } });
     await rig.lead();

@@ -80,20 +80,20 @@ const STOPPED = {
 };
 
 describe("a log that cannot be read", () => {
-  test("fails a transfer by name", async () => {
+  test("fails a transfer with a typed error", async () => {
     const group = await unreadable();
     const transfer = async (): Promise<void> => group.transferLeadership(3);
     await expect(transfer()).rejects.toMatchObject(STOPPED);
     expect(group.status().state).toBe("failed");
   });
 
-  test("fails a change of members by name", async () => {
+  test("fails a membership change with a typed error", async () => {
     const group = await unreadable();
     const change = { transition: "auto", changes: parseMemberChanges("l4") } as const;
     await expect(group.changeConfig(change)).rejects.toMatchObject(STOPPED);
   });
 
-  test("fails all proposals of the turn by name, and none is left without an answer", async () => {
+  test("fails every proposal of the pass with a typed error", async () => {
     const group = await unreadable();
     const calls = [group.propose(bytes("y")), group.propose(bytes("z"))];
     const failed = calls.map((call) => expect(call).rejects.toMatchObject(STOPPED));
@@ -110,17 +110,20 @@ describe("opening and ending a group", () => {
     ["RAFT_WAL_BACKLOG_FULL", "not-applied", "RAFT_HOST_OVERLOADED"],
     ["RAFT_WAL_POISONED", "not-applied", "RAFT_HOST_LOG_FAILED"],
     ["RAFT_WAL_SYNC_FAILED", "unknown", "RAFT_HOST_LOG_FAILED"],
-  ] as const)("on a log that says %s, %s, fails by name", async (cause, outcome, code) => {
-    world = new HostWorld();
-    const log = new BrokenLog();
-    const { host } = await start(1, log);
-    const failure = { name: "RaftHostError", code, outcome, cause: { code: cause } };
-    await host.openGroup({ group: 2, stateMachine: new JournalMachine(), founders: FOUNDERS });
-    log.error = walError(cause, outcome);
-    const init = { group: 1, stateMachine: new JournalMachine(), founders: FOUNDERS };
-    await expect(host.openGroup(init)).rejects.toMatchObject(failure);
-    await expect(host.removeGroup(2)).rejects.toMatchObject(failure);
-  });
+  ] as const)(
+    "on a log that says %s, %s, fails with a typed error",
+    async (cause, outcome, code) => {
+      world = new HostWorld();
+      const log = new BrokenLog();
+      const { host } = await start(1, log);
+      const failure = { name: "RaftHostError", code, outcome, cause: { code: cause } };
+      await host.openGroup({ group: 2, stateMachine: new JournalMachine(), founders: FOUNDERS });
+      log.error = walError(cause, outcome);
+      const init = { group: 1, stateMachine: new JournalMachine(), founders: FOUNDERS };
+      await expect(host.openGroup(init)).rejects.toMatchObject(failure);
+      await expect(host.removeGroup(2)).rejects.toMatchObject(failure);
+    },
+  );
 
   const broken = (what: "open" | "restore" | "close"): StateMachine => {
     return Object.assign(new DiskJournalMachine(), {
@@ -134,14 +137,14 @@ describe("opening and ending a group", () => {
     cause: { message: "said the state machine" },
   };
 
-  test("with a state machine that does not open fails by name", async () => {
+  test("with a state machine that does not open fails with a typed error", async () => {
     world = new HostWorld();
     const { host } = await start(1);
     const init = { group: 1, stateMachine: broken("open"), founders: FOUNDERS };
     await expect(host.openGroup(init)).rejects.toMatchObject(FAILED);
   });
 
-  test("with a state machine that does not close fails by name, and closes the rest", async () => {
+  test("with a state machine that does not close fails with a typed error, and closes the rest", async () => {
     world = new HostWorld();
     const { host } = await start(1);
     const closed: number[] = [];
@@ -157,7 +160,7 @@ describe("opening and ending a group", () => {
     expect(world.network.end(1)).toBeUndefined();
   });
 
-  test("where snapshots cannot be listed fails by name", async () => {
+  test("where snapshots cannot be listed fails with a typed error", async () => {
     world = new HostWorld();
     const fileSystem = new MemoryFileSystem();
     fileSystem.list = () => Promise.reject(Object.assign(new Error("EIO"), { code: "EIO" }));

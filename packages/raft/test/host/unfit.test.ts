@@ -26,7 +26,7 @@ afterEach(async () => {
 });
 
 describe("disks without space", () => {
-  test("on all hosts leave the group a leader, for reads and for what makes room", async () => {
+  test("on all hosts still leave a leader for reads and for commands that free space", async () => {
     let free = LITTLE;
     world = new HostWorld({ freeBytes: () => free });
     const machines = new Map(VOTERS.map((id) => [id, new JournalMachine()]));
@@ -53,14 +53,14 @@ describe("disks without space", () => {
     expect(machines.get(next.status().id)!.lines).toEqual(["delete", "put"]);
   });
 
-  test("on one host alone leave it its leadership", async () => {
+  test("on a sole host do not cost it the leadership", async () => {
     world = new HostWorld({ freeBytes: () => LITTLE });
     await world.startGroup(1, () => new JournalMachine());
     const leader = await world.leader();
     await world.settled(leader.propose(bytes("delete"), { freesSpace: true }));
   });
 
-  test("on all hosts but one give that one the lead, wherever it was", async () => {
+  test("on all hosts but one move the leadership to that one", async () => {
     const full = new Set<number>();
     world = new HostWorld({ freeBytes: (id) => (full.has(id) ? LITTLE : PLENTY) });
     await world.startGroup(3, () => new JournalMachine());
@@ -100,7 +100,7 @@ describe("disks that take longer for a write than an election does", () => {
   });
 });
 
-test("a process that stood still while its disk was writing does not blame the disk", async () => {
+test("a process pause during a write is not mistaken for a slow disk", async () => {
   let asleepMs = 0;
   const stalls: boolean[] = [];
   const late: number[] = [];

@@ -115,7 +115,7 @@ describe("flow control", () => {
     expect(follower(node).state).toBe("replicate");
   });
 
-  test("a probed follower that is up to date is still probed, so that it may go on", () => {
+  test("a probed follower that is up to date is still probed, so that it may continue", () => {
     const node = leader({});
     node.core.reportUnreachable(2);
     const sent = node.step(heartbeatResponse({ from: 2, to: 1, term: 1 }));
@@ -137,7 +137,7 @@ describe("flow control", () => {
     expect(appends(sent)).toEqual(["1+9"]);
   });
 
-  test("without a term in the hint it probes right there", () => {
+  test("without a term in the hint, the leader probes at the hinted index", () => {
     const node = new TestNode({ id: 1, voters: [1, 2], term: 5, log: [1, 3, 3], options: PAPER });
     node.becomeLeader();
     const hint = at(0, 2);
@@ -218,7 +218,7 @@ describe("uncommitted entries", () => {
     expect(node.core.status().lastIndex).toBe(3);
   });
 
-  test("the count starts anew with each term of leadership", () => {
+  test("the count starts again with each term of leadership", () => {
     const node = leader({ maxUncommittedBytes: LIMIT });
     proposals(node, 4);
     node.step(appendResponse({ from: 2, to: 1, term: 9, index: 0 }));

@@ -10,14 +10,14 @@ function forgetful(): TestNode {
   return new TestNode({ id: 3, config: EMPTY_CONFIG_STATE, term: 4, forgotten: [4, 20] });
 }
 
-describe("what was meant for the member that it was", () => {
+describe("messages for its earlier membership", () => {
   test("a heartbeat commits nothing of its empty log", () => {
     const node = forgetful();
     expect(() => node.step(heartbeat({ from: 1, to: 3, term: 4, commit: 20 }))).not.toThrow();
     expect(node.core.status()).toMatchObject({ commitIndex: 0, lastIndex: 0, term: 4 });
   });
 
-  test("entries have nothing that they could follow", () => {
+  test("appended entries match nothing in its empty log", () => {
     const node = forgetful();
     const entries = entriesOf([4], 21);
     const late = appendRequest({

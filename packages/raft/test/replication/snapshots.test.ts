@@ -85,7 +85,7 @@ describe("sending snapshots", () => {
     expect(node.core.status().members[2]?.state).toBe("probe");
   });
 
-  test("delivered: probing goes on behind it, once the follower answers", () => {
+  test("after delivery, probing continues past the snapshot once the follower responds", () => {
     const node = compactedLeader();
     refuseAll(node);
     node.core.reportSnapshot(3, true);
@@ -96,7 +96,7 @@ describe("sending snapshots", () => {
     });
   });
 
-  test("failed: probing goes on where it was, at the next heartbeat", () => {
+  test("failed: probing resumes where it was, at the next heartbeat", () => {
     const node = compactedLeader();
     refuseAll(node);
     node.core.reportSnapshot(3, false);
@@ -121,7 +121,7 @@ describe("sending snapshots", () => {
     ).toBe(true);
   });
 
-  test("one of a snapshot behind which the log was cut meanwhile asks for the next snapshot", () => {
+  test("another snapshot is sent if the log was compacted past the acknowledged one", () => {
     const node = compactedLeader();
     refuseAll(node);
     for (const text of ["d", "e"]) node.propose(text);
@@ -134,7 +134,7 @@ describe("sending snapshots", () => {
     expect(node.core.status().members[2]).toMatchObject({ state: "replicate", match: 6 });
   });
 
-  test("one that does not reach the log does not", () => {
+  test("an acknowledgement below the start of the log does not end the transfer", () => {
     const node = compactedLeader();
     refuseAll(node);
     node.step(appendResponse({ from: 3, to: 1, term: 1, index: 2 }));
@@ -148,7 +148,7 @@ describe("sending snapshots", () => {
     expect(node.core.status().members[2]?.state).toBe("snapshot");
   });
 
-  test("a report about a snapshot that is not under way is ignored", () => {
+  test("a report about a snapshot that is not in progress is ignored", () => {
     const node = compactedLeader();
     const before = node.core.status();
     node.core.reportSnapshot(2, false);
@@ -178,7 +178,7 @@ describe("receiving snapshots", () => {
     expect(core.status().config).toEqual(config);
   });
 
-  test("a follower starts over behind it, and says so once it is stored", () => {
+  test("a follower resets its log to the snapshot, and acknowledges it once it is stored", () => {
     const node = new TestNode({ id: 2, term: 1, log: [1, 1], options: PAPER });
     node.core.step(snapshotRequest({ from: 1, to: 2, term: 2, at: at(2, 9), voters: [1, 2, 4] }));
     const ready = node.core.ready();

@@ -29,6 +29,6 @@ test.each([
   expect({ violation, scenario }).toEqual({ scenario: "emptied-beside-survivor" });
 });
 
-test("a run of separate foundings is the same when its seed is the same", async () => {
+test("a run with separately bootstrapped groups is deterministic", async () => {
   expect(await runFoundings(FIRST_SEED)).toEqual(await runFoundings(FIRST_SEED));
 });

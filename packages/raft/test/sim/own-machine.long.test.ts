@@ -50,14 +50,14 @@ const SETTINGS = {
   compaction: { everyEntries: 5, keepEntries: 0 },
 };
 
-test("one that is right keeps every promise", async () => {
+test("a correct state machine passes every check", async () => {
   const machine = simulated(() => new Counter());
   const result = await runSeed(4, { machine, settings: SETTINGS });
   expect(result.violation).toBeUndefined();
   expect(result.coverage["snapshot-taken"]).toBeGreaterThan(0);
 });
 
-test("one that is wrong is found out, and the faults that it takes are few", async () => {
+test("an incorrect state machine is detected with few faults", async () => {
   const options = { machine: simulated(() => new ForgetfulCounter()), settings: SETTINGS };
   let seed = 1;
   let failed = await runSeed(seed, options);

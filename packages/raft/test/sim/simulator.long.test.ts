@@ -9,7 +9,7 @@ const ENOUGH_RUNS = 2000;
 /** Grows with the work, so that a busy machine gets through it too. */
 const LIMIT = { timeout: 300_000 + RUNS * 1_000 };
 
-describe("a cluster whose nodes, network and disks fail keeps its promises", () => {
+describe("a cluster keeps its guarantees when nodes, network and disks fail", () => {
   test(`${RUNS} seeds from TITAN_SEED=${FIRST_SEED}`, LIMIT, async () => {
     let coverage: Coverage | undefined;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 1) {

@@ -52,7 +52,7 @@ describe("asynchronous storage", () => {
     ]);
   });
 
-  test("a refusal of an append travels behind earlier writes as well", () => {
+  test("a rejection of an append also waits for earlier writes", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, previous: at(1, 5) }));
     expect(ofType(node.core.ready().messages, "append-response")).toEqual([]);
@@ -101,7 +101,7 @@ describe("asynchronous storage", () => {
     expect(node.core.ready().apply?.entries).toHaveLength(2);
   });
 
-  test("work is handed out once, and several writes may be under way", () => {
+  test("work is handed out once, and several writes may be in progress", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries: entriesOf([1]) }));
     const first = nextAppend(node);
@@ -135,7 +135,7 @@ describe("asynchronous storage", () => {
     expect(node.core.ready().apply?.entries.map(({ term }) => term)).toEqual([1]);
   });
 
-  test("after a change of term the next report covers for those that are ignored", () => {
+  test("after a term change, the next write completion covers the ignored ones", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries: entriesOf([1]), commit: 1 }));
     const first = nextAppend(node);
@@ -194,7 +194,7 @@ describe("restart", () => {
     expect(node.applied.map(({ index }) => index)).toEqual([3]);
   });
 
-  test("what was handed out and not stored is gone, and was promised to nobody", () => {
+  test("entries that were not stored are lost, and were never acknowledged", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.core.step(voteRequest({ from: 2, to: 1, term: 5 }));
     const lost = node.core.ready();

@@ -89,7 +89,7 @@ describe("a power cut", () => {
     }
   });
 
-  test("loses with a directory's name what is in it", async () => {
+  test("loses a directory's contents together with its name", async () => {
     const fileSystem = new MemoryFileSystem();
     await fileSystem.makeDirectory("/a");
     await (await create(fileSystem, "/a/file", filled(1))).sync();
@@ -116,7 +116,7 @@ describe("a failed sync", () => {
     return { fileSystem, handle };
   }
 
-  test("is not made good by a later one, though programs read what they wrote", async () => {
+  test("is not repaired by a later sync, although reads return the written data", async () => {
     const { fileSystem, handle } = await failing();
     await handle.sync();
     expect(await sectors(fileSystem, "/file")).toEqual([2]);
@@ -124,7 +124,7 @@ describe("a failed sync", () => {
     expect(await sectors(fileSystem, "/file")).toEqual([1]);
   });
 
-  test("is made good by writing again", async () => {
+  test("is repaired by writing again", async () => {
     const { fileSystem, handle } = await failing();
     await handle.write(filled(2), 0);
     await handle.sync();
@@ -133,7 +133,7 @@ describe("a failed sync", () => {
   });
 });
 
-describe("a sync under way", () => {
+describe("a sync in progress", () => {
   test("covers what was written before it began, and nothing that came after", async () => {
     const clock = new VirtualClock();
     const fileSystem = new MemoryFileSystem({

@@ -66,11 +66,11 @@ describe("the virtual clock", () => {
   });
 });
 
-describe("the dice of this machine", () => {
+describe("the system's random generator", () => {
   randomConformance({ test, open: () => nodePorts().random });
 });
 
-describe("seeded dice", () => {
+describe("seeded random generators", () => {
   randomConformance({ test, open: () => new SeededRandom(42) });
 
   test("give the same numbers for the same seed, others for another or another stream", () => {

@@ -60,7 +60,7 @@ test("one seed gives one run", async () => {
   expect(await run(5)).not.toEqual(await run(6));
 });
 
-test("a cut is one-way, silent, and takes what is delayed; healing ends it", async () => {
+test("a partition is one-way and silent, drops delayed frames, and ends on healing", async () => {
   const { a, b, atA, atB, clock, send } = await openPair(1, { maxDelayMs: 10 });
   a.cut(B);
   expect(send(1)).toBe(true);

@@ -58,7 +58,7 @@ describe("handshakes that are refused, named and counted", () => {
     });
   }
 
-  test("another version is told of ours", async () => {
+  test("a peer with another version receives ours", async () => {
     const node = await startNode();
     const peer = await RawPeer.dial(node.address);
     const hello = helloBytes({ version: 2 });
@@ -95,7 +95,7 @@ describe("handshakes that are refused, named and counted", () => {
     await expectAlive(node);
   });
 
-  test("a hello that trickles in is given up in time, however busy it keeps", async () => {
+  test("a hello that trickles in times out, even if bytes keep arriving", async () => {
     const node = await startNode({ handshakeTimeoutMs: 1000 });
     const peer = await RawPeer.dial(node.address);
     const hello = helloBytes();
@@ -122,7 +122,7 @@ describe("handshakes that are refused, named and counted", () => {
     for (const peer of flood) peer.hangUp();
   });
 
-  test("nodes without an address are listened to, up to a number", async () => {
+  test("a limited number of nodes without a known address may connect", async () => {
     const node = await startNode({ maxGuests: 2 });
     const guests = [await RawPeer.greet(node.address, { from: 11 })];
     guests.push(await RawPeer.greet(node.address, { from: 12 }));
@@ -159,7 +159,7 @@ describe("records that end their connection, named and counted", () => {
     await expectFault("too-large", (peer) => peer.say(head(RECORD_KIND.beat, 1)));
   });
 
-  test("kinds that do not exist, or have no place there", async () => {
+  test("unknown or misplaced record kinds", async () => {
     for (const kind of [0, RECORD_KIND.streamChunk, RECORD_KIND.streamAnswer, 7, 15]) {
       await expectFault("unexpected-record", (peer) => peer.say(head(kind, 0)));
     }
@@ -182,7 +182,7 @@ describe("records that end their connection, named and counted", () => {
     });
   });
 
-  test("every flipped bit of a frame keeps it, and all after it, from being heard", async () => {
+  test("any flipped bit prevents delivery of its frame and all later ones", async () => {
     const node = await startNode();
     const kind: RecordKind = RECORD_KIND.frame;
     const whole = Buffer.concat(
@@ -219,7 +219,7 @@ describe("records that end their connection, named and counted", () => {
     expect(peers.map(verdictOf)).toEqual(["welcome", "welcome", "stream-limit"]);
   });
 
-  test("a connection whose other end is gone without a word is closed, one that beats is not", async () => {
+  test("a silent connection is closed, and one with heartbeats is not", async () => {
     const node = await startNode({ keepAliveMs: 100, maxSilentKeepAlives: 2 });
     const gone = await RawPeer.greet(node.address, { from: 2 });
     const alive = await RawPeer.greet(node.address, { from: 3 });
@@ -233,7 +233,7 @@ describe("records that end their connection, named and counted", () => {
     expect([node.faults, alive.isClosed]).toEqual([["peer-silent"], false]);
   });
 
-  test("a node that dials again takes the place of its older self", async () => {
+  test("a node's new connection replaces its old one", async () => {
     const node = await startNode();
     const [older, newer] = [await RawPeer.greet(node.address), await RawPeer.greet(node.address)];
     await until(() => older.isClosed);
@@ -243,7 +243,7 @@ describe("records that end their connection, named and counted", () => {
   });
 });
 
-describe("peers that are not what they seem, seen by the end that dials", () => {
+describe("misbehaving peers, seen from the dialling side", () => {
   async function dialled(options: TcpTransportOptions = {}) {
     const server = await startServer();
     const node = await startNode({ peers: { 2: server.address }, ...options });
@@ -266,7 +266,7 @@ describe("peers that are not what they seem, seen by the end that dials", () => 
     });
   });
 
-  test("one that answers for another node, or to another, or in another tongue", async () => {
+  test("one that responds as another node, to another node, or in another protocol", async () => {
     const answers = [
       [welcome(3), "wrong-node"],
       [welcome(2, 9), "bad-handshake"],
@@ -281,7 +281,7 @@ describe("peers that are not what they seem, seen by the end that dials", () => 
     }
   });
 
-  test("one that falls silent goes down; signs of life alone keep it up", async () => {
+  test("one that falls silent is marked down, and keep-alives alone keep it up", async () => {
     const { server, node } = await dialled({ keepAliveMs: 100, maxSilentKeepAlives: 3 });
     const peer = server.peers[0]!;
     peer.say(welcome(2));
@@ -299,7 +299,7 @@ describe("peers that are not what they seem, seen by the end that dials", () => 
     expect(node.transport.send(PEER, bytes("x"))).toBe(false);
   });
 
-  test("a process that stood still does not take its peers for dead", async () => {
+  test("a process that was paused does not consider its peers dead", async () => {
     const { server, node } = await dialled({ keepAliveMs: 100, maxSilentKeepAlives: 3 });
     server.peers[0]?.say(welcome(2));
     await until(() => node.states.length === 1);
@@ -308,7 +308,7 @@ describe("peers that are not what they seem, seen by the end that dials", () => 
     expect([node.states, node.faults]).toEqual([["2:up"], []]);
   });
 
-  test("one that speaks where only this end may", async () => {
+  test("one that sends on a one-way connection", async () => {
     const { server, node } = await dialled();
     server.peers[0]?.say(welcome(2));
     server.peers[0]?.record(RECORD_KIND.frame, bytes("x"));

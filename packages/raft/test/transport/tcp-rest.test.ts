@@ -37,7 +37,7 @@ async function restingPair() {
   return { a, b, policy };
 }
 
-test("a resting connection carries nothing, and rests again afterwards", async () => {
+test("a resting connection sends no keep-alives, and rests again afterwards", async () => {
   const { a, b } = await restingPair();
   const [fromA, fromB] = [sent(a), sent(b)];
   for (const node of [a, b]) await beat(node, REST_BEATS);
@@ -63,14 +63,14 @@ test("a frame ends the rest at both ends", async () => {
   expect(sent(b)).toBe(before + BYTES.beat);
 });
 
-test("a peer that comes to be watched is given up as soon as without a rest", async () => {
+test("a resting peer that becomes monitored gets the normal timeout", async () => {
   const { a, policy } = await restingPair();
   policy.restMs = 0;
   await beat(a, 5);
   expect(a.faults).toEqual(["peer-silent"]);
 });
 
-test("a peer that connects anew ends the rest, since it may have rebooted", async () => {
+test("a peer that connects again ends the rest, since it may have rebooted", async () => {
   const { a, b } = await restingPair();
   b.transport.setPeer(toNodeId(1), a.address);
   await until(() => b.states.length === 1);

@@ -30,7 +30,7 @@ async function startPair(options: TcpTransportOptions = {}) {
   return { a, b };
 }
 
-test("frames of one turn leave as one piece", async () => {
+test("frames of one event loop iteration are sent in one write", async () => {
   const server = await RawServer.listen();
   closers.push(() => server.close());
   const node = await startNode({ peers: { 2: server.address } });
@@ -74,7 +74,7 @@ describe("dialling again", () => {
     return found;
   }
 
-  test("is ever more patient, up to a limit", async () => {
+  test("backs off, up to a limit", async () => {
     const found = await pauses(false);
     for (const [at, wantedMs] of [50, 100, 200, 400, 400].entries()) {
       expect(found[at]).toBeGreaterThanOrEqual(wantedMs);
@@ -82,7 +82,7 @@ describe("dialling again", () => {
     }
   });
 
-  test("differs by chance, so that nodes do not dial in step", async () => {
+  test("uses jitter, so that nodes do not dial in step", async () => {
     const found = await pauses(true);
     for (const [at, wantedMs] of [25, 50, 100, 200, 200].entries()) {
       expect(found[at]).toBeGreaterThanOrEqual(wantedMs);
@@ -90,7 +90,7 @@ describe("dialling again", () => {
     }
   });
 
-  test("does not wait when the peer has been heard of", async () => {
+  test("skips the backoff after contact from the peer", async () => {
     const { a, b } = await startPair();
     const { address } = b;
     await b.transport.close();
@@ -131,7 +131,7 @@ describe("streams", () => {
     await expect(stream.end()).rejects.toMatchObject({ code: "RAFT_TRANSPORT_STREAM_CUT" });
   });
 
-  test("one that waits for a busy receiver is not taken for dead", async () => {
+  test("one that waits for a busy receiver is not mistaken for dead", async () => {
     const { a, b } = await startPair({ keepAliveMs: 100, maxSilentKeepAlives: 2 });
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => {
@@ -162,7 +162,7 @@ describe("streams", () => {
     expect(received).toBe(16 * 1024 * 1024);
   });
 
-  test("as many as allowed; one that ends makes room", async () => {
+  test("are limited in number, and one that ends frees its slot", async () => {
     const { a, b } = await startPair({ maxStreamsPerPeer: 1 });
     b.streamWork = async (_from, _header, chunks) => {
       for await (const _ of chunks) continue;
@@ -214,7 +214,7 @@ describe("TLS", () => {
     expect([b.frames, received]).toEqual([["1:secret"], 1_000_000]);
   });
 
-  test("who shows none, or another authority's, does not come in", async () => {
+  test("a peer without a certificate, or with one from another CA, is refused", async () => {
     const a = await startNode(tlsOf(node1), 1);
     const plain = await startNode({ peers: { 1: a.address } }, 3);
     await until(() => a.faults.length === 1);

@@ -28,7 +28,7 @@ describe("a batch", () => {
     await wal.close();
   });
 
-  test("shares its sync with those appended in the same turn", async () => {
+  test("shares its sync with those appended in the same event loop iteration", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     const before = world.fileSystem.operationCount;
@@ -94,7 +94,7 @@ describe("a batch", () => {
     await wal.close();
   });
 
-  test("over a limit is refused by name", async () => {
+  test("over a limit is refused with a typed error", async () => {
     const wal = await openWal(createWorld(), { maxQueuedBytes: 1000, maxIndexBytes: 60 });
     const large = wal.append([{ group: 1, entries: entryRange(1, 1, 1, 3000) }]);
     await expect(large).rejects.toMatchObject({ code: "RAFT_WAL_BATCH_TOO_LARGE" });
@@ -125,7 +125,7 @@ describe("a batch", () => {
     await wal.close();
   });
 
-  test("that does not fit the segment makes the blocking form step back", async () => {
+  test("that does not fit the segment is declined by the blocking append", async () => {
     const wal = await openWal(createWorld());
     let from = 1;
     const next = () => [{ group: 1, entries: entryRange(from, from, 1, 1000) }];
@@ -140,7 +140,7 @@ describe("a batch", () => {
 });
 
 describe("a view", () => {
-  test("cuts at maxBytes but never to nothing, from cache and disk alike", async () => {
+  test("limits reads to maxBytes but returns at least one entry, from cache and disk alike", async () => {
     const limits = [0, 1_000_000, 800].map((cacheBytes) => ({ cacheBytes }));
     for (const limit of [...limits, { cacheBytes: 1_000_000, cacheEntries: 9 }]) {
       const wal = await openWal(createWorld(), limit);
@@ -182,7 +182,7 @@ describe("a view", () => {
     await wal.close();
   });
 
-  test("carries a core through a crash", async () => {
+  test("restores a Raft core after a crash", async () => {
     const world = createWorld();
     const wal = await openWal(world, SMALL);
     const config = foundingConfig({ voters: [1] });

@@ -18,7 +18,7 @@ async function fill(wal: RaftWal, segments: number): Promise<void> {
 }
 
 describe("garbage collection", () => {
-  test("frees what is dead, copies the stragglers, and loses nothing", async () => {
+  test("frees dead segments, copies their remaining live records, and loses nothing", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     // An idle group: its vote, snapshot and entries stay in the first segment for ever.
@@ -67,7 +67,7 @@ describe("garbage collection", () => {
     await wal.close();
   });
 
-  test("copies even a full segment once the dead ones behind it outweigh all that lives", async () => {
+  test("copies even a full segment once later dead segments outweigh all live data", async () => {
     const wal = await openWal(createWorld());
     await wal.append([{ group: 5, entries: entryRange(1, 20, 1, 80) }]);
     await fill(wal, 8);
@@ -77,7 +77,7 @@ describe("garbage collection", () => {
     await wal.close();
   });
 
-  test("lets a removed group go for good", async () => {
+  test("permanently frees a removed group", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     await wal.append([{ group: 5, hardState: vote, entries: entryRange(1, 5, 1) }]);

@@ -83,7 +83,7 @@ describe("titan-raft-wal", () => {
     },
   );
 
-  test("a directory that is no log exits with 2", async () => {
+  test("a directory that is not a log exits with 2", async () => {
     expect((await run("verify", directory)).code).toBe(2);
     expect((await run("verify", join(directory, "nothing"))).errors).toContain("RAFT_WAL_READ");
   });

@@ -38,7 +38,7 @@ async function openError(world: World) {
 }
 
 describe("bit rot", () => {
-  test("a turned bit anywhere in a log is refused by name, or changes nothing", async () => {
+  test("a flipped bit anywhere in a log gives a typed error, or has no effect", async () => {
     const { world, text } = await writtenWorld(true);
     const disk = world.fileSystem.snapshot();
     const counts = { refused: 0, harmless: 0 };
@@ -66,7 +66,7 @@ describe("bit rot", () => {
     expect(counts.harmless).toBeGreaterThan(1000 / STRIDE);
   });
 
-  test("damage is told with segment, offset, groups and lost entries", async () => {
+  test("damage is reported with segment, offset, groups and lost entries", async () => {
     const { world } = await writtenWorld(true);
     const bytes = Buffer.from(world.fileSystem.contents(FIRST));
     const frame = bytes.indexOf("TRFB", HEADER_BYTES + 100);
@@ -120,7 +120,7 @@ describe("bit rot", () => {
     await handle.close();
   });
 
-  test("a read that finds other bytes than were written fails by name and serves nothing", async () => {
+  test("a read of corrupt bytes fails with a typed error, and returns nothing", async () => {
     const { world } = await writtenWorld(false);
     const twin = createWorld(new MemoryFileSystem({}, world.fileSystem.snapshot()), 4);
     const wal = await openWal(twin, { cacheBytes: 0 });

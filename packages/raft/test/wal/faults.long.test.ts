@@ -124,7 +124,7 @@ test.each([
 });
 
 describe("a full disk", () => {
-  test("refuses batches that need another segment, and goes on when there is room", async () => {
+  test("refuses batches that need another segment, and continues when there is room", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     world.fileSystem.capacityBytes = 4096 + 1024;
@@ -151,7 +151,7 @@ describe("a full disk", () => {
 });
 
 describe("a slow disk", () => {
-  test("is told while the write is under way", async () => {
+  test("is reported while the write is in progress", async () => {
     const stalls: unknown[] = [];
     const clock = createWorld().clock;
     const world = { ...createWorld(new MemoryFileSystem({ clock })), clock };
@@ -174,7 +174,7 @@ describe("a slow disk", () => {
 });
 
 describe("one writer per directory", () => {
-  test("a second opener is refused by the holder's name; a dead holder's lock is taken over", async () => {
+  test("a second opener gets an error with the holder's name, and a dead holder's lock is taken over", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     await expect(openWal(world)).rejects.toMatchObject({

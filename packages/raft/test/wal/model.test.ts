@@ -8,7 +8,7 @@ import { WorkloadPlanner } from "./support/workload.js";
 const KNOWN_SEEDS = [2_090_856_609];
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 4);
 
-describe("a log shows what its plain twin shows", () => {
+describe("the log matches a simple model", () => {
   const first = testSeed();
   test.each([...KNOWN_SEEDS, ...Array.from({ length: RUNS }, (_, run) => first + run)])(
     "TITAN_SEED=%i",

@@ -38,7 +38,7 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
-test("a copy of an open one opens, and the original goes on", async () => {
+test("a copy of an open one opens, and the original continues", async () => {
   const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
   await log.append(vote(1));
   await cp(directory, join(folder, "copy"), { recursive: true });

@@ -79,7 +79,7 @@ async function bootstrappedMeta() {
   return { meta, machine };
 }
 
-test("a node of a release without feature levels is refused, and the group goes on", async () => {
+test("a node of a release without feature levels is refused, and the group continues", async () => {
   const { meta, machine } = await bootstrappedMeta();
   await meta.change({ type: "raise-feature-level", level: 1, ifEpoch: 1 }, LIMITS);
   // Such a node does not say its level, which then reads as 0.

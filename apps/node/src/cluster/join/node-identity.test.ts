@@ -37,7 +37,7 @@ test("a flipped low bit in any byte never yields a different identity, map or ti
   }
 });
 
-test("closing waits for the writes under way, and refuses later ones", async () => {
+test("closing waits for the writes in progress, and refuses later ones", async () => {
   const files = new MemoryFileSystem();
   const directory = new NodeDirectory(files, "/data");
   void directory.writeLeft();

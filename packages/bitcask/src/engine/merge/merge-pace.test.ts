@@ -37,13 +37,13 @@ async function restOf({ clock, pace }: ReturnType<typeof paceOf>, bytes: number,
   }
 }
 
-test("bytes are rationed once the first burst is used up", async () => {
+test("a merge is rate-limited once its initial burst is used up", async () => {
   const fixture = paceOf();
   expect(await restOf(fixture, BURST)).toBe(0);
   expect(await restOf(fixture, MIB / 2)).toBe(500);
 });
 
-test("a merge leaves more room while writes go on or wait", async () => {
+test("a merge leaves more room while writes continue or wait", async () => {
   let writes = 0;
   const busy = paceOf({ writes: () => ++writes });
   await restOf(busy, BURST);
@@ -53,7 +53,7 @@ test("a merge leaves more room while writes go on or wait", async () => {
   expect(await restOf(waiting, MIB / 2)).toBe(2000);
 });
 
-test("with much to reclaim there is no ration, and slices grow", async () => {
+test("with much to reclaim, there is no rate limit and slices grow", async () => {
   const calm = paceOf();
   const pressed = paceOf({ pressure: 1 });
   await restOf(pressed, BURST);
@@ -77,7 +77,7 @@ test.each([
   },
 );
 
-test("closing ends a rest at once", async () => {
+test("closing interrupts a merge's pause at once", async () => {
   const { pace } = paceOf();
   await pace.pause(BURST);
   const rest = pace.pause(100 * MIB);
@@ -87,7 +87,7 @@ test("closing ends a rest at once", async () => {
   await pace.pause(100 * MIB);
 });
 
-test("a merge is not rationed once somebody waits for it", async () => {
+test("a merge is not rate-limited once a caller awaits it", async () => {
   const { pace } = paceOf();
   await pace.pause(BURST);
   const rest = pace.pause(100 * MIB);
@@ -97,7 +97,7 @@ test("a merge is not rationed once somebody waits for it", async () => {
   await pace.pause(100 * MIB);
 });
 
-test("the ration is back for the next merge in the background", async () => {
+test("the rate limit applies again to the next background merge", async () => {
   const fixture = paceOf();
   fixture.pace.liftRateLimit();
   await fixture.pace.pause(100 * MIB);

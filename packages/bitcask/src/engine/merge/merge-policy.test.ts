@@ -21,11 +21,11 @@ function sealed(mebibytes: number, deadShare: number, change: Partial<DataFile> 
   return Object.assign(file, { isSealed: true }, change);
 }
 
-test("nothing is due while every file is mostly alive", () => {
+test("no merge is due while every file is mostly live", () => {
   expect(filesToMerge([sealed(200, 0.4), sealed(100, 0.49)], THRESHOLDS)).toEqual([]);
 });
 
-test("a file that is half dead is due, and takes along one that is a quarter dead", () => {
+test("a half-dead file triggers a merge, which includes a quarter-dead one", () => {
   const files = [sealed(100, 0.5), sealed(100, 0.25), sealed(100, 0.2)];
   expect(filesToMerge(files, THRESHOLDS)).toEqual(files.slice(0, 2));
 });
@@ -40,12 +40,12 @@ test("tombstones that could not be dropped do not make a file due again", () => 
   expect(filesToMerge([kept], THRESHOLDS)).toEqual([]);
 });
 
-test("neither the file that takes writes nor one with damage is ever due", () => {
+test("neither the active file nor a damaged one is ever due for a merge", () => {
   const files = [sealed(100, 0.9, { isSealed: false }), sealed(100, 0.9, { isUnmergeable: true })];
   expect(filesToMerge(files, THRESHOLDS)).toEqual([]);
 });
 
-test("eight small files are due for being many", () => {
+test("eight small files trigger a merge", () => {
   const small = Array.from({ length: 8 }, () => sealed(1, 0));
   const large = sealed(500, 0);
   expect(filesToMerge([large, ...small.slice(1)], THRESHOLDS)).toEqual([]);

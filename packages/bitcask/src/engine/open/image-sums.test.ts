@@ -61,7 +61,7 @@ describe("an image of more runs than buffers", () => {
     expect(await check(sound.subarray(0, 9 * size))).toBe("it is truncated");
   });
 
-  test("fails with a read that failed before its turn", async () => {
+  test("fails if a read-ahead has failed", async () => {
     await expect(check(sound, 4 * size)).rejects.toThrow("EIO");
   });
 });

@@ -70,7 +70,7 @@ test("a key is remembered from when it is added until it is taken out", () => {
   expect(ghosts.takeOut(0x1234_5678)).toBe(false);
 });
 
-test("no hash is taken for one of a table to which nothing was added", () => {
+test("an empty table contains no hash", () => {
   const ghosts = new GhostTable(1000);
   expect(ghosts.takeOut(0)).toBe(false);
   ghosts.add(0x1234_5678);

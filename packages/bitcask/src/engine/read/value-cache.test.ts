@@ -40,7 +40,7 @@ function read(cache: ValueCache, number: number, value = VALUE): boolean {
   return false;
 }
 
-test("a value comes back, as a copy, until it is pushed out; the bound holds", () => {
+test("a value is returned as a copy until it is evicted, and the size limit holds", () => {
   const cache = cacheOf(100 * EACH);
   const value = Uint8Array.of(1, 2, 3);
   add(cache, 7, value);
@@ -55,7 +55,7 @@ test("a value comes back, as a copy, until it is pushed out; the bound holds", (
   expect(cache.bytes).toBeGreaterThan(80 * EACH);
 });
 
-test("what is read again and again survives a scan of many times the cache", () => {
+test("frequently read values survive a scan much larger than the cache", () => {
   const cache = cacheOf(1000 * EACH);
   const hot = Array.from({ length: 500 }, (_, index) => index + 1);
   for (let round = 0; round < 3; round++) for (const record of hot) read(cache, record);
@@ -64,7 +64,7 @@ test("what is read again and again survives a scan of many times the cache", () 
   expect(kept.length).toBeGreaterThan(400);
 });
 
-test("what comes back soon after it was pushed out unread stays for longer", () => {
+test("a value that is added again soon after its eviction stays longer", () => {
   const cache = cacheOf(10_000 * EACH);
   for (let record = 1; record <= 15_000; record++) read(cache, record);
   // A ghost may be forgotten when another falls on its place: many are tried.
@@ -75,7 +75,7 @@ test("what comes back soon after it was pushed out unread stays for longer", () 
   expect(kept.length).toBeGreaterThan(250);
 });
 
-test("a newer version replaces the kept one; of another size it is left to a read", () => {
+test("a newer value replaces the cached one, unless its size differs and a read must reload it", () => {
   const cache = cacheOf(100 * EACH);
   cache.replace(keyOf(5), { value: Uint8Array.of(1), expiresAt: 0 });
   expect(get(cache, 5)).toBeUndefined();
@@ -119,7 +119,7 @@ test("a scan fills free room and pushes out nothing", () => {
   expect(get(cache, 5000)).toBeUndefined();
 });
 
-test("a new value has few others looked at, even when nearly all of the cache is in use", () => {
+test("an insertion examines few entries, even when nearly all are in use", () => {
   const cache = cacheOf(128 * 1024);
   const looks = vi.spyOn(CacheEntries.prototype, "loadKey");
   const random = new SeededRandom(4);
@@ -144,7 +144,7 @@ test.each([320, 321, 2049, 16_384, 16_385])("a value of %i bytes comes back as a
   expect(get(cache, 2)).toEqual(value);
 });
 
-test("too large a value or key, and any with hardly a bound, is not kept", () => {
+test("oversized keys and values are not cached, and a tiny cache holds nothing", () => {
   const cache = cacheOf(16 * 1024);
   expect(read(cache, 1, new Uint8Array(1017))).toBe(false);
   expect(read(cache, 1, new Uint8Array(1016))).toBe(false);
@@ -162,7 +162,7 @@ test("too large a value or key, and any with hardly a bound, is not kept", () =>
   expect(get(none, 1)).toBeUndefined();
 });
 
-test.each([20_000, 200_000])("within %i bytes it never tells anything but the newest", (bound) => {
+test.each([20_000, 200_000])("a cache of %i bytes never returns an outdated value", (bound) => {
   const random = new SeededRandom(bound);
   const cache = cacheOf(bound);
   const newest = new Map<number, { value: Uint8Array; expiresAt: number }>();

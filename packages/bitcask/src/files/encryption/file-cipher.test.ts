@@ -27,7 +27,7 @@ function decode(cipher: FileCipher, bytes: Buffer): string | undefined {
   return cipher.open(bytes, 0, header)?.toString();
 }
 
-test("a record opens with the cipher of its file, and with no other", () => {
+test("a record decrypts only with its own file's cipher", () => {
   const bytes = encode(cipherOf());
   expect(bytes.includes("key")).toBe(false);
   expect(decode(cipherOf({}, 2), bytes)).toBe("keyvalue");
@@ -37,7 +37,7 @@ test("a record opens with the cipher of its file, and with no other", () => {
   expect(decode(cipherOf({ storeId: "f".repeat(32) }), bytes)).toBeUndefined();
 });
 
-test("a record that was changed anywhere behind its checksum does not open", () => {
+test("a record that was changed anywhere after its checksum does not decrypt", () => {
   const cipher = cipherOf();
   const bytes = encode(cipher);
   for (let at = 4; at < bytes.length; at += 1) {

@@ -4,7 +4,7 @@ import { SeededRandom } from "../../testing/index.js";
 import { ByteView } from "./byte-view.js";
 import { crc32Of } from "./crc32.js";
 
-test("sums are zlib's, whatever length, offset and seed", () => {
+test("checksums equal zlib's for any length, offset and seed", () => {
   const random = new SeededRandom(5);
   const bytes = Buffer.from(Array.from({ length: 1000 }, () => random.nextInt(256)));
   const source = new ByteView(bytes.subarray(3));

@@ -21,13 +21,13 @@ test("a header reads back as it was written, in 64 bytes", () => {
   expect(decodeDataFileHeader(bytes, "f")).toEqual({ ...header, keyId: 0, keyCheck });
 });
 
-test("the header of an encrypted file names its key and what tells it from another", () => {
+test("an encrypted file's header has its key ID and a check value for the key", () => {
   const cipher = { keyId: 2 ** 32 - 1, keyCheck: Buffer.from("8 bytes!") };
   const bytes = encodeDataFileHeader(header, cipher);
   expect(decodeDataFileHeader(bytes, "f")).toEqual({ ...header, ...cipher });
 });
 
-test("every bit that is turned over is found", () => {
+test("every flipped bit is detected", () => {
   const bytes = encodeDataFileHeader(header, undefined);
   for (let bit = 0; bit < DATA_HEADER_BYTES * 8; bit++) {
     const flipped = Buffer.from(bytes);
@@ -38,7 +38,7 @@ test("every bit that is turned over is found", () => {
   }
 });
 
-test("a later version and unknown features are told apart from damage", () => {
+test("a later version and unknown features are distinguished from damage", () => {
   for (const [offset, value] of [
     [8, 2],
     [10, 2],

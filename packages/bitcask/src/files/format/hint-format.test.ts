@@ -20,7 +20,7 @@ const header = {
   entriesCrc: 0xffff_fff0,
 };
 
-test("a header reads back; damage is told in words, never thrown", () => {
+test("a header round-trips, and damage is returned as a message rather than thrown", () => {
   const bytes = encodeHintHeader(header);
   expect(decodeHintHeader(bytes)).toEqual({ ...header, isPacked: true });
   expect(decodeHintHeader(bytes.subarray(0, 10))).toMatch(/truncated/);

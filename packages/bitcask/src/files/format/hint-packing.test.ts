@@ -69,7 +69,7 @@ test("random entries come back as they were, from every block of a file", () => 
   }
 });
 
-test("an entry of an ordinary merge takes little more than its key says", () => {
+test("an entry from a typical merge takes little more space than its key", () => {
   const random = new SeededRandom(6);
   const hex = (): string =>
     Array.from({ length: 16 }, () => random.nextInt(16).toString(16)).join("");
@@ -81,7 +81,7 @@ test("an entry of an ordinary merge takes little more than its key says", () => 
   expect(perKey(ordinary(count, (index) => `user:${1_000_000 + index * 7}`))).toBeLessThan(4);
 });
 
-test("whatever is changed in a block, unpacking it ends, and throws nothing", () => {
+test("unpacking a corrupt block always terminates without throwing", () => {
   const random = new SeededRandom(7);
   const block = new EntryPacker().pack(ordinary(60, (index) => `key ${index * 31}`));
   let refused = 0;

@@ -15,7 +15,7 @@ test("a manifest reads back as it was written", () => {
   expect(decodeManifest(encodeManifest(manifest), "m")).toEqual(manifest);
 });
 
-test("no bit can be turned over, and no byte lost, unnoticed", () => {
+test("every flipped bit and lost byte is detected", () => {
   const bytes = encodeManifest(manifest);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const flipped = Buffer.from(bytes);
@@ -27,7 +27,7 @@ test("no bit can be turned over, and no byte lost, unnoticed", () => {
   }
 });
 
-test("a later version is told apart from damage", () => {
+test("a later version is distinguished from damage", () => {
   const later = Buffer.from(
     encodeManifest(manifest)
       .toString()

@@ -48,7 +48,7 @@ test("a record reads back as it was written", () => {
   expect(bytes.toString("latin1", header.keyStart)).toBe("keyvalue");
 });
 
-test("any bit that is turned over, and any other file's salt, spoils the checksum", () => {
+test("any flipped bit, or another file's salt, invalidates the checksum", () => {
   const bytes = encode({ key, value: undefined, expiresAt: 0 });
   const header = createRecordHeader();
   readRecordHeader(bytes, 0, header);
@@ -66,7 +66,7 @@ test("any bit that is turned over, and any other file's salt, spoils the checksu
   }
 });
 
-test("headers that no writer makes are named", () => {
+test("impossible record headers are reported", () => {
   const fault = (change: Partial<ReturnType<typeof createRecordHeader>>, available = 1000) => {
     const bytes = encode({ key, value, expiresAt: 0 });
     const header = createRecordHeader();
@@ -93,7 +93,7 @@ test("64-bit numbers keep all bits of a safe integer", () => {
   }
 });
 
-test("a distance as large as can be written proves nothing", () => {
+test("a saturated sync distance proves nothing about earlier records", () => {
   const header = createRecordHeader();
   header.unsyncedBytes = 100;
   expect(syncedBefore(header, 2 ** 33)).toBe(2 ** 33 - 100);

@@ -17,7 +17,7 @@ function savedNumbers(): number[] {
   return image.numbers;
 }
 
-test("numbers of an image that make no sense are refused, and neither hang nor crash the process", () => {
+test("invalid numbers in an index image are refused, without a hang or a crash", () => {
   const numbers = savedNumbers();
   const source = { read: () => undefined };
   let refused = 0;

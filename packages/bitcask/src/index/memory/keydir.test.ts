@@ -122,7 +122,7 @@ describe("sequence numbers", () => {
 });
 
 describe("limits", () => {
-  test("a keydir that has reached maxBytes has no room for fresh keys, keeps the old and frees by deletion", () => {
+  test("a keydir at maxBytes refuses new keys, keeps existing ones, and gains space from deletions", () => {
     const keydir = createKeydir({ maxBytes: 6 * 1024 * 1024 });
     let sequence = 0;
     const fill = (): void => {
@@ -180,7 +180,7 @@ describe("limits", () => {
     expect(keydir.stats().keptVersions).toBe(0);
   });
 
-  test("a cursor that runs out lets its snapshot go; a bad bound leaves none behind", () => {
+  test("an exhausted cursor releases its snapshot, and an invalid bound leaks none", () => {
     const keydir = createKeydir();
     const cursor = keydir.cursor();
     expect(cursor.next()).toBe(false);
@@ -196,7 +196,7 @@ describe("limits", () => {
     }
   });
 
-  test("without order there are no cursors, but snapshots read", () => {
+  test("an unordered keydir has no cursors, but supports snapshot reads", () => {
     const keydir = createKeydir({ ordered: false });
     keydir.set("a", at(1));
     const snapshot = keydir.snapshot();

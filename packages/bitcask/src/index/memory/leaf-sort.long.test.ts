@@ -19,7 +19,7 @@ function inOrder(keys: readonly Buffer[]): Buffer[] {
   return [...keys].sort((a, b) => Buffer.compare(a, b));
 }
 
-test("keys on both sides of a word's end are told apart, wherever the keys of a leaf begin", () => {
+test("keys that differ around a word boundary are distinguished, at any common prefix length", () => {
   // The least key decides where heads are cut, the greatest how coarsely.
   for (const least of ["0000000000001000", "0000000000fff000", "000000001234f000"]) {
     const keys = [Buffer.from(least, "hex"), Buffer.from("ffffffffffffffff", "hex")];

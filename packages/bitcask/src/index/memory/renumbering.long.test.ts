@@ -106,7 +106,7 @@ describe("a keydir that was saved and restored", () => {
   const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
   process.stdout.write(`TITAN_SEED=${seed}\n`);
 
-  test("has the same keys in the same order, and takes writes, through several lives", () => {
+  test("keeps its keys in order and accepts writes, through several saves", () => {
     const subject = new Subject(seed);
     for (const writes of [0, 10, 60_000, 0, 20_000, 300]) {
       subject.write(writes);
@@ -156,7 +156,7 @@ describe("a keydir that was saved and restored", () => {
     subject.check();
   });
 
-  test("keeps apart the ends of long keys that it had, lost and got since", () => {
+  test("does not confuse the suffixes of existing, deleted and new long keys", () => {
     const subject = new Subject(seed);
     const keys = Array.from({ length: 50_000 }, (_, index) => {
       return `${"a key of a hundred bytes ".repeat(3)}${String((index * 7919) % 50_000).padStart(25)}`;
@@ -193,7 +193,7 @@ describe("a keydir that was saved and restored", () => {
     }
   });
 
-  test("finds neighbours side by side, whatever order they came in", () => {
+  test("stores adjacent keys together, whatever their insertion order", () => {
     const subject = new Subject(seed);
     subject.write(50_000);
     for (const _step of subject.keydir.tables.prepare());

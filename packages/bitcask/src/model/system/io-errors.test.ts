@@ -4,7 +4,7 @@ import { isShortage, toBitcaskError } from "./io-errors.js";
 
 const failing = (code: string) => Object.assign(new Error("it failed"), { code });
 
-test("codes of the operating system become codes of the store, the original is kept", () => {
+test("operating system errors map to store codes, and keep the original as their cause", () => {
   const context = { action: "read", file: "f", otherwise: "BITCASK_READ_FAILED" } as const;
   for (const [posix, code] of [
     ["ENOSPC", "BITCASK_DISK_FULL"],
@@ -21,7 +21,7 @@ test("codes of the operating system become codes of the store, the original is k
   expect(toBitcaskError(own, context)).toBe(own);
 });
 
-test("shortages are what can pass by itself", () => {
+test("only temporary conditions count as shortages", () => {
   expect(["ENOSPC", "EDQUOT", "EMFILE", "ENFILE"].every((code) => isShortage(failing(code)))).toBe(
     true,
   );

@@ -23,7 +23,7 @@ function reopened(clock: ManualClock, time: StoreTime, meanwhile: () => void): S
 
 describe("while the store is open", () => {
   test.each([-10 * YEAR, -HOUR, HOUR, 10 * YEAR])(
-    "a wall clock that is set by %i ms changes nothing, and times are shown as it has them",
+    "a wall clock change of %i ms affects no expiry, and times are reported by that clock",
     (jump) => {
       const clock = new ManualClock();
       const time = new StoreTime(clock, { floor: 0, isEmpty: true });
@@ -51,7 +51,7 @@ describe("while the store is open", () => {
 
 describe("between two openings", () => {
   test.each([-10 * YEAR, 10 * YEAR])(
-    "a machine that has run on knows how long it was, though its clock was set by %i ms",
+    "without a reboot, the downtime is known although the clock changed by %i ms",
     (jump) => {
       const clock = new ManualClock();
       const before = new StoreTime(clock, { floor: 0, isEmpty: true });
@@ -78,7 +78,7 @@ describe("between two openings", () => {
     }
   });
 
-  test("a machine started anew believes its wall clock; for good only after a while", () => {
+  test("after a reboot, the wall clock is trusted provisionally, and permanently after a while", () => {
     const clock = new ManualClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });
     const [soon, late] = [before.now() + HOUR, before.now() + 3 * HOUR];
@@ -93,7 +93,7 @@ describe("between two openings", () => {
     expect(time.floor).toBe(soon);
   });
 
-  test("a clock that was years ahead at the opening hides keys until it is put right", () => {
+  test("a clock that was years ahead at the opening hides keys until it is corrected", () => {
     const clock = new LoneClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });
     const old = before.now() + HOUR;
@@ -108,7 +108,7 @@ describe("between two openings", () => {
     expect(time.hasExpired(old)).toBe(true);
   });
 
-  test("a clock that begins in 1970 counts the time of the pause once it is put right", () => {
+  test("a clock that begins in 1970 counts the time of the pause once it is corrected", () => {
     const clock = new LoneClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });
     const old = before.now() + HOUR;
@@ -119,7 +119,7 @@ describe("between two openings", () => {
   });
 
   test.each([SETTLED_MS / 10, 24 * HOUR])(
-    "without an uptime, short openings %i ms apart settle what was claimed, but no new jump",
+    "without an uptime, short sessions %i ms apart confirm a provisional time, but not a new jump",
     (pauseMs) => {
       const clock = new LoneClock();
       const before = new StoreTime(clock, { floor: 0, isEmpty: true });
@@ -142,7 +142,7 @@ describe("between two openings", () => {
     expect(time.now()).toBe(clock.wallMs());
   });
 
-  test("a claim that stands over short openings is settled in the end", () => {
+  test("a provisional time that persists over short sessions is eventually confirmed", () => {
     const clock = new ManualClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });
     const old = before.now() + HOUR;
@@ -154,7 +154,7 @@ describe("between two openings", () => {
   });
 });
 
-test("an expiry is judged once and wants to be recorded once", () => {
+test("an expiry is detected once, and needs to be recorded once", () => {
   const clock = new ManualClock(1000);
   const time = new StoreTime(clock, { floor: 0, isEmpty: true });
   let wanted = 0;

@@ -4,7 +4,7 @@ import { foundingSnapshot, toLogIndex, toNodeId, toTerm } from "../../core/index
 import type { WriteJob } from "../log-writer.js";
 import { AppendTasks } from "./append-tasks.js";
 
-test("entries behind a snapshot are written with it, and heard of when both are there", () => {
+test("entries after a snapshot are written with it, and reported once both are stored", () => {
   const jobs: WriteJob[] = [];
   const heard: string[] = [];
   let restored = (): void => undefined;

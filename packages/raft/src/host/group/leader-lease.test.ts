@@ -61,7 +61,7 @@ describe("a leader", () => {
     expect(rig.asked.map(({ to }) => to)).toEqual([2, 3, 4]);
   });
 
-  test("holds its lease once a majority has promised, until twice the drift is taken off", () => {
+  test("holds its lease once a majority has promised, shortened by twice the clock drift", () => {
     const rig = new Rig();
     rig.tick();
     expect(rig.isHeld).toBe(false);
@@ -74,7 +74,7 @@ describe("a leader", () => {
     expect(rig.isHeld).toBe(false);
   });
 
-  test("is over before a promise, after a suspension that its wall clock lets pass as well", () => {
+  test("loses its lease before a promise ends, even after a suspension that the wall clock check misses", () => {
     const rig = new Rig();
     const SUSPENDED_MS = PROMISE_MS * DRIFT - 1;
     rig.tick();
@@ -87,7 +87,7 @@ describe("a leader", () => {
     expect(passedMs * (1 + DRIFT)).toBeLessThan(PROMISE_MS);
   });
 
-  test("counts no answer to what it did not ask, in this term and for this long", () => {
+  test("ignores responses that match no request of this term and duration", () => {
     const rig = new Rig();
     rig.tick();
     rig.answer(2, { term: toTerm(6) });
@@ -97,7 +97,7 @@ describe("a leader", () => {
     expect(rig.isHeld).toBe(false);
   });
 
-  test("counts no answer to an earlier term, nor one from before it stood still", () => {
+  test("ignores responses from an earlier term, or from before a pause", () => {
     const rig = new Rig();
     rig.tick();
     rig.answer(2);
@@ -116,7 +116,7 @@ describe("a leader", () => {
     expect(rig.isHeld).toBe(false);
   });
 
-  test("does without the promises of those that are voters no more", () => {
+  test("ignores the promises of former voters", () => {
     const rig = new Rig();
     rig.tick();
     rig.answer(2);
@@ -125,7 +125,7 @@ describe("a leader", () => {
     expect(rig.isHeld).toBe(false);
   });
 
-  test("forgets askings whose promises have run out", () => {
+  test("forgets requests whose promises have expired", () => {
     const rig = new Rig();
     rig.tick();
     const [first] = rig.asked;

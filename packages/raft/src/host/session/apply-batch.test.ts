@@ -77,7 +77,7 @@ test("a request is given to the state machine once while its session lasts", () 
   );
 });
 
-test("sessions come back from their bytes as they were", () => {
+test("sessions round-trip through their encoding", () => {
   fc.assert(
     fc.property(log, (entries) => {
       const { sessions } = applyCut(entries, new Set());
@@ -89,7 +89,7 @@ test("sessions come back from their bytes as they were", () => {
   );
 });
 
-test("bytes that are no sessions are refused", () => {
+test("malformed session data is refused", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 40 }), (bytes) => {
       try {

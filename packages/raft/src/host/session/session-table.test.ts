@@ -29,7 +29,7 @@ function isKnown(sessions: SessionTable, client: number): boolean {
   return verdict.answer.isKnown;
 }
 
-test("beyond a limit in bytes the oldest answers go, and what was applied is still known", () => {
+test("the oldest results are evicted at the byte limit, but their requests still count as applied", () => {
   const sessions = answered(LIMIT + 2);
   expect([1, 2, 3, LIMIT + 2].map((client) => isKnown(sessions, client))).toEqual([
     false,
@@ -40,7 +40,7 @@ test("beyond a limit in bytes the oldest answers go, and what was applied is sti
   expect(encodeSessions(sessions).length).toBeLessThan((LIMIT + 1) * MIB);
 });
 
-test("answers that a client has, and those of a session that ended, make room", () => {
+test("acknowledged results and those of ended sessions free their space", () => {
   const sessions = answered(LIMIT);
   sessions.close(1);
   ask(sessions, 2, 2, 1);
@@ -49,7 +49,7 @@ test("answers that a client has, and those of a session that ended, make room", 
   expect(isKnown(sessions, 3)).toBe(true);
 });
 
-test("a table that is loaded counts what it is given", () => {
+test("a loaded table counts the size of its results", () => {
   const sessions = new SessionTable();
   sessions.load(answered(LIMIT).entries());
   sessions.open(LIMIT + 1);

@@ -27,7 +27,7 @@ const pieces = fc.array(
 );
 
 describe("a snapshot's bytes", () => {
-  test("come back as they were, however they were cut on the way", async () => {
+  test("round-trip however they are chunked", async () => {
     await fc.assert(
       fc.asyncProperty(pieces, fc.integer({ min: 1, max: 400_000 }), async (given, cut) => {
         const encoded = await encode(given);
@@ -38,7 +38,7 @@ describe("a snapshot's bytes", () => {
     );
   });
 
-  test("with one bit turned over, cut short or with something behind are refused", async () => {
+  test("are refused with a flipped bit, a truncation or trailing data", async () => {
     const given = [new Uint8Array(300_000).fill(1), new Uint8Array(10).fill(2)];
     const encoded = await encode(given);
     fc.assert(
@@ -54,7 +54,7 @@ describe("a snapshot's bytes", () => {
     );
   });
 
-  test("with two chunks in each other's place are refused", async () => {
+  test("are refused if two chunks are swapped", async () => {
     const encoded = await encode([new Uint8Array(2 * 262_144).map((_, at) => at >> 18)]);
     const chunkBytes = 8 + 262_144;
     const swapped = Buffer.concat([

@@ -202,7 +202,7 @@ describe("a frame", () => {
     expect(decodeFrame(newer, ENDS)).toEqual({ messages: [known], unknownSections: 1 });
   });
 
-  test("of another version is refused with words", () => {
+  test("of another version is refused with an explanation", () => {
     expect(decodeFrame(Uint8Array.of(2), ENDS)).toEqual({ problem: "frame version 2" });
     expect(decodeFrame(new Uint8Array(0), ENDS)).toEqual({ problem: "frame version missing" });
   });
