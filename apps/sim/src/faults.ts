@@ -9,7 +9,7 @@ import type { SimCluster } from "./cluster/sim-cluster.js";
 import type { SimNode } from "./cluster/sim-node.js";
 import { MAX_DRIFT } from "./cluster/time-checker.js";
 
-export interface InjectFault {
+export interface FaultContext {
   readonly cluster: SimCluster;
   readonly random: TestRandom;
   /** The target node, which is usually a leader. */
@@ -20,20 +20,20 @@ export interface InjectFault {
    * Records the fault in the history. A fault that the cluster could not survive is skipped, and
    * does not call this.
    */
-  readonly tell: (what: string) => void;
+  readonly report: (what: string) => void;
 }
 
 const ENDINGS = ["kill", "power cut", "stop"] as const;
 const DAY_MS = 86_400_000;
 const MAX_NODES = 6;
 
-const ending = (how: (typeof ENDINGS)[number]) => (inject: InjectFault) => {
-  inject.tell(inject.node.id);
-  return inject.node.restart(how, inject.last);
+const ending = (how: (typeof ENDINGS)[number]) => (context: FaultContext) => {
+  context.report(context.node.id);
+  return context.node.restart(how, context.last);
 };
 
 /** One node, or now and then all of them. */
-export function oneOrAll({ cluster, random, node }: InjectFault): SimNode[] {
+export function oneOrAll({ cluster, random, node }: FaultContext): SimNode[] {
   return random.chance(0.3) ? cluster.nodes : [node];
 }
 
@@ -42,7 +42,7 @@ export function allMachines({ nodes, clients }: SimCluster): Machine[] {
 }
 
 /** Usually the node's machine, and otherwise a client's machine or all machines. */
-function someMachines({ cluster, random, node }: InjectFault): Machine[] {
+function someMachines({ cluster, random, node }: FaultContext): Machine[] {
   const all = allMachines(cluster);
   return random.pick([[node.machine], [node.machine], [random.pick(all)], all]);
 }
@@ -52,25 +52,25 @@ function names(machines: readonly Machine[]): string {
 }
 
 export async function cut(
-  inject: InjectFault,
+  context: FaultContext,
   from: Machine[],
   to: Machine[],
   isMutual: boolean,
 ): Promise<void> {
-  const { network } = inject.cluster.world;
+  const { network } = context.cluster.world;
   const links = from.flatMap((a) =>
     to.flatMap((b) => [network.link(a, b), ...(isMutual ? [network.link(b, a)] : [])]),
   );
-  if (links.length > 0) inject.tell(`${names(from)} ${isMutual ? "<" : ""}-/-> ${names(to)}`);
+  if (links.length > 0) context.report(`${names(from)} ${isMutual ? "<" : ""}-/-> ${names(to)}`);
   for (const link of links) link.cuts += 1;
-  await inject.last();
+  await context.last();
   for (const link of links) link.cuts -= 1;
   network.retransmit();
 }
 
 /** Waits a while for an operation on the node's disk. @returns its kind and path, as matched */
 function nextOperation(
-  { cluster: { world }, node }: InjectFault,
+  { cluster: { world }, node }: FaultContext,
   pattern: RegExp,
   skip = 0,
 ): Promise<string> {
@@ -85,12 +85,12 @@ function nextOperation(
 }
 
 /** Crashes the node within a few operations of its stores after one that matches. */
-const crashAfter = (operation: RegExp) => async (inject: InjectFault) => {
-  const { random, node, last, tell } = inject;
-  await nextOperation(inject, operation);
-  const where = await nextOperation(inject, /store-|quorum/, random.nextInt(16));
+const crashAfter = (operation: RegExp) => async (context: FaultContext) => {
+  const { random, node, last, report } = context;
+  await nextOperation(context, operation);
+  const where = await nextOperation(context, /store-|quorum/, random.nextInt(16));
   const how = random.pick(["kill", "power cut"]);
-  tell(`${how} of ${node.id} at ${where}`);
+  report(`${how} of ${node.id} at ${where}`);
   await node.restart(how, last);
 };
 
@@ -99,23 +99,23 @@ const PROCESS_FAULTS = {
   "power cut": ending("power cut"),
   stop: ending("stop"),
 
-  async "all stop"({ cluster, random, last, tell }: InjectFault) {
+  async "all stop"({ cluster, random, last, report }: FaultContext) {
     const how = random.pick(ENDINGS);
-    tell(how);
+    report(how);
     const down = () => last().then(() => cluster.world.sleep(random.pick([0, 100, 7_000])));
     await Promise.all(cluster.nodes.map((node) => node.restart(how, down)));
   },
 
-  async "crash in a write"(inject: InjectFault) {
-    const { random, node, last, tell } = inject;
+  async "crash in a write"(context: FaultContext) {
+    const { random, node, last, report } = context;
     const kinds = random.pick([/^(write|sync)/, /^\S*(create|rename|link|directory|truncate)/]);
-    const reached = nextOperation(inject, kinds, random.nextInt(random.pick([3, 30])));
+    const reached = nextOperation(context, kinds, random.nextInt(random.pick([3, 30])));
     // Stopping and starting is when most files change.
     const restarted =
       random.chance(0.4) && node.restart(random.pick(ENDINGS), async () => undefined);
     const where = await reached;
     const how = random.pick(["kill", "power cut", "power cut"]);
-    tell(`${how} of ${node.id} at ${where}`);
+    report(`${how} of ${node.id} at ${where}`);
     await node.restart(how, last);
     await restarted;
   },
@@ -123,58 +123,58 @@ const PROCESS_FAULTS = {
   "crash in an index save": crashAfter(/^create .*keydir\.image/),
   "crash in an index flush": crashAfter(/^create.*\.run$/),
 
-  async freeze(inject: InjectFault) {
-    const machines = someMachines(inject);
-    inject.tell(names(machines));
+  async freeze(context: FaultContext) {
+    const machines = someMachines(context);
+    context.report(names(machines));
     for (const { process } of machines) process?.freeze();
-    await inject.last();
+    await context.last();
     for (const { process } of machines) process?.thaw();
   },
 
-  async "frozen leader"({ cluster, last, tell }: InjectFault) {
+  async "frozen leader"({ cluster, last, report }: FaultContext) {
     const leader = cluster.nodes.find(
       ({ raft }) => raft?.group(FIRST_SHARD_GROUP)?.role === "leader",
     );
     const process = leader?.machine.process;
     if (process === undefined) return;
-    tell(process.machine.name);
+    report(process.machine.name);
     process.freeze();
     await last();
     process.thaw();
   },
 
-  async "client dies"({ cluster, random, tell }: InjectFault) {
+  async "client dies"({ cluster, random, report }: FaultContext) {
     const alive = cluster.clients.filter(({ process }) => process.isAlive);
     if (alive.length < 2) return;
     const { name, process } = random.pick(alive);
-    tell(name);
+    report(name);
     if (random.chance(0.5)) process.kill();
     else process.machine.cutPower();
   },
 };
 
 const NETWORK_FAULTS = {
-  partition(inject: InjectFault) {
-    const { cluster, random, node } = inject;
+  partition(context: FaultContext) {
+    const { cluster, random, node } = context;
     // Clients often still reach both sides, which is how stale leaders come to be asked.
     const all = random.chance(0.6) ? cluster.nodes.map((one) => one.machine) : allMachines(cluster);
     const first = random.chance(0.7) ? node.machine : random.pick(all);
     const side = all.filter((machine) => machine === first || random.chance(0.2));
     const rest = all.filter((machine) => !side.includes(machine));
-    return cut(inject, side, rest, true);
+    return cut(context, side, rest, true);
   },
 
-  "broken link"(inject: InjectFault) {
-    const { cluster, random, node } = inject;
+  "broken link"(context: FaultContext) {
+    const { cluster, random, node } = context;
     const others = allMachines(cluster).filter((one) => one !== node.machine && random.chance(0.6));
-    if (random.chance(0.5)) return cut(inject, others, [node.machine], false);
-    return cut(inject, [node.machine], others, random.chance(0.3));
+    if (random.chance(0.5)) return cut(context, others, [node.machine], false);
+    return cut(context, [node.machine], others, random.chance(0.3));
   },
 
-  async "slow links"({ cluster, random, node, last, tell }: InjectFault) {
+  async "slow links"({ cluster, random, node, last, report }: FaultContext) {
     const { network } = cluster.world;
     const delayMs = random.pick([50, 400, 3_000]);
-    tell(`${node.id}, up to ${delayMs} ms`);
+    report(`${node.id}, up to ${delayMs} ms`);
     const links = allMachines(cluster)
       .flatMap((other) => [network.link(node.machine, other), network.link(other, node.machine)])
       .filter(() => random.chance(0.7));
@@ -183,17 +183,17 @@ const NETWORK_FAULTS = {
     for (const link of links) link.delayMs -= delayMs;
   },
 
-  async "lossy frames"(inject: InjectFault) {
-    const nodes = oneOrAll(inject);
-    const rate = inject.random.pick([0.05, 0.3, 0.7]);
-    inject.tell(`${rate} of those from ${nodes.map(({ id }) => id).join(" ")}`);
+  async "lossy frames"(context: FaultContext) {
+    const nodes = oneOrAll(context);
+    const rate = context.random.pick([0.05, 0.3, 0.7]);
+    context.report(`${rate} of those from ${nodes.map(({ id }) => id).join(" ")}`);
     for (const node of nodes) node.lossRate = rate;
-    await inject.last();
+    await context.last();
     for (const node of nodes) node.lossRate = 0;
   },
 
-  async "reset connections"({ random, node, tell }: InjectFault) {
-    tell(node.id);
+  async "reset connections"({ random, node, report }: FaultContext) {
+    report(node.id);
     for (const endpoint of node.machine.process?.endpoints ?? []) {
       if (random.chance(0.6)) endpoint.reset();
       if (random.chance(0.6)) endpoint.peer?.reset();
@@ -202,58 +202,58 @@ const NETWORK_FAULTS = {
 };
 
 const CLOCK_FAULTS = {
-  async "clock jump"(inject: InjectFault) {
-    const { random } = inject;
-    const machines = someMachines(inject);
+  async "clock jump"(context: FaultContext) {
+    const { random } = context;
+    const machines = someMachines(context);
     const byMs = random.pick([-1, 1]) * random.pick([5_000, 3_600_000, 3_650 * DAY_MS]);
-    inject.tell(`${names(machines)} by ${byMs} ms`);
-    for (const machine of machines) inject.cluster.time.setWallClock(machine, byMs);
-    await inject.last();
+    context.report(`${names(machines)} by ${byMs} ms`);
+    for (const machine of machines) context.cluster.time.setWallClock(machine, byMs);
+    await context.last();
     if (random.chance(0.5))
-      for (const machine of machines) inject.cluster.time.setWallClock(machine, 0);
+      for (const machine of machines) context.cluster.time.setWallClock(machine, 0);
   },
 
-  async "clock drift"({ cluster, random, tell }: InjectFault) {
-    tell("all machines");
+  async "clock drift"({ cluster, random, report }: FaultContext) {
+    report("all machines");
     for (const machine of allMachines(cluster))
       machine.rate = 1 + random.between(-1, 1) * MAX_DRIFT;
   },
 
-  async sleep(inject: InjectFault) {
-    const machines = someMachines(inject);
-    inject.tell(names(machines));
+  async sleep(context: FaultContext) {
+    const machines = someMachines(context);
+    context.report(names(machines));
     for (const machine of machines) machine.suspend();
-    await inject.last();
+    await context.last();
     for (const machine of machines) machine.wake();
   },
 };
 
 const DISK_FAULTS = {
-  async "slow disk"(inject: InjectFault) {
-    const machines = oneOrAll(inject).map(({ machine }) => machine);
-    const extraMs = inject.random.pick([100, 1_000, 5_000]);
-    inject.tell(`${names(machines)}, syncs up to ${extraMs} ms`);
+  async "slow disk"(context: FaultContext) {
+    const machines = oneOrAll(context).map(({ machine }) => machine);
+    const extraMs = context.random.pick([100, 1_000, 5_000]);
+    context.report(`${names(machines)}, syncs up to ${extraMs} ms`);
     for (const { disk } of machines) disk.syncMs += extraMs;
-    await inject.last();
+    await context.last();
     for (const { disk } of machines) disk.syncMs -= extraMs;
   },
 
-  async "full disk"(inject: InjectFault) {
-    const nodes = oneOrAll(inject);
+  async "full disk"(context: FaultContext) {
+    const nodes = oneOrAll(context);
     const machines = nodes.map(({ machine }) => machine);
-    const freeBytes = inject.random.pick([0, 300, 10_000, 100_000_000]);
-    inject.tell(`${names(machines)}, ${freeBytes} bytes free`);
+    const freeBytes = context.random.pick([0, 300, 10_000, 100_000_000]);
+    context.report(`${names(machines)}, ${freeBytes} bytes free`);
     for (const node of nodes) node.hadDiskErrors = true;
     for (const { disk } of machines) disk.leaveFree(freeBytes);
-    await inject.last();
+    await context.last();
     for (const { disk } of machines) disk.leaveFree(Infinity);
   },
 
-  async "failed write"({ cluster, random, node, last, tell }: InjectFault) {
+  async "failed write"({ cluster, random, node, last, report }: FaultContext) {
     const kind = random.pick(["sync", "sync", "write", "write", "sync-directory"]);
     const pages = random.pick(["dropped", "marked-clean", "written"]);
     const path = random.pick([/./, cluster.scenario.quorum ? /quorum/ : /shards/]);
-    tell(`a ${kind} of ${node.id} in ${path}, pages ${pages}`);
+    report(`a ${kind} of ${node.id} in ${path}, pages ${pages}`);
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO", pages, writtenBytes: random.nextInt(60) } as const;
     const disarm = node.machine.disk.files.faults.add({ kind, path, fault });
@@ -261,10 +261,10 @@ const DISK_FAULTS = {
     await Promise.all([last(), cluster.world.sleep(2_500)]).finally(disarm);
   },
 
-  async "failed read"({ cluster, random, node, last, tell }: InjectFault) {
-    if (!cluster.sacrifice(node)) return;
+  async "failed read"({ cluster, random, node, last, report }: FaultContext) {
+    if (!cluster.chooseAsVictim(node)) return;
     const times = random.pick([1, 3, 1_000]);
-    tell(`${node.id}, ${times} times`);
+    report(`${node.id}, ${times} times`);
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO" } as const;
     const disarm = node.machine.disk.files.faults.add({ kind: "read", fault, times });
@@ -274,24 +274,24 @@ const DISK_FAULTS = {
       .finally(disarm);
   },
 
-  async "damaged byte"(inject: InjectFault) {
-    const { cluster, random, node, last, tell } = inject;
+  async "damaged byte"(context: FaultContext) {
+    const { cluster, random, node, last, report } = context;
     const isBeforeCrash = random.chance(0.4);
     // Right after a sync, the log is compacted up to the store's last records.
     if (isBeforeCrash)
-      await nextOperation(inject, /^sync .*shards.*data$/).then(() => cluster.world.sleep(30));
+      await nextOperation(context, /^sync .*shards.*data$/).then(() => cluster.world.sleep(30));
     const { files } = node.machine.disk;
     const where = cluster.scenario.quorum
       ? /quorum.*\.data$/
       : random.pick([/./, /shards.*\.data$/]);
     const usedBytes = (path: string) => files.contents(path).findLastIndex((byte) => byte > 0) + 1;
     const paths = files.paths().filter((path) => where.test(path) && usedBytes(path) > 0);
-    if (paths.length === 0 || !cluster.sacrifice(node)) return;
+    if (paths.length === 0 || !cluster.chooseAsVictim(node)) return;
     const path = random.pick(paths);
     const bytes = usedBytes(path);
     // The records that are still in use are mostly the last ones.
     const offset = bytes - 1 - random.nextInt(Math.min(bytes, random.pick([200, bytes])));
-    tell(`${node.id}, ${path} at ${offset} of ${bytes}`);
+    report(`${node.id}, ${path} at ${offset} of ${bytes}`);
     node.hadDiskErrors = true;
     node.hasDamagedLog ||= path.startsWith("/data/raft/");
     files.flipBit(path, offset, random.nextInt(8));
@@ -299,7 +299,7 @@ const DISK_FAULTS = {
   },
 
   /** An index can be rebuilt, so this may hit even the only replica. */
-  async "damaged run"({ random, node, tell }: InjectFault) {
+  async "damaged run"({ random, node, report }: FaultContext) {
     const damage = async (): Promise<void> => {
       const { files } = node.machine.disk;
       const runs = files
@@ -308,16 +308,16 @@ const DISK_FAULTS = {
       if (runs.length === 0) return;
       const path = random.pick(runs);
       const offset = random.nextInt(files.contents(path).length);
-      tell(`${node.id}, ${path} at ${offset}`);
+      report(`${node.id}, ${path} at ${offset}`);
       node.hadDiskErrors = true;
       files.flipBit(path, offset, random.nextInt(8));
     };
     await (random.chance(0.4) ? node.restart(random.pick(ENDINGS), damage) : damage());
   },
 
-  async "wiped folder"({ cluster, node, last, tell }: InjectFault) {
-    if (!cluster.sacrifice(node)) return;
-    tell(node.id);
+  async "wiped folder"({ cluster, node, last, report }: FaultContext) {
+    if (!cluster.chooseAsVictim(node)) return;
+    report(node.id);
     await node.restart("kill", async () => {
       node.machine.disk.wipe();
       await last();
@@ -330,9 +330,9 @@ const DISK_FAULTS = {
     });
   },
 
-  async "copied folder"({ cluster, random, node, last, tell }: InjectFault) {
+  async "copied folder"({ cluster, random, node, last, report }: FaultContext) {
     if (cluster.entryOf(node) === undefined) return;
-    tell(`${node.id} restarts from a copy on another machine`);
+    report(`${node.id} restarts from a copy on another machine`);
     await node.restart(random.pick(ENDINGS), () => {
       const { disk, name } = node.machine;
       node.machine = new Machine(cluster.world, `${name}'`);
@@ -344,43 +344,43 @@ const DISK_FAULTS = {
 };
 
 const OPERATIONS = {
-  async join({ cluster, tell }: InjectFault) {
-    if (cluster.nodes.length < MAX_NODES) tell(cluster.add("join").id);
+  async join({ cluster, report }: FaultContext) {
+    if (cluster.nodes.length < MAX_NODES) report(cluster.add("join").id);
   },
 
-  async leave({ cluster, node, tell }: InjectFault) {
+  async leave({ cluster, node, report }: FaultContext) {
     const { members, victim } = cluster;
     if (!members.includes(node) || members.length <= (victim === undefined ? 1 : 3)) return;
-    tell(node.id);
+    report(node.id);
     cluster.dismiss(node);
   },
 
-  async "lost machine"({ cluster, node, last, tell }: InjectFault) {
-    if (!cluster.sacrifice(node)) return;
-    tell(node.id);
+  async "lost machine"({ cluster, node, last, report }: FaultContext) {
+    if (!cluster.chooseAsVictim(node)) return;
+    report(node.id);
     await node.restart("power cut", () => last().then(() => cluster.replace(node)));
   },
 
-  async "new address"(inject: InjectFault) {
-    const { cluster, random } = inject;
+  async "new address"(context: FaultContext) {
+    const { cluster, random } = context;
     // A node that has yet to be admitted knows the others only by its command line.
     if (cluster.nodes.some((node) => cluster.entryOf(node) === undefined)) return;
-    const nodes = oneOrAll(inject);
-    inject.tell(nodes.map(({ id }) => id).join(" "));
+    const nodes = oneOrAll(context);
+    context.report(nodes.map(({ id }) => id).join(" "));
     const move = (node: SimNode) =>
       node.restart(random.pick(ENDINGS), () => {
         if (!node.isRetired) cluster.place(node);
-        return inject.last();
+        return context.last();
       });
     await Promise.all(nodes.map(move));
   },
 
-  async "transfer leader"({ cluster, random, tell }: InjectFault) {
+  async "transfer leader"({ cluster, random, report }: FaultContext) {
     const shard = random.nextInt(
       cluster.replicas.map?.shards.length ?? cluster.scenario.settings.shards,
     );
     const { id } = random.pick(cluster.nodes);
-    tell(`shard ${shard} to ${id}`);
+    report(`shard ${shard} to ${id}`);
     cluster.transfers.add(`${shard} ${id}`);
     const operator = new SimClient(cluster, "operator");
     operator.run(async () => {
@@ -389,10 +389,10 @@ const OPERATIONS = {
     });
   },
 
-  async upgrade({ cluster, random, last, tell }: InjectFault) {
+  async upgrade({ cluster, random, last, report }: FaultContext) {
     const node = cluster.nodes.find(({ isUpgraded }) => !isUpgraded);
     if (node === undefined) return;
-    tell(node.id);
+    report(node.id);
     await node.restart(random.pick(["stop", "kill"]), () => {
       node.isUpgraded = true;
       return last();
@@ -406,4 +406,4 @@ export const FAULTS = {
   ...CLOCK_FAULTS,
   ...DISK_FAULTS,
   ...OPERATIONS,
-} satisfies Record<string, (inject: InjectFault) => Promise<void>>;
+} satisfies Record<string, (context: FaultContext) => Promise<void>>;

@@ -1,7 +1,7 @@
 /** Changes of the replication factor, beside the other faults of a run. */
 import { SimClient } from "./cluster/sim-client.js";
 import type { SimCluster } from "./cluster/sim-cluster.js";
-import type { InjectFault } from "./faults.js";
+import type { FaultContext } from "./faults.js";
 
 const CHANGE_WITHIN_MS = 15_000;
 
@@ -29,12 +29,12 @@ export async function setFactor(cluster: SimCluster, factor: number): Promise<vo
 
 export const REPLICATION_FAULTS = {
   /** 3 → 5 → 3. Now and then the second change does not wait for the first. */
-  async "replication factor"({ cluster, random, tell }: InjectFault) {
+  async "replication factor"({ cluster, random, report }: FaultContext) {
     const withinMs = random.chance(0.25) ? random.nextInt(2_000) : CHANGE_WITHIN_MS;
-    tell("5");
+    report("5");
     await setFactor(cluster, 5);
     const isRaised = await cluster.until(() => hasReplicas(cluster, 5), withinMs);
-    tell("3");
+    report("3");
     await setFactor(cluster, 3);
     const isLowered = await cluster.until(() => hasReplicas(cluster, 3), CHANGE_WITHIN_MS);
     if (isRaised && isLowered) cluster.count("replication factor: 3 to 5 to 3");

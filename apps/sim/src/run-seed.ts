@@ -40,7 +40,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else addClients(cluster, scenario);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
-    await Promise.all(scenario.faults.map((fault) => inject(cluster, fault)));
+    await Promise.all(scenario.faults.map((fault) => context(cluster, fault)));
     await cluster.finishChanges();
     await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
     world.note("world", "the faults are over");
@@ -92,7 +92,7 @@ function anyAddress({ cluster, random }: SimClient): string | undefined {
   return node.raft === undefined ? undefined : node.address;
 }
 
-async function inject(cluster: SimCluster, fault: PlannedFault): Promise<void> {
+async function context(cluster: SimCluster, fault: PlannedFault): Promise<void> {
   const { world } = cluster;
   await world.sleep(fault.atMs);
   const random = new TestRandom(fault.seed);
@@ -100,7 +100,7 @@ async function inject(cluster: SimCluster, fault: PlannedFault): Promise<void> {
   const node = random.pick([...cluster.nodes, ...leaders]);
   cluster.faultTarget = node;
   const who = `FAULT ${fault.number}`;
-  const tell = (what: string): void => {
+  const report = (what: string): void => {
     cluster.count(`fault: ${fault.name}`);
     world.note(who, `${fault.name}: ${what}`);
   };
@@ -108,7 +108,7 @@ async function inject(cluster: SimCluster, fault: PlannedFault): Promise<void> {
     cluster,
     random,
     node,
-    tell,
+    report,
     last: () => world.sleep(fault.forMs),
   });
   world.note(who, "is over");

@@ -148,7 +148,7 @@ export class SimCluster {
    * Makes the node the run's `victim` if every group has a majority without it, and returns whether
    * it did.
    */
-  sacrifice(node: SimNode): boolean {
+  chooseAsVictim(node: SimNode): boolean {
     if (this.victim !== undefined) return this.victim === node;
     const isStable = this.members.length === this.nodes.length && this.members.length >= 3;
     if (!isStable || !this.replicas.survivesAnyLoss()) return false;

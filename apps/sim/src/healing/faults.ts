@@ -5,7 +5,7 @@
 import { sample } from "@titan/testkit/transactions";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
-import { cut, type InjectFault } from "../faults.js";
+import { cut, type FaultContext } from "../faults.js";
 import { describeGroups } from "../placement-check.js";
 import { setFactor } from "../replication.js";
 import { HealingInvariant } from "./invariant.js";
@@ -28,34 +28,34 @@ const DOMAINS = {
 };
 
 export const HEALING_FAULTS = {
-  "brief outage": (inject: InjectFault): Promise<void> => outage(inject, inject.last),
+  "brief outage": (context: FaultContext): Promise<void> => outage(context, context.last),
 
-  "lasting outage": (inject: InjectFault): Promise<void> =>
-    outage(inject, (down) => awaitHealing(inject, down)),
+  "lasting outage": (context: FaultContext): Promise<void> =>
+    outage(context, (down) => awaitHealing(context, down)),
 
   /** The new node is in the zone of another, on the same host or on a new one. */
-  async "join on a host"({ cluster, random, node, tell }: InjectFault): Promise<void> {
+  async "join on a host"({ cluster, random, node, report }: FaultContext): Promise<void> {
     const host = random.chance(0.5) ? node.host : hostAt(countHosts(cluster.nodes));
-    tell(`${cluster.addAt("join", { host, zone: node.zone }).id} on ${host}`);
+    report(`${cluster.addAt("join", { host, zone: node.zone }).id} on ${host}`);
   },
 
-  async "other replication factor"({ cluster, tell }: InjectFault): Promise<void> {
+  async "other replication factor"({ cluster, report }: FaultContext): Promise<void> {
     const factor = factorOf(cluster) === 3 ? 5 : 3;
-    tell(String(factor));
+    report(String(factor));
     await setFactor(cluster, factor);
   },
 };
 
 async function outage(
-  inject: InjectFault,
+  context: FaultContext,
   meanwhile: (down: readonly SimNode[]) => Promise<void>,
 ): Promise<void> {
-  const { cluster, random, tell } = inject;
+  const { cluster, random, report } = context;
   const { world } = cluster;
-  await awaitStep(inject);
-  const down = chooseMinority(inject);
+  await awaitStep(context);
+  const down = chooseMinority(context);
   const how = random.pick(["kill", "power cut", "partition", "partition"]);
-  tell(`${how} of ${down.map(({ id }) => id).join(" ")}`);
+  report(`${how} of ${down.map(({ id }) => id).join(" ")}`);
   for (const operation of operationsUnderWay(cluster)) cluster.count(`outages during ${operation}`);
   watchRemovals(cluster, down);
   const stopWatching = watchHolders(cluster, down);
@@ -66,7 +66,7 @@ async function outage(
   await Promise.all(
     down.map((node) =>
       how === "partition"
-        ? cut({ ...inject, last, tell: () => undefined }, [node.machine], others, true)
+        ? cut({ ...context, last, report: () => undefined }, [node.machine], others, true)
         : node.restart(how, last),
     ),
   );
@@ -90,7 +90,7 @@ function watchHolders(cluster: SimCluster, down: readonly SimNode[]): () => void
 }
 
 /** Waits until shortly after one of the next changes of the map, if an operation makes any. */
-function awaitStep({ cluster: { world, replicas }, random }: InjectFault): Promise<void> {
+function awaitStep({ cluster: { world, replicas }, random }: FaultContext): Promise<void> {
   let skipped = random.pick([0, 1, 1, 2, 3]);
   const delayMs = random.between(0, random.pick([5, 50, 400]));
   return new Promise((resolve) => {
@@ -102,7 +102,7 @@ function awaitStep({ cluster: { world, replicas }, random }: InjectFault): Promi
 }
 
 /** Chooses a minority, preferring several replaceable nodes because they expose the most bugs. */
-function chooseMinority({ cluster, random }: InjectFault): SimNode[] {
+function chooseMinority({ cluster, random }: FaultContext): SimNode[] {
   const { nodes } = cluster;
   const most = Math.floor((nodes.filter((node) => numberOf(node) > 0).length - 1) / 2);
   for (;;) {
@@ -147,7 +147,7 @@ async function checkStatusDuring(
 
 /** Waits until the invariant holds and the balancer is at rest, since a later step could do harm. */
 async function awaitHealing(
-  { cluster, last }: InjectFault,
+  { cluster, last }: FaultContext,
   down: readonly SimNode[],
 ): Promise<void> {
   const { world, replicas } = cluster;

@@ -65,6 +65,6 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
         client.fail("not early", "a lone node expired a value by its wall clock");
     });
   };
-  const tell = (): void => cluster.count("quorum: lone nodes checked");
-  await isolate({ cluster, random: world.random, node, last, tell });
+  const report = (): void => cluster.count("quorum: lone nodes checked");
+  await isolate({ cluster, random: world.random, node, last, report });
 }

@@ -58,7 +58,7 @@ export class Stage {
 
   isolated(node: SimNode, last: () => Promise<void>): Promise<void> {
     const { cluster } = this;
-    const tell = (what: string): void => cluster.world.note("FAULT", what);
-    return isolate({ cluster, random: cluster.world.random, node, last, tell });
+    const report = (what: string): void => cluster.world.note("FAULT", what);
+    return isolate({ cluster, random: cluster.world.random, node, last, report });
   }
 }

@@ -1,7 +1,7 @@
 /** Splits, and faults that are aimed at their steps. */
 import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "../cluster/replica-checker.js";
 import type { SimNode } from "../cluster/sim-node.js";
-import { FAULTS, type InjectFault } from "../faults.js";
+import { FAULTS, type FaultContext } from "../faults.js";
 import { isolate } from "../quorum/faults.js";
 import { requestShards, wantedShards } from "./phases.js";
 
@@ -25,15 +25,15 @@ const INTERRUPTIONS = [
   "failed write",
 ] as const;
 
-async function split({ cluster, tell }: InjectFault): Promise<void> {
+async function split({ cluster, report }: FaultContext): Promise<void> {
   const count = wantedShards(cluster) + 1;
   if (count > (cluster.scenario.splits?.mostShards ?? 0)) return;
-  tell(`to ${count} shards`);
+  report(`to ${count} shards`);
   await requestShards(cluster, count);
 }
 
 /** @returns the node that first reaches the step, if one does soon */
-function nextStep({ cluster, random }: InjectFault, step: Step): Promise<SimNode | undefined> {
+function nextStep({ cluster, random }: FaultContext, step: Step): Promise<SimNode | undefined> {
   const { world, replicas, releases, scenario } = cluster;
   const delayMs = random.pick([0, random.between(0, 3 * scenario.latencyMs + 6)]);
   const count = replicas.map?.shards.length ?? 0;
@@ -66,33 +66,33 @@ function nextStep({ cluster, random }: InjectFault, step: Step): Promise<SimNode
   });
 }
 
-async function interrupt(inject: InjectFault): Promise<void> {
-  const { cluster, random } = inject;
+async function interrupt(context: FaultContext): Promise<void> {
+  const { cluster, random } = context;
   const step = random.pick(STEPS);
-  const first = await nextStep(inject, step);
+  const first = await nextStep(context, step);
   if (first === undefined) return;
   cluster.count(`splits interrupted after the ${step}`);
   const how = random.pick(INTERRUPTIONS);
-  const tell = (what: string): void => inject.tell(`after the ${step}, ${how}: ${what}`);
+  const report = (what: string): void => context.report(`after the ${step}, ${how}: ${what}`);
   const node = random.chance(0.7) ? first : random.pick(cluster.nodes);
-  await (how === "isolation" ? isolate : FAULTS[how])({ ...inject, tell, node });
+  await (how === "isolation" ? isolate : FAULTS[how])({ ...context, report, node });
 }
 
 export const SPLIT_FAULTS = {
   split,
 
-  async "interrupted split"(inject: InjectFault) {
-    const interruptions = inject.random.pick([1, 1, 2]);
-    const each = () => interrupt({ ...inject, random: inject.random.fork() });
-    await Promise.all([...Array.from({ length: interruptions }, each), split(inject)]);
+  async "interrupted split"(context: FaultContext) {
+    const interruptions = context.random.pick([1, 1, 2]);
+    const each = () => interrupt({ ...context, random: context.random.fork() });
+    await Promise.all([...Array.from({ length: interruptions }, each), split(context)]);
   },
 
   /** Answers are held up from the intent on, so that calls are repeated after the split. */
-  async "split before a retry"(inject: InjectFault) {
-    const { cluster, random } = inject;
+  async "split before a retry"(context: FaultContext) {
+    const { cluster, random } = context;
     const { network } = cluster.world;
     const loseAnswers = async (): Promise<void> => {
-      if ((await nextStep(inject, "intent")) === undefined) return;
+      if ((await nextStep(context, "intent")) === undefined) return;
       const clients = cluster.clients.map(({ process }) => process);
       const links = cluster.nodes.flatMap(({ machine }) =>
         clients.map((client) => network.link(machine, client.machine)),
@@ -103,6 +103,6 @@ export const SPLIT_FAULTS = {
       for (const link of links) link.cuts -= 1;
       network.retransmit();
     };
-    await Promise.all([loseAnswers(), split(inject)]);
+    await Promise.all([loseAnswers(), split(context)]);
   },
 };

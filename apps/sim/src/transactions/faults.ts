@@ -1,12 +1,12 @@
 /** Faults that are injected between the steps of a commit. */
 import type { SimNode } from "../cluster/sim-node.js";
-import { FAULTS, type InjectFault } from "../faults.js";
+import { FAULTS, type FaultContext } from "../faults.js";
 import { isolate } from "../quorum/faults.js";
 
 const WAIT_MS = 4_000;
 
 /** @returns the node that first applies such a command, if one does soon */
-function nextStep({ cluster, random }: InjectFault, step: string): Promise<SimNode | undefined> {
+function nextStep({ cluster, random }: FaultContext, step: string): Promise<SimNode | undefined> {
   const { world, replicas, releases, scenario } = cluster;
   let skipped = random.pick([0, 0, 0, 1, 2]);
   // Without a delay the answer is lost; with one, the next step is in flight.
@@ -25,11 +25,11 @@ function nextStep({ cluster, random }: InjectFault, step: string): Promise<SimNo
 }
 
 /** Strikes the shard's leader, or the fault's own node, which coordinates most calls meanwhile. */
-export async function interrupt(inject: InjectFault, step: string): Promise<void> {
-  const { random } = inject;
-  const leader = await nextStep(inject, step);
+export async function interrupt(context: FaultContext, step: string): Promise<void> {
+  const { random } = context;
+  const leader = await nextStep(context, step);
   if (leader === undefined) return;
-  inject.cluster.count(`interruptions after ${step}`);
+  context.cluster.count(`interruptions after ${step}`);
   const how = random.pick([
     "kill",
     "power cut",
@@ -39,15 +39,15 @@ export async function interrupt(inject: InjectFault, step: string): Promise<void
     "isolation",
     "isolation",
   ]);
-  const tell = (what: string): void => inject.tell(`after ${step}, ${how}: ${what}`);
+  const report = (what: string): void => context.report(`after ${step}, ${how}: ${what}`);
   const fault = how === "isolation" ? isolate : FAULTS[how];
-  await fault({ ...inject, tell, node: random.pick([leader, inject.node]) });
+  await fault({ ...context, report, node: random.pick([leader, context.node]) });
 }
 
 const after =
   (...steps: string[]) =>
-  async (inject: InjectFault): Promise<void> => {
-    await Promise.all(steps.map((step) => interrupt(inject, step)));
+  async (context: FaultContext): Promise<void> => {
+    await Promise.all(steps.map((step) => interrupt(context, step)));
   };
 
 export const TRANSACTION_FAULTS = {
@@ -55,6 +55,6 @@ export const TRANSACTION_FAULTS = {
   "interrupted decision": after("decide"),
   "interrupted finish": after("finish"),
   "interrupted recovery": after("prepare", "resolve"),
-  "interrupted backup": (inject: InjectFault) =>
-    interrupt(inject, inject.random.pick(["gate", "backup-cut"])),
+  "interrupted backup": (context: FaultContext) =>
+    interrupt(context, context.random.pick(["gate", "backup-cut"])),
 };
