@@ -85,7 +85,7 @@ const REUSED_KEY =
 export class HttpError extends Error {
   override readonly name: string = "HttpError";
   readonly failure: HttpFailure;
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly headers: readonly string[];
 
   constructor(reason: keyof typeof HTTP_REASONS, message: string, headers: readonly string[] = []) {
@@ -121,7 +121,7 @@ function isReusedKey({ reason, metadata }: HttpFailure): boolean {
 
 export function statusCodeOf(failure: HttpFailure): number {
   const { status, reason, metadata } = failure;
-  // Unlike a full keyspace, this passes by itself.
+  // Unlike a full keyspace, this is temporary.
   if (metadata["snapshot"] === "limit") return BY_STATUS[status];
   if (isReusedKey(failure)) return 422;
   return BY_REASON[reason] ?? BY_STATUS[status];

@@ -28,7 +28,7 @@ interface ListenerOptions {
 
 export class HttpListener<Open extends Connection = Connection> {
   readonly server: Server;
-  /** In the order in which they make room. */
+  /** In eviction order. */
   readonly connections = new Map<Socket | string, Open>();
   readonly #options: ListenerOptions;
 

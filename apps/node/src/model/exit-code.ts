@@ -1,4 +1,4 @@
-/** How the process ends, for scripts and supervisors. Codes are API. */
+/** The process's exit codes. They are public API, since scripts and supervisors rely on them. */
 
 import type { NodeErrorCode } from "./node-error.js";
 

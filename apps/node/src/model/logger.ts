@@ -2,7 +2,7 @@
 import { guardListener } from "@titan/platform";
 import pino from "pino";
 
-/** What the server asks of a logger; pino's loggers are such. */
+/** The logger interface that the server needs. Pino's loggers implement it. */
 export interface Logger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;

@@ -66,7 +66,7 @@ export function takeMemory(memory: ReadMemory | undefined, bytes: number): void 
 /** One owner may use half of the limit. The last reservation that is admitted may cross either. */
 export class MemoryBudget {
   readonly clock: Timers;
-  /** Is told of all memory that is taken or refused, which becomes garbage soon after. */
+  /** Called for all memory that is taken or refused, since it becomes garbage soon after. */
   onTaken: ((bytes: number) => void) | undefined;
   readonly fullBytes: number;
   #limit: number;
@@ -112,7 +112,7 @@ export class MemoryBudget {
     return fits && this.#takenBy(owner) < SMALL_BYTES && this.#leastOfWaiting() >= SMALL_BYTES;
   }
 
-  /** A negative amount gives back. */
+  /** A negative amount releases memory. */
   add(owner: string, bytes: number): void {
     const taken = this.#takenBy(owner) + bytes;
     if (taken === 0) this.#taken.delete(owner);

@@ -1,4 +1,4 @@
-/** Why a node cannot start or go on. */
+/** The errors that keep a node from starting or running. */
 
 import { isBitcaskError } from "@titan/bitcask";
 import { isRaftHostError } from "@titan/raft";

@@ -89,7 +89,7 @@ export class Deadline extends BaseDeadline {
     return this.leftMs > 0;
   }
 
-  /** The error of a request whose time is over before anything came of it. */
+  /** The error for a request that timed out without a result. */
   timedOut(what: string): KvError {
     const message = `${what} within ${Math.ceil(this.timeoutMs)} ms`;
     return new KvError({ code: "TIMED_OUT", message });

@@ -1,4 +1,4 @@
-/** Disk, clock, randomness and processes: what stores and logs ask of the outside world. */
+/** The injected dependencies of stores and logs: disk, clock, randomness and processes. */
 import {
   type BitcaskPorts,
   NodeFileSystem,

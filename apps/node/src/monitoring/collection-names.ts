@@ -1,4 +1,4 @@
-/** Tells the names of collections from the beginnings of plain keys, which may be secrets. */
+/** Confirms that a key prefix names a collection. The prefixes of plain keys may be secret. */
 
 import type { Clock } from "@titan/platform";
 import { definitionKey, isDefinition } from "../model/kv/collection-keys.js";

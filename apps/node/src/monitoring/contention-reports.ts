@@ -11,7 +11,7 @@ import type { PeerCalls } from "../peer/peer-calls.js";
 import { type ContendedPlace, type Contention, isHot, sumBy } from "../routing/contention.js";
 import type { CollectionNames } from "./collection-names.js";
 
-/** How much a caller is told. Each level includes those before it. */
+/** How much detail a caller receives. Each level includes those before it. */
 export type ContentionDetail = "shards" | "collections" | "keys";
 
 interface ContentionReportsDeps {

@@ -18,7 +18,10 @@ import { declareTransactions } from "./transaction-metrics.js";
 
 type Watched = WatchedParts & { readonly calls: CallMonitor };
 
-/** A page is reused for this many times as long as it took to make: scrapes get a tenth at most. */
+/**
+ * A page is cached for this multiple of its rendering time, so scrapes use at most 10 % of the
+ * time.
+ */
 const REUSE_FACTOR = 9;
 const MAX_REUSE_MS = 1_000;
 

@@ -1,6 +1,6 @@
 /**
- * Serves the calls of one peer, within bounds. A call counts until the stream has taken its answer,
- * so a peer that calls without listening costs no more than any other.
+ * Serves one peer's calls, within limits. A call counts until its response has been written, so a
+ * peer that never reads cannot use more resources than any other.
  */
 
 import { ChurnMap, MalformedBytes } from "@titan/platform";

@@ -89,7 +89,7 @@ export class PeerStats {
 /** What the link to one peer and its parts share. */
 export interface LinkDeps {
   readonly peer: number;
-  /** Tells this run of the process from earlier ones. */
+  /** Distinguishes this run of the process from earlier ones. */
   readonly epoch: number;
   readonly transport: Pick<Transport, "openStream">;
   readonly clock: Timers;

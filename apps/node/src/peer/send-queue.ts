@@ -9,13 +9,13 @@ import type { OutgoingStream } from "@titan/raft/transport";
 import type { LinkDeps } from "./peer-calls.js";
 import { encodeRecords, PEER_STREAM_HEADER, type PeerRecord, recordBytes } from "./peer-record.js";
 
-/** A record that wants to be told what becomes of it. */
+/** A record with callbacks that report whether it was sent. */
 export interface QueuedRecord extends PeerRecord {
   /** Whether it need not be sent any more. */
   readonly isDropped?: boolean;
   /** Called before it is written to the stream. From then on it may arrive. */
   onSending?(): void;
-  /** Called when the write has ended, well or not. */
+  /** Called when the write has succeeded or failed. */
   onSent?(): void;
   /** Called when it is given up without having been written. */
   onLost?(why: string): void;

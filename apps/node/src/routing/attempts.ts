@@ -44,7 +44,7 @@ export interface ShardRequest<Answer> {
   attempt(node: number, scope: RequestScope): Promise<Answer>;
 }
 
-/** What the attempts at a request have come to. */
+/** The state of a request's attempts so far. */
 interface Progress {
   readonly deadline: Deadline;
   readonly tried: Tried;

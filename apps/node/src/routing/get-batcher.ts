@@ -32,7 +32,10 @@ interface Group {
 
 /** Bounds a read, since all its values are in memory together. */
 export const MAX_SHARED_GETS = 128;
-/** A get without memory reads its value only to drop it. Thousands in one turn would stall the node. */
+/**
+ * A get without memory reads its value only to drop it. Thousands without a yield would stall the
+ * node.
+ */
 const PER_TURN = { droppedBytes: 2 * 1024 * 1024, deferredGets: 16 };
 const MAX_KEYSPACES = 65_536;
 /** A read has its shortest timeout, so only gets within a factor of two share one. */

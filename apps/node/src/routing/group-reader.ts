@@ -38,7 +38,7 @@ export class GroupReader {
 
   /**
    * Each shard's rows come from one state of that shard.
-   * @param budget is told of a large value that was read and dropped
+   * @param budget is notified of a large value that was read and dropped
    * @throws KvError if a read barrier fails
    */
   async read(call: GroupRead, scope: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
@@ -86,7 +86,7 @@ function freshnessOf({ isStale, maxStalenessMs, shards }: GroupCall, at: number)
   return { type: "stale", maxStalenessMs, atLeast, generation };
 }
 
-/** One page in the making. It reads one row of each shard beyond those that it returns. */
+/** Builds one page. It reads one row of each shard beyond those that it returns. */
 class RowMerge {
   /** The answer once a step has failed. */
   refusal: GroupAnswer = DECLINED;
@@ -103,7 +103,7 @@ class RowMerge {
     this.#budget = budget;
   }
 
-  /** @param confirmed the revisions at which the barriers were passed, perhaps turns ago */
+  /** @param confirmed the revisions at which the barriers were passed, perhaps some time ago */
   open(replicas: readonly RowSource[], confirmed: readonly number[]): boolean {
     const call = this.#call;
     const { range, keysOnly, skipsRecords } = call;

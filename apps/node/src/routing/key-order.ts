@@ -1,4 +1,4 @@
-/** The order of a merge of sorted sources. */
+/** Orders the sources of a merge by their next keys. */
 
 interface Source {
   /** Undefined at its end. */

@@ -1,4 +1,4 @@
-/** What a read's level asks of one shard. */
+/** Converts a read's consistency level into the requirements for one shard. */
 
 import { KvError } from "../model/kv/kv-error.js";
 import type { ShardLayout } from "../model/map/shard-layout.js";

@@ -32,7 +32,7 @@ export async function replanning<Result>(
   }
 }
 
-/** What came of the work on one shard. `done` has settled. */
+/** The result of the work on one shard. `done` has settled. */
 export interface ShardWork<Answer> {
   readonly shard: number;
   readonly done: Promise<Answer>;

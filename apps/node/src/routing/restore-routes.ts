@@ -1,4 +1,4 @@
-/** Takes the stepped writes of a restore to their shards. */
+/** Routes the stepped writes of a restore to their shards. */
 
 import { addTo } from "../model/collections.js";
 import type { KvLimits } from "../model/kv/limits.js";

@@ -1,7 +1,7 @@
 /**
- * Makes a session behave as one, although each shard has its own copy. One founding shard, the
- * session's home, reserves its write IDs and decides when a node renews it on all other shards.
- * Neither is needed to apply a write once, so a home that is down fails no write.
+ * Keeps the shards' separate copies of a session consistent. One of the initial shards, the
+ * session's *home*, reserves its write IDs and decides when it is renewed on all other shards.
+ * Exactly-once writes need neither, so no write fails because the home is down.
  */
 
 import { toMapKey } from "../model/kv/keyspace.js";
@@ -32,7 +32,7 @@ const MAX_RENEWING = 256;
 
 export class SessionMaintenance {
   readonly #deps: MaintenanceDeps;
-  /** From when on a write renews its session. One that is not listed is renewed at once. */
+  /** The time after which a write renews each session. An unlisted session is renewed at once. */
   readonly #dueMs = new Map<string, number>();
   #renewing = 0;
 
@@ -49,7 +49,7 @@ export class SessionMaintenance {
     this.#setDue(sessionId, this.#deps.clock.monotonicMs() + idleTimeoutMs / RENEWALS);
   }
 
-  /** Runs a validated write. It starts in this turn, unless its ID is to be reserved. */
+  /** Runs a validated write. It starts synchronously, unless its ID must be reserved. */
   run<Answer>(call: WriteCall, write: (call: WriteCall) => Promise<Answer>): Promise<Answer> {
     const { writeId } = call;
     if (writeId === undefined) return write(call);

@@ -1,7 +1,6 @@
 /**
- * Does the operations of a shard at a given node: at the replica here, or by a call to a peer.
- * The replica here is not reached through the handlers, since they apply a peer's limits on memory,
- * answer size and cancellation.
+ * Runs a shard operation on a given node: on the local replica, or by a peer call. Local calls
+ * bypass the peer handlers, which apply a peer's limits on memory, response size and cancellation.
  */
 
 import { KvError } from "../model/kv/kv-error.js";
@@ -32,7 +31,9 @@ import type { ClusterView } from "./shard-routes.js";
 import { FETCH_PAGE, FetchSteps, SCAN_PAGE } from "./transactions/fetch-steps.js";
 
 const ANSWER_BYTES = 1024 * 1024;
-/** A transaction may hold locks that those who have the memory wait for, so it soon gives up. */
+/**
+ * A transaction gives up waiting for memory soon, because its holders may be waiting for its locks.
+ */
 const MAX_RESULT_WAIT_MS = 1_000;
 /** Only a write's coordinator knows whether its memory is needed, so it is asked at overdue locks. */
 const COORDINATOR_MEMORY: ReadMemory = { take: () => true, isContended: true };

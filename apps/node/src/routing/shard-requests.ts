@@ -1,4 +1,4 @@
-/** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
+/** Routes writes to the leaders of their shards, and reads to any replica that can serve them. */
 
 import { KvError, reusedWriteId } from "../model/kv/kv-error.js";
 import { layoutOf } from "../model/map/shard-layout.js";

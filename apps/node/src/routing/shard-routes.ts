@@ -1,4 +1,4 @@
-/** What routing sees of the cluster, and whom it asks about a shard in which order. */
+/** The router's view of the cluster, and the order in which it tries a shard's replicas. */
 import { type ClusterMap, holdersOf } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { PeerCalls } from "../peer/peer-calls.js";

@@ -1,8 +1,8 @@
 /**
- * Keeps reads from returning a key that is due by the replica's clock, but not yet by its log.
+ * Keeps reads from returning a key that has expired by the replica's clock, but not yet in its log.
  *
- * A stale read leaves it out. A linearizable read cannot, because a write on its way through the log
- * may still find the key and renew it, so it waits until the log has passed the expiry.
+ * A stale read omits the key. A linearizable read cannot, because a write that is still in the log
+ * may renew it. That read waits until the log's time has passed the expiry.
  */
 
 import { KvError } from "../model/kv/kv-error.js";

@@ -43,7 +43,7 @@ export class LockedReads {
     return this.#machine.hasLocks && this.#horizon(freshness) > 0;
   }
 
-  /** Calls `read` in a turn in which no lock is in its way. */
+  /** Calls `read` synchronously at a moment when no lock blocks it. */
   async whenFree<Result>(
     footprint: Footprint,
     freshness: Freshness,

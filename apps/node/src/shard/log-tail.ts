@@ -1,4 +1,6 @@
-/** Tells when the entries at the end of a replica's log can no longer change its state unnoticed. */
+/**
+ * Tracks when the unapplied entries at the end of a replica's log have been applied or discarded.
+ */
 
 import type { RaftGroup } from "@titan/raft";
 import type { Timers } from "../model/waiting.js";

@@ -56,7 +56,7 @@ export class ReadBarrier {
   }
 
   /**
-   * Resolves when a read in the same turn is as fresh as asked.
+   * Resolves when a read that follows without an `await` is as fresh as requested.
    * @throws KvError `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, …; `TOO_STALE` for a stale read
    */
   async pass(freshness: Freshness, scope: RequestScope): Promise<void> {

@@ -127,7 +127,7 @@ export function lostAnswer(cause: unknown): KvError {
 const DAMAGE: ReadonlySet<KvErrorCode> = new Set(["CORRUPT", "READ_FAILED"]);
 const MAX_SHOWN_KEY_LENGTH = 64;
 
-/** What every read is told of a replica whose store has lost something that its commands need. */
+/** The error for every read of a replica whose store has lost data that its commands need. */
 export function lostStore(cause: unknown): KvError {
   const words = reasonOf(cause);
   const message = `this replica cannot recover from its data on disk and will be replaced: ${words}`;

@@ -80,8 +80,8 @@ export class ShardClock {
   }
 
   /**
-   * Runs at the cluster's pace. By its own quartz a follower would gain seconds a day on the
-   * leader, and end all locks early on taking over.
+   * Advances at the cluster's rate. By its own clock, a follower could gain seconds a day on the
+   * leader, and would expire all locks early when it took over.
    */
   #elapsedMs(): number {
     const { driftMs = 0 } = this.#time;

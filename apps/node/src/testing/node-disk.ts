@@ -8,7 +8,7 @@ import type { StorePorts } from "../model/store-ports.js";
 export interface NodeDisk {
   readonly dataDir: string;
   ports(): Partial<StorePorts>;
-  /** Plays the end of the process. */
+  /** Simulates a crash of the process. */
   crash(): void;
   wipe(): Promise<void>;
 }

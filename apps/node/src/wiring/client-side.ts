@@ -33,7 +33,7 @@ export class ClientSide {
   readonly status: NodeStatus;
   /** Whether Hello offers to create a cluster with the nodes of `--peers`. */
   isFounding: boolean;
-  /** Is told of each Hello before it is answered. */
+  /** Called for each Hello before it is answered. */
   onHello: ((request: HelloRequest) => void) | undefined;
   readonly #deps: ClientSideDeps;
   readonly #calls: OpenCalls;

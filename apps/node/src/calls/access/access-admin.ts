@@ -1,4 +1,7 @@
-/** Takes changes of users, roles and the mode to the meta group, and on to every node. */
+/**
+ * Commits changes of users, roles and the access mode in the meta group, and propagates them to all
+ * nodes.
+ */
 
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import { ADMIN_CHANGE, SYNC_MAP } from "../../cluster/admin/cluster-admin.js";
@@ -61,8 +64,8 @@ export class AccessAdmin {
   }
 
   /**
-   * A node that believes access control to be off asks nobody. So every node must have the change
-   * on its disk before this succeeds.
+   * Enables access control. A node that believes it to be off never checks for newer rules, so
+   * every node must have saved the change before this succeeds.
    * @throws KvError `CLUSTER_STATE`
    */
   async switchOn(presented: readonly string[]): Promise<void> {

@@ -1,4 +1,4 @@
-/** A node's access control, put together. See docs/operate/access-control.md. */
+/** Assembles a node's access control. See docs/operate/access-control.md. */
 
 import { backoffMs } from "@titan/platform";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
@@ -92,7 +92,7 @@ export class AccessControl {
     if (warning !== undefined) this.#deps.logger.warn({ addresses }, warning);
   }
 
-  /** The fields of GetStatus that `titan doctor` judges. */
+  /** The fields of GetStatus that `titan doctor` checks. */
   status() {
     const { mode, verifiesPeers } = this.#authorizer;
     return { accessMode: mode, exposed: this.#isExposed, verifiesPeers };

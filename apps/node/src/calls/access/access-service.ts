@@ -90,7 +90,7 @@ export function createAccessService(
         expiresAtMs: ttlMs === 0 ? undefined : createdAtMs + ttlMs,
       };
       await change(context, { kind: "add-token", user, token });
-      // A repeated call keeps the end that the first one set.
+      // A repeated call keeps the expiry that the first one set.
       const { expiresAtMs } = authorizer.policy.byTokenHash(hash) ?? token;
       return { id: tokenIdOf(hash), expiresAtMs };
     }),
@@ -117,7 +117,8 @@ async function importRules(
   const { users, roles } = decodeRules(checkRules ?? rules);
   const change = toAccessChange({ kind: "import", users, roles });
   await admin.requireLevel();
-  // A standby's restorer replaces the users that it has brought, where an import keeps them.
+  // A standby's restorer replaces the users that it imported earlier. An ordinary import keeps
+  // them.
   const { standby, access = NO_ACCESS_STATE } = authorizer.cluster.map.current;
   const after =
     standby !== undefined && checkRules !== undefined

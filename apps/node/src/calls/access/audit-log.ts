@@ -114,7 +114,7 @@ function redact(value: unknown, field: string): unknown {
     return field === "prefix" ? redact(head.toString(), "") : undefined;
   }
   if (typeof value === "string") {
-    // Somebody may give a token where its id belongs.
+    // Someone may pass a token in place of its ID by mistake.
     if (/^titan_[\w-]{43}$/.test(value)) return "(a token)";
     return value.length > MAX_TEXT_LENGTH ? `${value.slice(0, MAX_TEXT_LENGTH)}…` : value;
   }

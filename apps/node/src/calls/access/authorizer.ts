@@ -1,6 +1,6 @@
 /**
- * What a node needs to judge calls: the current rules, whether it may still trust them, and the
- * running streams, which are judged again when the rules change or time passes.
+ * Holds the state for authorizing calls: the current rules, whether they are recent enough to
+ * trust, and the running streams, which are checked again when the rules change or time passes.
  */
 import type { Clock } from "@titan/platform";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
@@ -152,7 +152,10 @@ export class Authorizer {
     throw new KvError({ code: "NOT_SERVING", message });
   }
 
-  /** Calls `recheck` whenever a stream may have lost its permission. @returns what ends that */
+  /**
+   * Calls `recheck` whenever a stream may have lost its permission.
+   * @returns a function that unsubscribes
+   */
   supervise(recheck: () => void): () => void {
     this.#streams.add(recheck);
     return () => this.#streams.delete(recheck);
@@ -198,7 +201,7 @@ class MapLease {
   }
 
   async #ask(): Promise<boolean> {
-    // The lease counts from the question, since the answer may have been on its way for long.
+    // The lease counts from the request, since the response may have been delayed.
     const askedMs = this.#cluster.clusterClock.steadyMs();
     try {
       await this.#cluster.meta.refresh(CONFIRM);

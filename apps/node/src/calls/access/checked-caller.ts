@@ -1,6 +1,6 @@
 /**
- * Judges the calls of one request or pipeline. The token is hashed once, and looked up again only
- * when the rules change, so an allowed call on a key allocates nothing.
+ * Authorizes the calls of one request or pipeline. The token is hashed once, and looked up again
+ * only when the rules change, so an allowed call on a key allocates nothing.
  */
 
 import type { JoinRequest } from "@titan/proto";
@@ -196,7 +196,7 @@ export class CheckedCaller implements Caller {
     return { code: "UNAUTHENTICATED", message };
   }
 
-  /** Without TLS anybody may say Hello, which gives the map only to those who are in it. */
+  /** Without TLS anybody may call Hello, which returns the map only to members. */
   async #authorizeNode(method: MethodName, { access }: AnyRules, request: unknown): Promise<void> {
     const authorizer = this.#authorizer;
     const isNode = authorizer.tls?.clientCertificateOf(this.address)?.isNode === true;
@@ -215,7 +215,7 @@ export class CheckedCaller implements Caller {
 
   async #mayJoin({ joinToken, adminToken }: JoinRequest): Promise<boolean> {
     const authorizer = this.#authorizer;
-    // A member that has moved must be heard without a majority, which may depend on it.
+    // A member's new address must be accepted without a majority, which may need that member.
     const { nodes } = authorizer.cluster.map.current;
     if (nodes.some((node) => node.joinToken === joinToken && node.state !== "left")) return true;
     if (adminToken === undefined) return false;

@@ -1,4 +1,4 @@
-/** The access rules from which a call's definition chooses, and the means to write others. */
+/** The access rules that call definitions use, and helpers for writing new ones. */
 
 import type { KeyRange, TxnOperation } from "@titan/proto";
 import { toKeySpan } from "../../routing/scan-range.js";
@@ -92,5 +92,5 @@ export const UPDATE_RANGE = onKeys<OfRange>(
   "read and write on the whole range",
   ({ read, write }, { range }) => covers(read, range) && covers(write, range),
 );
-/** The id of a session or snapshot has 128 random bits, and only the caller who opened it is told. */
+/** A session or snapshot ID has 128 random bits, and only the caller that opened it knows it. */
 export const SESSION = users<unknown>("a permission on some keys", (rights) => rights.hasGrants);

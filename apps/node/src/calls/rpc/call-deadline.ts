@@ -1,4 +1,4 @@
-/** This much of a client's time is kept back, so that the answer reaches it before it gives up. */
+/** The share of a client's timeout that is reserved for the response to travel back. */
 const RETURN_SHARE = 0.1;
 const MAX_RETURN_MS = 100;
 

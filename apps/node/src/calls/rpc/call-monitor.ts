@@ -209,7 +209,7 @@ function toTenths(ms: number): number {
   return Math.max(0, Math.round(ms * 10) / 10);
 }
 
-/** `OK`, `CANCELLED`, or the reason that the client is told. */
+/** `OK`, `CANCELLED`, or the error reason that the client receives. */
 function codeOf(error: unknown): string {
   if (error === undefined) return "OK";
   if (error instanceof Error && error.name === "AbortError") return "CANCELLED";

@@ -65,7 +65,7 @@ export interface Caller {
   /** Known once {@link Caller.authorize} has run. Undefined without valid credentials. */
   readonly user: string | undefined;
   /**
-   * Judges a request by the current access rules.
+   * Checks a request against the current access rules.
    * @returns undefined if it is allowed at once; otherwise a promise that rejects if it is denied
    */
   authorize(method: MethodName, rules: AnyRules, request: unknown): Promise<void> | undefined;
@@ -235,7 +235,7 @@ export class Calls {
     );
   }
 
-  /** How clients are told of an error of a call that may have been a write. */
+  /** Converts the error of a call, which may have been a write, into its status for the client. */
   describe(error: unknown): FailureStatus {
     return this.#errors.describe(error, "write");
   }
@@ -338,7 +338,7 @@ export class Calls {
     return { memory, outlet };
   }
 
-  /** That the client has cancelled is no defect to be logged. */
+  /** A cancellation by the client is not logged as an error. */
   #streamError(error: unknown, { signal }: StreamContext): unknown {
     return signal.aborted ? signal.reason : new CallError(this.#errors.describe(error, "read"));
   }

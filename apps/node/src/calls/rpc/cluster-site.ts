@@ -1,4 +1,6 @@
-/** Describes the running cluster to a backup, which must not take a copy for the original. */
+/**
+ * Describes the running cluster to a backup, so that it can distinguish a copy from the original.
+ */
 
 import type { Clock } from "@titan/platform";
 import type { ClusterSite } from "@titan/proto";

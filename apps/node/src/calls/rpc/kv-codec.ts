@@ -127,10 +127,7 @@ export function toBounds(range: KeyRange | undefined) {
   };
 }
 
-/**
- * The write id, checked for what can be told from it alone.
- * @throws KvError `FIELD_INVALID`
- */
+/** Validates the form of a write ID. @throws KvError `FIELD_INVALID` */
 export function toWriteId(
   method: keyof typeof METHODS,
   request: { readonly writeId: WriteIdMessage | undefined },
@@ -171,10 +168,7 @@ function unset(field: string): Error {
 
 const CONSISTENCIES: ReadonlySet<number> = new Set(Object.values(Consistency));
 
-/**
- * How a read is to be served; linearizable where nothing is said.
- * @throws KvError `FIELD_INVALID`
- */
+/** The consistency of a read, which is linearizable by default. @throws KvError `FIELD_INVALID` */
 export function toReadLevel(
   read: ReadOptions | undefined,
   router: Pick<Router, "checkShards">,

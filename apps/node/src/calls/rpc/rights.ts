@@ -101,7 +101,7 @@ export class KeySet {
   }
 }
 
-/** An empty end lies behind every key. */
+/** An empty end is greater than every key. */
 function reaches({ to }: KeySpan, end: Uint8Array): boolean {
   return to.length === 0 || (end.length > 0 && compare(end, to) <= 0);
 }

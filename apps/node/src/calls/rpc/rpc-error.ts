@@ -1,4 +1,4 @@
-/** The one place where errors become the failures that clients are told of, in any protocol. */
+/** Converts errors into the failures that clients receive, for all protocols. */
 
 import type { ErrorReason, PolicyReason, QuorumReason } from "@titan/proto";
 import { toKvError } from "../../model/kv/engine-failure.js";
@@ -14,7 +14,7 @@ interface ErrorMapping {
   readonly retryMs?: number;
 }
 
-/** What an operator must hear of, and how it is logged. */
+/** The errors that an operator must know about, and how they are logged. */
 const DISK_DEFECTS: ReadonlyMap<KvErrorCode, string> = new Map<KvErrorCode, string>([
   ["CORRUPT", "a stored record is damaged"],
   ["READ_FAILED", "a disk read failed"],
@@ -25,7 +25,7 @@ export interface FailureStatus {
   readonly message: string;
   readonly reason: ErrorReason | PolicyReason | QuorumReason;
   readonly metadata: Readonly<Record<string, string>>;
-  /** After how long asking again makes sense; undefined: nothing is said of that. */
+  /** The suggested delay before a retry, if there is one. */
   readonly retryMs: number | undefined;
 }
 
@@ -45,7 +45,7 @@ export class RpcErrors {
   readonly #logger: Logger;
   readonly #nextIncident: () => string;
 
-  /** @param deps `nextIncident` draws a name that ties an answer to its line in the log */
+  /** @param deps `nextIncident` generates an ID that links a response to its log line */
   constructor(deps: { readonly logger: Logger; readonly nextIncident: () => string }) {
     this.#logger = deps.logger;
     this.#nextIncident = deps.nextIncident;

@@ -1,4 +1,7 @@
-/** The one stream of a page. A slow browser misses changes, and is told how many; nothing queues. */
+/**
+ * The event stream of a console page. Nothing is queued: a slow browser gets a count of missed
+ * changes.
+ */
 
 import { ChangeKind } from "@titan/proto";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";

@@ -1,6 +1,6 @@
 /**
- * A few connections to the gRPC port beyond the limit of clients. They may call the cluster service,
- * so that nodes can join and operators can look. Their other calls are told why they are refused.
+ * Accepts a few gRPC connections beyond the client limit. They may call the cluster service, so
+ * that nodes can join and operators can inspect the node. Their other calls fail with the reason.
  */
 
 import type { Socket } from "node:net";
@@ -20,7 +20,10 @@ export class SurplusConnections {
     this.#clients = clients;
   }
 
-  /** Takes a new connection as a client's if there is room, or else in place of the oldest here. */
+  /**
+   * Admits a connection normally if there is room, and otherwise in place of the oldest surplus
+   * one.
+   */
   admit(socket: Socket): void {
     if (this.#clients.hasRoom()) {
       this.#clients.count(socket);

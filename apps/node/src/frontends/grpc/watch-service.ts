@@ -1,6 +1,7 @@
 /**
- * WatchService: many watches on one stream. They take turns, one frame each, and one without credit
- * is passed over. Unsent changes stay with their watches, so the stream itself queues no frames.
+ * WatchService multiplexes many watches on one stream. They are served round-robin, one frame each,
+ * and those without flow-control credit are skipped. Unsent changes stay with their watches, so the
+ * stream itself queues no frames.
  */
 
 import { yieldToEventLoop } from "@titan/platform";
@@ -52,7 +53,7 @@ export function createWatchService(
     open: (request, memory) => new WatchFrames(shards(), request, frameBytes, memory),
   };
   return {
-    // Each watch of the stream is judged by its own rules.
+    // Each watch of the stream is authorized separately.
     watchMany: deps.calls.duplex(PUBLIC_CALL, (requests, signal, caller, { outlet }) =>
       new WatchStream(deps, caller, outlet).serve(requests, signal),
     ),
@@ -205,7 +206,7 @@ class WatchStream implements WatchCarrier {
     return { frames: [...indexes.keys()], deliveries, bytes };
   }
 
-  /** After the first news, it lets the rest of that turn's news arrive. */
+  /** After the first wake-up, it waits for the others of the same event loop iteration. */
   async #sleep(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#wake = resolve;

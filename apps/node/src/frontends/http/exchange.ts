@@ -1,4 +1,4 @@
-/** One HTTP request and its response, with the way to the contract's handlers. */
+/** One HTTP request and its response, with access to the contract's handlers. */
 
 import type { IncomingMessage } from "node:http";
 import type { Readable, Writable } from "node:stream";
@@ -35,7 +35,7 @@ export interface ExchangeDeps {
 
 export type RequestHead = Pick<IncomingMessage, "method" | "url" | "headers">;
 
-/** Names and values in turn. */
+/** Alternating names and values. */
 export type HeaderList = readonly string[];
 
 /** No response may be cached, taken for another type, or embedded in another site's page. */

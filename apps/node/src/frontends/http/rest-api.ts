@@ -1,4 +1,4 @@
-/** The HTTP API's routes, and how a request finds its own. */
+/** The HTTP API's routes, and the matching of requests to them. */
 
 import { addRoute, createRouter, findRoute } from "rou3";
 import { z } from "zod";

@@ -54,8 +54,8 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
 };
 
 /**
- * The error to answer with, or `undefined` when `error` is none that the store throws on purpose.
- * A {@link KvError} is itself.
+ * Converts an expected error of the store, and returns undefined for any other. A {@link KvError}
+ * is returned unchanged.
  */
 export function toKvError(error: unknown): KvError | undefined {
   if (error instanceof KvError) return error;

@@ -1,4 +1,4 @@
-/** Why a request on keys and values could not be served. */
+/** The error type of key-value requests, and its codes. */
 
 /**
  * The stable codes, each a reason in proto/titan/v1/error.proto, with their gRPC status and the

@@ -1,6 +1,6 @@
 /**
- * Names the setting behind an error about a size limit. This happens when a client is told, because
- * shards return some of these errors, and replicas of all releases must word them alike.
+ * Adds the name of the relevant setting to an error about a size limit. This happens only when the
+ * error is sent to a client, because replicas of all releases must produce identical messages.
  */
 import type { KvError, KvErrorCode } from "./kv-error.js";
 

@@ -89,7 +89,7 @@ function batchTooLarge(
   });
 }
 
-/** The bounds of a take are constants, because all replicas must judge alike. */
+/** The limits of a take are constants, because all replicas must reach the same result. */
 const MAX_TAKE_KEYS = 1000;
 /** Most bytes of one answer, unless it has a single entry. */
 export const MAX_TAKE_BYTES = 1024 * 1024;

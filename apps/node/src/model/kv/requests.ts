@@ -1,4 +1,4 @@
-/** What a key holds, what may be asked of it, and the answers. */
+/** The types of stored entries, key-value requests and their results. */
 
 import type { Condition, KeyBounds } from "@titan/kv-common";
 
@@ -91,11 +91,11 @@ export interface Txn {
   readonly otherwise: readonly TxnOperation[];
 }
 
-/** Which keys, and how. Empty byte strings and zeros mean "not set". */
+/** The range and options of a scan. Empty byte strings and zeros mean "not set". */
 export interface ScanRequest extends KeyBounds {
   readonly keyspace: number;
   readonly reverse: boolean;
-  /** Keys to stop after. */
+  /** The maximum number of keys. */
   readonly limit: number;
   readonly keysOnly: boolean;
   /** With `keysOnly`, allows pages that have a `count` instead of entries. */

@@ -1,4 +1,7 @@
-/** A snapshot's id says all that a node needs to route its reads. Its random part names the lease. */
+/**
+ * A snapshot ID encodes all that a node needs to route its reads. Its random part identifies the
+ * lease.
+ */
 
 import { MalformedBytes, type Random, randomHex } from "@titan/platform";
 import { decode, encode, sizedBytes, struct, type ValueOf, varint } from "../layout.js";

@@ -1,6 +1,6 @@
 /**
- * A pure function of map and command, which all members of the meta group run. A command that asks
- * for what is so already succeeds, and one that is refused changes nothing.
+ * Applies a command to the cluster map. All members of the meta group run this pure function. A
+ * command that is already in effect succeeds, and a refused one changes nothing.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -76,7 +76,7 @@ function change(
   map: ClusterMap | undefined,
   command: Exclude<MapCommand, { readonly type: "found" }>,
 ): MapChange {
-  // This is temporary: the leader brings the first map in.
+  // This is temporary: the leader is about to commit the initial map.
   if (map === undefined) throw refuse("NO_LEADER", "the cluster is being founded");
   if ("ifEpoch" in command && command.ifEpoch !== undefined && command.ifEpoch !== map.epoch) {
     const message = `the map has changed: it has epoch ${map.epoch}, not ${command.ifEpoch}`;

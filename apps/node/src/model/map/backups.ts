@@ -1,9 +1,9 @@
-/** What backups have reported, for operators. Nothing else depends on it. */
+/** The backup status in the cluster map. It only informs operators, and nothing depends on it. */
 
 import type { ClusterMap, MapFeed } from "./cluster-map.js";
 import { changed, done, type FieldsOf, type MapChange } from "./map-command.js";
 
-/** The one that has been silent for longest makes room. */
+/** Beyond this number, the backup that reported least recently is dropped. */
 const MAX_FEEDS = 8;
 /**
  * Backup followers report every 30 s. After this long, the last report no longer counts as current.

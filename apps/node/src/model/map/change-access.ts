@@ -120,7 +120,9 @@ function changedUser(users: readonly User[], change: Change<"change-user">): Use
   };
 }
 
-/** Removing what is not there is refused, so that a mistyped revocation does not pass for done. */
+/**
+ * Removing something absent is refused, so that a mistyped revocation does not appear to succeed.
+ */
 function edit<Item>(
   items: readonly Item[],
   added: readonly Item[],

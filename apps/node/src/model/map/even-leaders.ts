@@ -1,7 +1,10 @@
 /**
- * Evens the preferred leaders further than `placeShards`, whose results must not change between
- * releases. That moves one leadership at a time, so a busy node stays so if it shares no shard with
- * an idle one, which is common in a large cluster. Here, leaderships pass along a chain of nodes.
+ * Balances the preferred leaders further than `placeShards`, whose results must not change between
+ * releases.
+ *
+ * `placeShards` moves one leader at a time, so it cannot relieve a busy node A that shares no shard
+ * with an idle node C. This module finds a chain instead: A passes one shard to B, and B passes
+ * another to C.
  */
 
 import type { MapNode } from "./cluster-map.js";
@@ -43,7 +46,10 @@ export function evenLeaders(
     leader.load += sizeOf(shard);
   }
 
-  /** The shortest chain that relieves `first`. Shards of one size leave the nodes between as they are. */
+  /**
+   * The shortest chain that relieves `first`. Its shards have equal sizes, so the nodes in between
+   * keep their load.
+   */
   function chainFrom(first: Leader, size: number): readonly Handover[] {
     const hasRoom = ({ load, weight }: Leader) =>
       (load + size) / weight < first.load / first.weight;

@@ -1,4 +1,4 @@
-/** What changes the map: commands of the meta group, and what comes of them. */
+/** The types of the meta group's commands and their results. */
 
 import { z } from "zod";
 import { type KvErrorCode, shownName } from "../kv/kv-error.js";

@@ -57,7 +57,7 @@ export const catalogSchema = z.object({
 });
 
 export const mapCommandSchema = z.discriminatedUnion("type", [
-  // Brings in the first map, and does nothing once there is one of the same cluster.
+  // Sets the initial map. It has no effect if the same cluster already has one.
   command("found", { map: mapSchema }),
   // Repeated by the same node, it only updates the facts. `featureLevel` is the highest that the
   // node's release knows, and is given only where the map has a level.
@@ -126,7 +126,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   }),
   // Only one of `finish-split` and `cancel-split` succeeds for an intent.
   command("cancel-split", { shard: ofShard.shard, epoch: count, failure: z.string().optional() }),
-  // Only a standby has the next three. It is founded at feature level 7.
+  // Only a standby has the next three. It is created at feature level 7.
   command("claim-standby", { term: count, holder: z.string().max(64), isPromoting: z.boolean() }),
   command("update-standby", {
     term: count,

@@ -1,4 +1,4 @@
-/** The newest map that this node knows, for all who work by it. */
+/** Holds the newest cluster map that this node knows, and notifies listeners of changes. */
 
 import { KvError } from "../kv/kv-error.js";
 import { type Timers, waitFor } from "../waiting.js";
@@ -17,7 +17,10 @@ export function forkedMap(): KvError {
   return new KvError({ code: "NOT_SERVING", message });
 }
 
-/** Whether one history could have both maps: it never takes back a keyspace's number or a split. */
+/**
+ * Whether both maps can belong to one history, in which keyspace numbers and splits are never
+ * undone.
+ */
 export function canFollow(later: ClusterMap, earlier: ClusterMap): boolean {
   const names = new Map(earlier.keyspaces.map(({ number, name }) => [number, name]));
   return (
@@ -56,7 +59,7 @@ export class MapSource implements MapView {
   #current: ClusterMap;
   readonly #listeners = new Set<MapListener>();
 
-  /** @param first what was known when the node last ran, or what it was founded with */
+  /** @param first the map saved by the node's last run, or its initial map */
   constructor(first: ClusterMap) {
     this.#current = first;
     this.applied = first;
@@ -86,7 +89,7 @@ export class MapSource implements MapView {
     if (canFollow(map, this.#current)) this.#advance(map);
   }
 
-  /** @returns a function that ends the calls */
+  /** @returns a function that unsubscribes */
   onChange(listener: MapListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -26,7 +26,7 @@ export class ShardLayout {
   readonly order: readonly number[];
   /** The ranges, by position. */
   readonly ranges: TokenRanges;
-  /** The number of shards that the cluster was founded with. They are the first ones. */
+  /** The cluster's initial number of shards. They have the lowest numbers. */
   readonly foundingCount: number;
   readonly #parents: readonly (number | undefined)[];
   readonly #positions: number[] = [];

@@ -9,13 +9,13 @@ import { NodeError } from "../node-error.js";
 import { hostOf, isWildcard, nextPort, splitAddress } from "./host-port.js";
 import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
 
-/** Where to listen for other nodes: beside the port for clients unless told otherwise. */
+/** The address on which to listen for peers. By default, its port follows the client port. */
 export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): string {
   return raftAddr ?? nextPort(grpcAddr);
 }
 
 /**
- * The address that others are told to dial.
+ * The address that this node advertises.
  * @param bound the address listened on, with its actual port
  * @param given the operator's choice, in which port 0 stands for the actual port
  */

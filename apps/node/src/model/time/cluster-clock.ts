@@ -145,7 +145,7 @@ export class ClusterClock implements ClusterTime {
     return this.nowMs() - this.#deps.clock.wallMs();
   }
 
-  /** Takes in what a peer said. @param askedMs steady time when it was asked */
+  /** Records a peer's time sample. @param askedMs the steady time of the request */
   observe(peer: number, reported: ToldTime, askedMs: number): void {
     this.noticeSleep();
     const atMs = this.steadyMs();
@@ -184,7 +184,8 @@ export class ClusterClock implements ClusterTime {
     const ownLeastMs = this.expiry.nowMs() - nowMs;
     const isEnough = 2 * (fresh.length + 1) > nodes || this.#isWallClockTrusted;
     this.#isGuess = agreed.length === 0 && !isEnough;
-    // A time that went on by durations tells more than any number of guesses.
+    // An agreed time, which has advanced only by measured durations, outweighs any number of
+    // guesses.
     if (agreed.length > 0) return agreed;
     const isPatient = this.#deps.clock.monotonicMs() - this.#startedMs < MAX_WAIT_MS;
     if (isPatient && !isEnough) return [];

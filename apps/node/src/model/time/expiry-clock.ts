@@ -14,7 +14,7 @@ interface ExpiryClockDeps {
   readonly save: (reachedMs: number) => Promise<void> | void;
 }
 
-/** No quartz explains a larger correction, so the time before it was wrong. */
+/** Clock drift cannot explain a larger correction, so the earlier time was wrong. */
 export const MAX_DRIFT_STEP_MS = 5_000;
 /** Saving a time this far ahead limits the rate of saves. No machine reboots faster. */
 const SAVE_AHEAD_MS = 250;

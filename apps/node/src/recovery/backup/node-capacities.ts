@@ -8,7 +8,7 @@ import { presentNodes } from "../../model/map/cluster-map.js";
 type Parts = Pick<Cluster, "map" | "calls">;
 
 const MAX_WAIT_MS = 5_000;
-/** Every backup waits for this check, half of this at most. */
+/** Every backup waits for the disk check, but for at most half of this time. */
 const DISK_CHECK_MS = 2_000;
 
 /**

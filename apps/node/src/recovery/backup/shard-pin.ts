@@ -1,4 +1,4 @@
-/** The snapshot behind one pin. */
+/** The store snapshot that a backup's pin holds for one shard. */
 
 import type { Clock } from "@titan/platform";
 import type { ShardPin, ShardToPin } from "@titan/proto";

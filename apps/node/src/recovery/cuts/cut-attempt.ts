@@ -58,7 +58,7 @@ export interface AttemptPlan {
   readonly maxFreezeMs: number;
   /** These shards must commit a mark without a freeze first. */
   readonly suspects: ReadonlySet<number>;
-  /** The cut that serves again if no shard has changed. */
+  /** The previous cut, which is reused if no shard has changed. */
   readonly last: TakenCut | undefined;
 }
 

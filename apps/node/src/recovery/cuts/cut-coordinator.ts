@@ -27,7 +27,7 @@ const REST_PER_DELAY = 3;
  */
 const SUSTAINED = { chargePerDelay: 10, creditMs: 5_000, maxPauseMs: 1_000 };
 const BACKOFF = { firstMs: 100, maxMs: 1_000 };
-/** A cut serves again for this long, which leaves its callers time to claim its views. */
+/** A cut is reused for this long, which leaves its callers time to claim its views. */
 const REUSE_MS = 1_000;
 const MIN_FREEZE_MS = 250;
 /** This and the time of a step grow to the election timeout, where that is longer. */

@@ -3,7 +3,7 @@
 export class CutStats {
   /** A reused cut and a refused attempt have frozen no writes, and an abandoned attempt has. */
   readonly outcomes = { taken: 0, reused: 0, abandoned: 0, refused: 0 };
-  /** Is told the duration of each freeze. */
+  /** Called with the duration of each freeze. */
   onFreeze: ((frozenMs: number) => void) | undefined;
 
   record(hasFailed: boolean, frozenMs: number | undefined): void {

@@ -261,7 +261,7 @@ function nameOf(id: number): string {
   return id.toString(16).padStart(ID_DIGITS, "0");
 }
 
-/** Some codes speak of one replica, and clients would take them for this node's. */
+/** Some codes describe a single replica, and clients would wrongly attribute them to this node. */
 function noCut({ code, message }: { readonly code: string; readonly message: string }): KvError {
   const isGeneral = FINAL.has(code) || code === "TIMED_OUT" || code === "OVERLOADED";
   return new KvError({

@@ -1,5 +1,5 @@
 /**
- * FeedService. The backup follower and the files are the client's business: `@titan/client/backup`.
+ * FeedService. The client, `@titan/client/backup`, runs the backup follower and handles the files.
  */
 
 import type { ListChangesRequest, TakeCutRequest, TakeCutResponse } from "@titan/proto";

@@ -13,7 +13,7 @@ import type { ClusterView } from "../../routing/shard-routes.js";
 /** The shards that each node is asked for. */
 export type Plan = ReadonlyMap<number, readonly number[]>;
 
-/** Runs one node's part of an attempt, so that its failure is held against that node. */
+/** Runs one node's part of an attempt, and attributes any failure to that node. */
 export type OnNode = <Result>(
   node: number,
   work: (scope: RequestScope) => Result | Promise<Result>,
@@ -42,7 +42,7 @@ export async function withFailover<Result>(
   const failureOf = (node: number, shard: number): KvError | undefined =>
     failures.get(node)?.find((error) => affects(error, shard));
   const blamed = new Set<unknown>();
-  // A silent peer is left soon, unless all have been tried.
+  // Give up on a silent peer quickly, unless all have been tried.
   let maxWaitMs = Math.max(view.electionMs ?? 0, FIRST_READ_MS);
   let hasSyncedMap = false;
   const onNode: OnNode = async (node, work) => {

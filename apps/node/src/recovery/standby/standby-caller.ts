@@ -18,7 +18,7 @@ export function guardingStandby(
 ): (context: RequestContext) => Caller {
   return (context) => {
     const known = parts();
-    // No cluster becomes a standby after its founding.
+    // A cluster can become a standby only when it is created.
     const isOrdinary = known !== undefined && known.map.current.standby === undefined;
     return isOrdinary ? callerOf(context) : new StandbyCaller(callerOf(context), parts);
   };

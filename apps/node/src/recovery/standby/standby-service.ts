@@ -1,4 +1,4 @@
-/** StandbyService. Reading the continuous backup is the client's business: `@titan/client/backup`. */
+/** StandbyService. The client, `@titan/client/backup`, reads the continuous backup. */
 
 import type {
   ClaimStandbyRequest,

@@ -1,8 +1,10 @@
 /**
- * Lets quotas judge a transaction as a whole, although each shard's leader sees only its part.
+ * Applies quotas to a transaction as a whole, although each shard's leader sees only its own part.
  *
- * A part's growth is counted less its credit. The credits add up to zero at most, so if a key has changed
- * since it was read here, the transaction is at worst refused.
+ * For example, a transaction in a full keyspace deletes a key on shard 0 and adds one on shard 1.
+ * Shard 1 gets a *credit* of one key, which is subtracted from its growth. The credits of all parts
+ * add up to at most zero, so if a key has changed since it was read here, the transaction is at
+ * worst refused.
  */
 
 import { toMapKey } from "../../model/kv/keyspace.js";

@@ -1,6 +1,7 @@
 /**
- * Takes clients' turns on hot keys to the leader of each key's shard (docs/internals/scheduling.md). A turn
- * is only advice, so nothing here is retried: after any failure, the client goes on without one.
+ * Forwards clients' requests for a turn on a hot key to the shard's leader
+ * (docs/internals/scheduling.md). Turns only reduce conflicts, so nothing is retried: after a
+ * failure, the client continues without one.
  */
 import { LeaderTurns, type TurnAnswer, type TurnTerms } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";

@@ -184,7 +184,7 @@ export class TwoPhaseCommit {
     const plan = await withQuotaCredits(requests, this.#plan, this.#call.deadline);
     if (plan === undefined) return false;
     this.#plan = plan;
-    // The credits assume that parts are judged in token order.
+    // The credits assume that parts are checked in token order.
     this.#isOrdered = true;
     return true;
   }

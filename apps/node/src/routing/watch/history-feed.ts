@@ -1,6 +1,6 @@
 /**
- * One reader for each shard's history, however many watches there are. A watch that has caught up
- * becomes a member and is told only of its own keys, so other changes cost it nothing.
+ * Shares one reader of each shard's history among all watches. A watch that has caught up joins the
+ * feed as a *member*, and receives only the changes of its own keys.
  */
 
 import { SpanTree, type TextSpan } from "@titan/kv-common";
@@ -27,7 +27,7 @@ export interface HistoryFeedSubscription {
   readonly members: readonly HistoryFeedMember[];
 }
 
-/** How long a replica may let a question wait for a change. */
+/** How long a replica may hold a poll while it waits for a change. */
 export const POLL_MS = 5_000;
 
 export class HistoryFeeds {
@@ -78,7 +78,7 @@ interface HistoryFeedDeps {
   readonly onEnd: () => void;
 }
 
-/** Reads on as long as it has members. */
+/** Keeps reading for as long as it has members. */
 export class HistoryFeed {
   readonly #shard: number;
   readonly #deps: HistoryFeedDeps;
@@ -93,7 +93,7 @@ export class HistoryFeed {
     this.#run().catch((error: unknown) => this.#close({ error }));
   }
 
-  /** The revision up to which its members have been told everything. */
+  /** The revision up to which all changes have been delivered to its members. */
   get at(): number {
     return this.#at;
   }
@@ -116,7 +116,7 @@ export class HistoryFeed {
     while (!signal.aborted) {
       const answer = await this.#deps.reader.read(this.#shard, this.#at, POLL_MS, signal);
       if (answer === undefined || signal.aborted) return;
-      // Each member finds out for itself what is left for it.
+      // Each member then checks for itself how much history remains.
       if (answer.type === "compacted") this.#close();
       else this.#tell(answer);
     }
@@ -129,7 +129,7 @@ export class HistoryFeed {
         if (this.#members.has(member) && change.revision > member.at) addTo(news, member, change);
       }
     }
-    // Whoever leaves goes on from where the feed was.
+    // A member that leaves continues from the feed's previous position.
     for (const [member, own] of news) if (!member.take(own, progress)) this.dismiss(member);
     this.#at = progress;
   }

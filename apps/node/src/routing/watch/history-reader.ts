@@ -25,7 +25,7 @@ export const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
 
 type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
-/** A shared question for a shard's current revision. */
+/** A shared request for a shard's current revision. */
 interface Probe {
   readonly revision: Promise<number | "locked" | undefined>;
   /** Later callers need the next probe, since it must include what was written meanwhile. */
@@ -107,7 +107,7 @@ export class HistoryReader {
     return undefined;
   }
 
-  /** One question at a time for each shard, and one that waits for its turn. */
+  /** Each shard has at most one request in flight, and one waiting. */
   #probe(shard: number): Probe {
     const newest = this.#probes.get(shard);
     if (newest?.hasBegun === false) return newest;

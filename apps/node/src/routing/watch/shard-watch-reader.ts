@@ -99,7 +99,10 @@ export class ShardWatchReader implements HistoryFeedMember {
     if (this.#feed === undefined) this.#wake();
   }
 
-  /** Reads until `signal` fires, or the history is gone. @throws what is no failure of the shard */
+  /**
+   * Reads until `signal` fires, or the history is gone.
+   * @throws errors other than the shard's failures
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { reader } = this.#deps;
     const now = await reader.now(this.shard, this.#deps.range, signal);
@@ -108,7 +111,7 @@ export class ShardWatchReader implements HistoryFeedMember {
     if (this.isBystander) this.#at = now;
     this.#at ??= now;
     if (this.#at > now) {
-      // The position is from another history, such as that of a cluster that was founded anew.
+      // The position is from another history, such as that of a recreated cluster.
       this.#buffer({ type: "compacted", oldest: now });
       return;
     }

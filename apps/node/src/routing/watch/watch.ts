@@ -1,8 +1,8 @@
 /**
- * Reports the changes of a range of keys over all shards. Each shard is followed at whichever
- * replica answers, and each answer begins where the last one ended, so nothing is missed or comes
- * twice, whoever leads. If a slow reader needs history that is gone, it is told so. A shard that is
- * split off is followed from its split (`lineage.ts`).
+ * Reports the changes in a key range across all shards. Each shard is read from any replica that
+ * responds. Each read starts where the last one ended, so no change is missed or repeated when
+ * leaders change. A slow reader whose history is gone gets a `compacted` event. A new shard is
+ * followed from its split (`lineage.ts`).
  */
 
 import { isWithin, type KeyBounds } from "@titan/kv-common";

@@ -22,7 +22,7 @@ import type { TlsSettings } from "../../model/settings/tls-settings.js";
 
 export interface CertificatePorts {
   readonly readFile: (path: string) => Promise<Uint8Array>;
-  /** The time by which OpenSSL judges certificates. */
+  /** The time against which OpenSSL validates certificates. */
   readonly wallMs: () => number;
 }
 

@@ -1,4 +1,4 @@
-/** The life of the connections to a port with TLS: handshakes, limits, and checking them again. */
+/** Manages the connections to a TLS port: handshakes, limits and revalidation. */
 
 import type { Socket } from "node:net";
 import {
@@ -88,7 +88,8 @@ export class Handshakes {
     protocol: { readonly alpn: string; readonly requestCert: boolean },
     onFailure: (reason: string) => void,
   ) {
-    // Certificates are judged after the handshake, when the other end can be told what is wrong.
+    // Certificates are checked after the handshake, so that the peer can receive the reason for a
+    // refusal.
     const { alpn, requestCert } = protocol;
     const ALPNProtocols = PROTOCOL_LISTS[alpn] ?? [alpn];
     this.#server = createServer(

@@ -1,4 +1,4 @@
-/** What has to be said about a kind of command in a shard's log, and what all commands share. */
+/** The interface that defines a command in a shard's log, and the types that all commands share. */
 
 import { MalformedBytes } from "@titan/platform";
 import { SYSTEM_KEYSPACE, toMapKey } from "../../model/kv/keyspace.js";

@@ -1,6 +1,6 @@
 /**
- * The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums.
- * Some do a bounded step, and have to be proposed again while their result has `isMore`.
+ * The maintenance commands of a shard: expiry, dropped keyspaces, sessions and checksums. Some do a
+ * bounded step, and must be proposed again while their result has `isMore`.
  */
 
 import { keyspacePrefix } from "../../model/kv/keyspace.js";

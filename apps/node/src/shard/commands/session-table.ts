@@ -241,7 +241,9 @@ export class SessionTable {
     if (session !== undefined) this.#end(state, session);
   }
 
-  /** Judges a write; a fresh one is to be followed by {@link SessionTable.keep}. */
+  /**
+   * Checks whether a write is new. If so, the caller must follow with {@link SessionTable.keep}.
+   */
   check(state: ShardState, writeId: WriteId): Verdict {
     const { sequence, acknowledgedBelow } = writeId;
     if (sequence < 1 || acknowledgedBelow > sequence) {

@@ -1,4 +1,4 @@
-/** What the shards and the coordinator of a cut tell each other (docs/internals/snapshots.md). */
+/** The messages between the shards and the coordinator of a cut (docs/internals/snapshots.md). */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { flag, list, struct, trailing, type ValueOf, varint } from "../../model/layout.js";

@@ -1,4 +1,4 @@
-/** One claim on a shard's state at a cut. Its reads wait for no lock and ask no other node. */
+/** A handle on a shard's state at a cut. Its reads wait for no lock and contact no other node. */
 
 import type { Clock } from "@titan/platform";
 import type { ReadMemory } from "../../model/memory-budget.js";

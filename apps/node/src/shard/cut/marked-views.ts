@@ -67,7 +67,7 @@ export class MarkedViews {
     if (this.#recent.size > MAX_RECENT && oldest !== undefined) this.#expire(oldest);
   }
 
-  /** The view is valid only in this turn. @throws KvError for which `isViewLost` holds */
+  /** The view is valid only until the next `await`. @throws KvError for which `isViewLost` holds */
   find(revision: number): MarkedView {
     return this.#require(revision);
   }

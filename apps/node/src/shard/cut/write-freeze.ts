@@ -58,7 +58,7 @@ export class WriteFreeze {
   }
 
   /**
-   * Calls `send` in the turn in which the freeze ends, with the time that is left.
+   * Calls `send` synchronously when the freeze ends, with the remaining time.
    * @throws KvError `TIMED_OUT`, not applied
    */
   wait<Result>(

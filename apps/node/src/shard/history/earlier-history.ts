@@ -50,7 +50,7 @@ export async function loadEarlier(
     const { revisionOffset = 0 } = readShardHead(view);
     history.reset(index + revisionOffset);
     if (file !== undefined && loadFile(history, index + revisionOffset, file)) return;
-    // A shard that was split off continues from the revision of its founding entry.
+    // A child shard continues from the revision of its first log entry.
     const first = revisionOffset === 0 ? 0 : revisionOffset + 1;
     const numbered = revisionOffset === 0 ? commands : byRevision(commands, revisionOffset);
     await historyFromLog(history, numbered, (key) => view.getSync(key), clock, first);
@@ -111,7 +111,7 @@ export async function historyFromLog(
   const { latest, isAll } = await latestOf(commands, clock);
   const [oldest] = latest;
   if (oldest === undefined) return;
-  // A watch of a shard without commands stands at 0, before the entries that founded the group.
+  // A watch of a shard without commands is at revision 0, before the group's bootstrap entries.
   history.reset(isAll ? first : oldest.index - 1);
   const past = new PastState(lookup, history.floor);
   for (const [at, command] of latest.entries()) {

@@ -1,4 +1,4 @@
-/** Finds a shard's transactions of which another shard's pin lacks a part. */
+/** Finds a shard's transactions that are partly missing from another shard's pin. */
 
 import { fromStoreKey } from "../../model/kv/keyspace.js";
 import { decode } from "../../model/layout.js";

@@ -11,7 +11,7 @@ import {
 import { TransactionRecords } from "../state/transaction-records.js";
 import type { ShardStore, StoreChange } from "../store/shard-store.js";
 
-/** A group's founding snapshot stands at this index. */
+/** The index of a group's initial snapshot. */
 const BOOTSTRAP_INDEX = 1;
 
 /**

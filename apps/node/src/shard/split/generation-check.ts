@@ -37,7 +37,7 @@ export class GenerationCheck {
     return isReady() ? undefined : this.#wait(isReady, deadline);
   }
 
-  /** Call it in the same turn as the read. @throws KvError `WRONG_SHARD`, `NOT_SERVING` */
+  /** Call it with no `await` before the read. @throws KvError `WRONG_SHARD`, `NOT_SERVING` */
   assert(generation: number | undefined): void {
     const machine = this.#machine;
     if (machine.lacksClone) {

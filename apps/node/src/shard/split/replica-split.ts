@@ -9,7 +9,7 @@ import type { StoreStats } from "../store/shard-store.js";
 
 /** Until then, watches that lag can still read the other half's large values from the parent. */
 const TRIM_DELAY_MS = 10_000;
-/** So much garbage, so soon after a split, shows that a restart has interrupted its merge. */
+/** This much garbage this soon after a split means that a restart interrupted the merge. */
 const RECLAIM = { withinMs: 3_600_000, deadShare: 0.1 };
 
 export class ReplicaSplit {

@@ -19,7 +19,7 @@ import { type Footprint, LockIndex } from "./lock-index.js";
 import type { Usage } from "./shard-usage.js";
 import { PREPARED_PREFIX, preparedKey } from "./system-keys.js";
 
-/** The bounds are constants, since all replicas must judge alike. */
+/** The limits are constants, because all replicas must reach the same result. */
 export const MAX_PREPARED = 4096;
 const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
 /** A part may be larger than the store's largest value, so it is split into records of this size. */

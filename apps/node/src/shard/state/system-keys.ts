@@ -128,7 +128,10 @@ function prefixOf(kind: number): Buffer {
   return Buffer.from([SYSTEM_KEYSPACE >> 8, SYSTEM_KEYSPACE & 0xff, kind]);
 }
 
-/** How far a shard's state is. It is written in the same atomic batch as the commands' effects. */
+/**
+ * The log position of a shard's state. It is written in the same atomic batch as the commands'
+ * effects.
+ */
 export interface ShardHead {
   /** The index of the last command that the state holds; 0 for none. */
   readonly index: number;

@@ -163,7 +163,7 @@ function* section(kind: number, content: Uint8Array): Generator<Uint8Array, void
   yield crcBytes(crc32(content, crc32(head)));
 }
 
-/** What came is not a whole snapshot. */
+/** The received data is not a complete, valid snapshot. */
 class DamagedSnapshot extends Error {
   override readonly name: string = "DamagedSnapshot";
   readonly code = "SHARD_SNAPSHOT_DAMAGED";

@@ -1,4 +1,4 @@
-/** The settings while a mode completes them, and the addresses that it derives. */
+/** The draft settings that a compatibility mode completes, and the addresses that it derives. */
 
 import { isWildcard, splitAddress } from "../../model/settings/host-port.js";
 import type { SettingName } from "../../model/settings/settings.js";

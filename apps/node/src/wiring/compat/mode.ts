@@ -1,4 +1,4 @@
-/** What describes a mode: its command line, and its services. */
+/** The definition of a compatibility mode: its command line and its services. */
 
 import type { UnaryContext } from "../../calls/rpc/calls.js";
 import type { FailureStatus } from "../../calls/rpc/rpc-error.js";

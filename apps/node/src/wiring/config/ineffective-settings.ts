@@ -93,7 +93,7 @@ export function settingsFixedByCluster(
     );
 }
 
-/** A cluster that has grown keeps running with the flag that it was founded with. */
+/** A cluster that has grown may keep running with its original --shards. */
 function shardsProblem(given: Settings["shards"], map: ClusterMap): string | false {
   if (given === "auto") {
     const advice =

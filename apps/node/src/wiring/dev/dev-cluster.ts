@@ -6,7 +6,7 @@ import type { DevNode } from "./dev-plan.js";
 import type { DevScreen } from "./dev-screen.js";
 import { sharedEnvironment } from "./dev-settings.js";
 
-/** The pause is long enough to watch the other nodes go on. */
+/** Long enough for a user to see the other nodes carry on. */
 const START_AGAIN_MS = 5_000;
 
 interface Member {

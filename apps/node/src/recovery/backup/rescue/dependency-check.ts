@@ -1,4 +1,4 @@
-/** Compares what the shards of a rescue depend on with what their pins have. */
+/** Checks whether each rescued shard depends on entries that another shard's pin lacks. */
 
 import { countBefore } from "../../../model/collections.js";
 import type { ClusterMap } from "../../../model/map/cluster-map.js";

@@ -1,4 +1,7 @@
-/** Turns what the shards have found into the list of what is in doubt. */
+/**
+ * Combines the shards' findings into the list of transactions that a rescue may contain only
+ * partly.
+ */
 
 import { type DoubtfulRange, type DoubtfulTransaction, WriteState } from "@titan/proto";
 import { toMapKey } from "../../../model/kv/keyspace.js";

@@ -1,6 +1,6 @@
 /**
- * Makes the pins of a stale backup a cut, as far as the survivors' logs allow, and reports what
- * remains in doubt (docs/internals/transactions.md#rescue).
+ * Makes the pins of a stale backup consistent with each other, as far as the surviving logs allow,
+ * and reports what remains in doubt (docs/internals/transactions.md#rescue).
  */
 
 import type { RescueReport } from "@titan/proto";
