@@ -94,7 +94,7 @@ const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
 
 const UNAVAILABLE_CODES = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
 
-/** Judges by shape, so that printing help does not have to load the SDK. */
+/** Checks the shape, so that printing help does not have to load the SDK. */
 export function isClientError(error: unknown): error is ClientError {
   const { code, outcome } = (error ?? {}) as Partial<Record<string, unknown>>;
   return (

@@ -68,7 +68,7 @@ class FakeSystem {
   }
 }
 
-/** Begins `titan lock ...words`, with a command that is under way. */
+/** Begins `titan lock ...words`, with a command that is in progress. */
 async function locking(words: readonly string[]) {
   const system = new FakeSystem();
   const client = testClient();

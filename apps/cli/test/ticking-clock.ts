@@ -1,4 +1,4 @@
-/** Time for tests of what is told as work goes on. */
+/** Time for tests of what is told as work continues. */
 import { VirtualClock } from "@titan/platform/testing";
 
 /** Time that moves on by a second whenever somebody looks. */

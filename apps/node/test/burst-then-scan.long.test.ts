@@ -84,7 +84,7 @@ test("every scan returns each unchanged key once, despite concurrent writes", as
         if (isStill(n)) expect(Buffer.from(value).toString()).toBe(`round ${round}`);
         seen.push(n);
       }
-      // Some are answered before the next page is asked for, some are under way then.
+      // Some are answered before the next page is asked for, some are in progress then.
       const writes = Promise.all(Array.from({ length: random.nextInt(30) }, churn));
       if (random.nextInt(2) === 0) await store.settled(writes);
     }

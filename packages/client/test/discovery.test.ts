@@ -1,4 +1,6 @@
-/** How the client finds the leaders of its keys, and goes on when what it knows is out of date. */
+/**
+ * How the client finds the leaders of its keys, and continues when what it knows is out of date.
+ */
 import { beforeEach, describe, expect, test } from "vitest";
 import { TitanClient } from "../src/index.js";
 import type { ClientOptions } from "../src/model/options.js";

@@ -20,7 +20,7 @@ interface Stored {
 
 class Store {
   readonly clock = new NodeLikeClock();
-  /** Fates of the next calls: fails before it does something, or behind it, or for good. */
+  /** Fates of the next calls: fails before it does something, or behind it, or permanently. */
   readonly fates: ("before" | "behind" | "refused" | "closed" | "hangs" | "done")[] = [];
   writes = 0;
   #revision = 0;

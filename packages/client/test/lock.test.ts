@@ -18,7 +18,7 @@ class Store {
   /** Fates of the next calls: fails before it does something, or behind it, or is not answered until it is aborted. */
   readonly fates: ("before" | "behind" | "closed" | "silence")[] = [];
   calls = 0;
-  /** Nobody is told of changes. */
+  /** Nobody is notified of changes. */
   isMute = false;
   #revision = 0;
   #held: { value: string; revision: number; endsAtMs: number } | undefined;

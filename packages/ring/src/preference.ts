@@ -16,7 +16,7 @@ export function choosePreferred(
   const chosen: ResolvedNode[] = [];
   if (wanted === 0) return chosen;
   const perZone = new Map<string, number>();
-  /** Those passed over because their zone had one, in order. */
+  /** Those skipped because their zone had one, in order. */
   let passed: ResolvedNode[] = [];
   const consider = (node: ResolvedNode, allowed: number): void => {
     const { zone } = node;

@@ -107,7 +107,7 @@ export async function withProgress<Result>(
   let cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
   try {
     return await task((progress) => {
-      // The rate is measured anew for each phase, and when a phase starts over.
+      // The rate is measured again for each phase, and when a phase starts over.
       const { phase, keys } = latest ?? progress;
       if (phase !== progress.phase || keys > progress.keys) startedMs = clock.monotonicMs();
       latest = progress;

@@ -183,7 +183,7 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
       if (left === 0) return;
     }
   } finally {
-    // The last line says where `--from` can go on, however the watch has ended.
+    // The last line says where `--from` can continue, however the watch has ended.
     const { position } = events;
     if (print.isJson && position.length > 0) await print.json({ type: "progress", position });
   }

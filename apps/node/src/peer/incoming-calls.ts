@@ -48,7 +48,7 @@ class IncomingCall implements PeerScope {
 export class IncomingCalls {
   readonly #deps: LinkDeps;
   readonly #queue: SendQueue;
-  /** The calls under way, by sequence. */
+  /** The calls in progress, by sequence. */
   readonly #running = new ChurnMap<number, IncomingCall>();
   #epoch: number | undefined;
   #bytes = 0;

@@ -28,7 +28,7 @@ export type CallHandler<Request, Answer> = (
 /** A handler together with the codecs of its call. */
 export type PeerHandler = (from: number, body: Uint8Array, scope: PeerScope) => Promise<Uint8Array>;
 
-/** The calls of one turn to one peer travel together. */
+/** The calls of one event loop iteration to one peer travel together. */
 export interface PeerCalls {
   /** The number of this node. */
   readonly self: number;
@@ -61,7 +61,7 @@ export const DEFAULT_PEER_LIMITS = {
   calls: 65_536,
   /** Bytes of calls and answers that wait to be sent. */
   queuedBytes: 64 * MIB,
-  /** The peer's calls that are under way or whose answers are unsent, and their bytes. */
+  /** The peer's calls that are in progress or whose answers are unsent, and their bytes. */
   incomingCalls: 16_384,
   incomingBytes: 64 * MIB,
   /** Bytes of one call or answer. */
@@ -77,7 +77,7 @@ export type PeerLimits = Readonly<typeof DEFAULT_PEER_LIMITS>;
 export class PeerStats {
   callsSent = 0;
   callsServed = 0;
-  /** Calls of peers that were refused because too much of theirs was under way. */
+  /** Calls of peers that were refused because too much of theirs was in progress. */
   callsRefused = 0;
   streamsOpened = 0;
   /** Streams that ended because of bytes that no correct node sends. */

@@ -107,7 +107,7 @@ export class PeerLink {
 
   /**
    * Tells the peer that this node is stopping. Resolves once the peer has all its answers, so that
-   * none has an unknown outcome, or the connection is lost. Never rejects, and may take for ever.
+   * none has an unknown outcome, or the connection is lost. Never rejects, and may take forever.
    */
   async drain(): Promise<void> {
     if (!this.#isConnected) return;

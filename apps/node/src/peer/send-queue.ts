@@ -1,6 +1,6 @@
 /**
- * Sends records to one peer, over a stream that is opened on demand. What is queued in one turn
- * leaves in one write. Each record gets either `onSent` or `onLost`, once.
+ * Sends records to one peer, over a stream that is opened on demand. What is queued in one event
+ * loop iteration leaves in one write. Each record gets either `onSent` or `onLost`, once.
  */
 
 import { equalJitterMs, reasonOf } from "@titan/platform";

@@ -1,6 +1,6 @@
 /**
- * Gathers the linearizable gets of a turn into one read per shard, so that they share one
- * confirmation of the leader and one call to a peer.
+ * Gathers the linearizable gets of one event loop iteration into one read per shard, so that they
+ * share one confirmation of the leader and one call to a peer.
  */
 
 import { SharedTrace } from "../model/call-trace.js";

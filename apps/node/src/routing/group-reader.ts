@@ -18,7 +18,7 @@ import { ENTRY_OVERHEAD_BYTES } from "./merged-scan.js";
 import { SharedBarriers } from "./shared-barriers.js";
 
 const DECLINED: GroupAnswer = { type: "declined", isLarge: false };
-/** After this many rows or bytes, other work gets a turn. */
+/** After this many rows or bytes, it yields to the event loop. */
 const SLICE_ROWS = 1024;
 const SLICE_BYTES = 512 * 1024;
 

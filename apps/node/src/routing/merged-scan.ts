@@ -58,7 +58,7 @@ export async function* mergeScan(
     releaseUsed();
     for (const cursor of cursors) cursor.unload();
   };
-  // A scan that goes on with other cursors must not keep the memory of these.
+  // A scan that continues with other cursors must not keep the memory of these.
   const abandon = (error: unknown): never => {
     releaseUsed();
     for (const cursor of cursors) cursor.close();

@@ -114,7 +114,7 @@ export class SessionMaintenance {
     if (this.#dueMs.size > MAX_SESSIONS) this.#dueMs.delete(this.#dueMs.keys().next().value ?? "");
   }
 
-  /** An ID begins with random bytes, and a founding shard keeps its sessions when it splits. */
+  /** An ID begins with random bytes, and an initial shard keeps its sessions when it splits. */
   #homeOf([high = 0, low = 0]: Uint8Array): number {
     return (high * 256 + low) % layoutOf(this.#deps.view.map).foundingCount;
   }

@@ -95,7 +95,7 @@ export class ReadBarrier {
     return Math.max(now.monotonicMs - moment.monotonicMs, now.wallMs - moment.wallMs);
   }
 
-  /** Joins an index read under way when it will prove enough. */
+  /** Joins an index read in progress when it will prove enough. */
   async #refresh(maxStalenessMs: number, scope: RequestScope): Promise<void> {
     try {
       const proof = this.#proof?.leader === this.#group.leader ? this.#proof : undefined;

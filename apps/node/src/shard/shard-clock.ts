@@ -1,6 +1,6 @@
 /**
  * A shard's time as one replica knows it. Each command carries its leader's time, and the shard's
- * clock stands at the latest. A leader goes on from there by the time that has passed, so a new
+ * clock stands at the latest. A leader continues from there by the time that has passed, so a new
  * leader causes no jump, whatever its wall clock shows. The time in which a replica was closed is
  * taken from the cluster's clock, once nodes agree on that.
  */
@@ -96,7 +96,7 @@ export class ShardClock {
 
 /**
  * Whether a leader must wait before it stamps a command. Until the cluster's time is confirmed, a
- * shard's clock may yet leap, which would end a new timer early. Commands without a timer go on,
+ * shard's clock may yet leap, which would end a new timer early. Commands without a timer continue,
  * since too few nodes may answer for long.
  */
 export function waitsForTime(time: ClusterTime, command: Uint8Array): boolean {

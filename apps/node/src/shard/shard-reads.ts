@@ -19,7 +19,7 @@ type Readable = Pick<ShardMachine, "db" | "nowMs" | "revision"> &
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
 const ENTRY_OVERHEAD_BYTES = 32;
-/** After this many entries or bytes, other work gets a turn. */
+/** After this many entries or bytes, it yields to the event loop. */
 const SLICE_ENTRIES = 256;
 const SLICE_BYTES = 512 * 1024;
 const LARGE_BYTES = 128 * 1024;
@@ -111,7 +111,7 @@ export async function readPage(
     }
   } catch (error) {
     const failure = toPageError(error, () => keyBehind(db, options, last));
-    // The entries before a damaged value are sound, and another replica can go on from there.
+    // The entries before a damaged value are sound, and another replica can continue from there.
     if (!isDamage(failure) || entries.length === 0) throw failure;
     return { entries, isMore: true, nowMs, shardRevision };
   }

@@ -140,7 +140,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   return node;
 }
 
-/** Founds, joins or rejoins the cluster, and starts the Raft groups. */
+/** Bootstraps, joins or rejoins the cluster, and starts the Raft groups. */
 async function joinCluster(local: LocalParts, deps: NodeDeps, opened: Opened) {
   const { logger, signal, onWaitingForPeers } = deps;
   const { settings, data, identity, front, failure, access, dialer, tls, raftPort } = local;

@@ -18,7 +18,8 @@ export function run(onServing: () => void): void {
       ? runDev(words.slice(1), { ...io, bin: process.argv[1] ?? "" })
       : runCommand(words, { ...io, sendToParent });
   keepProcessAlive(running).then(
-    // Nothing is under way any more; an IPC channel or an idle timer must not keep the process alive.
+    // Nothing is in progress any more; an IPC channel or an idle timer must not keep the process
+    // alive.
     (code) => process.exit(code),
     (error: unknown) => {
       process.stderr.write(`titan-node: ${error instanceof Error ? error.stack : String(error)}\n`);

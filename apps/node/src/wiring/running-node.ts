@@ -62,7 +62,9 @@ export class RunningNode {
    * should be closed and its process ended. Never rejects.
    */
   readonly storeFailed: Promise<NodeError>;
-  /** Resolves when the node has left its cluster for good, and should be closed. Never rejects. */
+  /**
+   * Resolves when the node has left its cluster permanently, and should be closed. Never rejects.
+   */
   readonly left: Promise<"left">;
   readonly #parts: RunningNodeParts;
   #closing: Promise<void> | undefined;

@@ -28,7 +28,7 @@ const LAYOUTS: readonly Layout[] = [
   { hosts: "aabbcc", zones: "xxxxyy" },
 ];
 
-/** What is under way when the nodes fail. It may stop some of them early. */
+/** What is in progress when the nodes fail. It may stop some of them early. */
 const SITUATIONS: Record<string, (cluster: ToyCluster, dead: readonly number[]) => void> = {
   "at rest": () => undefined,
   "during a join": (cluster) => cluster.addNode(nodeOn(cluster.map.nodes.length + 1, "j")),

@@ -44,7 +44,7 @@ test("a cluster adds shards on request when it can, and restarts with its origin
   await cluster.settled();
   expect((await status())?.shards[2]?.origin).toMatchObject({ reason: "requested" });
 
-  // The child's log starts anew, but its revisions continue the parent's.
+  // The child's log starts again, but its revisions continue the parent's.
   for (const key of KEYS) {
     const { revision } = await client.put(key, key);
     const shard = cluster.shardOf(key);

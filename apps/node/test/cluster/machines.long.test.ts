@@ -4,7 +4,7 @@ import { abandon, partsOf } from "../../src/wiring/running-node.js";
 import { withNodes } from "./support/nodes.js";
 
 const LONG_TIMEOUT = { timeout: 60_000 };
-/** The letter names the machine. The meta group is founded with three of five votes on `a`. */
+/** The letter names the machine. The meta group is bootstrapped with three of five votes on `a`. */
 const IDS = ["a1", "a2", "a3", "b1", "b2", "c1"];
 
 test("with a zone per machine, the cluster survives the loss of a machine", LONG_TIMEOUT, () =>

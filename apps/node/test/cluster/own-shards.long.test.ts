@@ -1,4 +1,4 @@
-/** With most nodes down, the calls that need only the remaining shards go on. */
+/** With most nodes down, the calls that need only the remaining shards continue. */
 import { TitanClient } from "@titan/client";
 import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";

@@ -75,7 +75,7 @@ test("two separately bootstrapped nodes do not merge when given each other's add
     const founding = await refusalOf(nodes.start({ nodeId: "bob", peers: [...peers] }));
     expect(founding.code).toBe("NODE_CLUSTER_REFUSED");
     expect(founding.message).toContain(cluster?.clusterId);
-    // And a member of another cluster that asks is told of both.
+    // And a member of another cluster that asks is notified of both.
     const client = connect(ada.address);
     try {
       const node = {
@@ -130,7 +130,7 @@ test("peers with different lists wait for each other, and the wait can be aborte
     for (const { code } of await Promise.all(starts)) expect(code).toBe("NODE_STOPPED");
     const identity = await readFile(join(nodes.dataDir("ada"), "node.json"), "utf8");
     expect(JSON.parse(identity)).not.toHaveProperty("member");
-    // Nothing was founded, so the right list still founds.
+    // Nothing was bootstrapped, so the right list still bootstraps.
     const [ada] = await nodes.startAll(peers, { shards: 1 });
     expect((await ada?.status())?.cluster?.nodes).toHaveLength(2);
   }));

@@ -74,7 +74,7 @@ beforeAll(async () => {
   const options = { encryptionKey, intervalMs: 100, signal: stop.signal, onProgress };
   const following = followBackup(db, storage, options);
   const saved = async (): Promise<number> => {
-    // The first report may be of a cut that was under way.
+    // The first report may be of a cut that was in progress.
     for (let reports = 0; reports < 2; reports += 1) {
       const before = progress;
       const isSaved = () => progress?.isRestorable === true && progress.error === undefined;

@@ -64,7 +64,7 @@ class Backup {
 
   /** A restorable time at which the backup has every write so far. */
   async caughtUp(): Promise<number> {
-    // The first report may be of a cut that was under way.
+    // The first report may be of a cut that was in progress.
     for (let reports = 0; reports < 2; reports += 1) {
       const before = this.progress;
       const isSaved = () => this.progress?.isRestorable && this.progress.error === undefined;

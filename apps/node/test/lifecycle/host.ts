@@ -6,7 +6,7 @@ import { join } from "node:path";
 const PACKAGE = join(import.meta.dirname, "..", "..", "..");
 const BIN = join(PACKAGE, "bin", "titan-node.js");
 const ENTRYPOINT = join(PACKAGE, "..", "..", "deploy", "docker", "entrypoint.sh");
-/** Gives the shell its own host name and hosts file, and goes on with what follows. */
+/** Gives the shell its own host name and hosts file, and continues with what follows. */
 const ENTER = 'hostname "$0" && mount --bind "$1" /etc/hosts && shift && exec "$@"';
 
 const GRACE_MS = 30_000;

@@ -1,4 +1,7 @@
-/** The data that `write-formats.mjs` has stored is read whole, and its users go on where they were. */
+/**
+ * The data that `write-formats.mjs` has stored is read whole, and its users continue where they
+ * were.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";

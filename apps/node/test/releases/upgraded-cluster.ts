@@ -44,7 +44,7 @@ export interface UpgradedCluster {
   readonly oldClient: TitanClient;
   /** The feature level that the first node has stored. */
   readonly level: () => number;
-  /** Stops a node, starts it as `release`, and waits until it serves and the load goes on. */
+  /** Stops a node, starts it as `release`, and waits until it serves and the load continues. */
   readonly replace: (node: ClusterNode, release: Release, flags?: string[]) => Promise<void>;
   /** Upgrades each node, rolls one back and forward, and raises the level, with `use` after each step. */
   readonly upgrade: (use: () => Promise<void>) => Promise<void>;

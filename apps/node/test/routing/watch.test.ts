@@ -323,7 +323,7 @@ test("leaders change, replicas fail and move, watches end and resume: each chang
           await reader.stop();
           seen.push(...reader.changes);
           const resumed = new Reader(cluster, random.nextInt(2) + 1, { from: position });
-          // What it has not told anew is where it was.
+          // What it has not told again is where it was.
           reader = Object.assign(resumed, {});
           for (const [one, revision] of position) {
             reader.events.push({ type: "progress", progress: new Map([[one, revision]]) });

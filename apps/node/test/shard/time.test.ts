@@ -42,7 +42,7 @@ test("a shard whose clock a leader has advanced continues from that time", async
   await world.run(1_100);
   expect(await world.get(leader, "a")).toBeUndefined();
 
-  // The next leader, too, and after all have been opened anew.
+  // The next leader, too, and after all have been opened again.
   await world.put("b", "1", 1_000);
   await world.kill(nodeOf(world, leader));
   const next = await world.leader();

@@ -81,7 +81,7 @@ export class Sites implements AsyncDisposable {
 
   /** Resolves with a time by which the backup has every write so far. */
   async saved(): Promise<number> {
-    // The first report may be of a cut that was under way.
+    // The first report may be of a cut that was in progress.
     for (let reports = 0; reports < 2; reports += 1) {
       const before = this.#saved;
       const isSaved = () => this.#saved?.isRestorable === true && this.#saved.error === undefined;

@@ -2,8 +2,9 @@
  * Kills a node with SIGKILL under concurrent writers, over and over, and checks after each restart
  * that every writer's keys are as its last acknowledged write left them, or as its unanswered one did.
  *
- * Each writer owns a few keys of one shard, and has one write under way: a put, a delete, or a batch
- * over all of its keys. The ledger has them as one row, so half a batch is a value that nobody wrote.
+ * Each writer owns a few keys of one shard, and has one write in progress: a put, a delete, or a
+ * batch over all of its keys. The ledger has them as one row, so half a batch is a value that
+ * nobody wrote.
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -68,7 +68,7 @@ const SORTS: readonly ((number: number) => ShardCommand["body"])[] = [
   () => ({ type: "drop-keyspace", keyspace: 7 }),
 ];
 
-/** Times go on by 10 ms, and back now and then, as those of another leader might. */
+/** Times continue by 10 ms, and back now and then, as those of another leader might. */
 export function commandOfEverySort(number: number): ShardCommand {
   const body = (SORTS[number % SORTS.length] ?? SORTS[1])?.(number);
   if (body === undefined) throw new Error("there are sorts");

@@ -22,7 +22,7 @@ test("a minority refuses writes and linearizable reads by the deadline, and serv
     const read = { consistency, maxStalenessMs: 0, atLeast: [] };
     const stale = await kv.get({ key: bytes("k"), keyspace: "", read });
     expect(Buffer.from(stale.value).toString()).toBe("v");
-    // With a majority again all goes on.
+    // With a majority again all continues.
     await cluster.start(others[0] ?? "");
     await cluster.led();
     await alone.put("k", "x");

@@ -34,7 +34,7 @@ test(
     const all = Array.from({ length: KEYS }, (_, at) => `w${at}`);
     expect(reported.toSorted()).toEqual(all.toSorted());
 
-    // Another one goes on where that one stands.
+    // Another one continues where that one stands.
     await watch.next();
     const { position } = watch;
     await watch.return?.();

@@ -27,7 +27,7 @@ export async function awaitSite(site: SimCluster): Promise<void> {
   site.world.fail("heals", "the second cluster does not serve");
 }
 
-/** Turns off the machines for good. */
+/** Turns off the machines permanently. */
 export function destroy(nodes: SimCluster["nodes"]): void {
   for (const node of nodes) {
     node.machine.cutPower();

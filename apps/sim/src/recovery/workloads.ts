@@ -76,7 +76,7 @@ async function putInOrder(client: SimClient, tags: readonly string[]): Promise<b
 /** Reads everything at one cut, in one of the ways that the SDK offers. */
 export async function readSnapshot(client: SimClient): Promise<Contents | undefined> {
   const { random } = client;
-  // Meanwhile, writes go on, shards split and replicas lose their views.
+  // Meanwhile, writes continue, shards split and replicas lose their views.
   const pause = () => client.sleep(random.pick([0, 0, 0, 50, 2_000]));
   const bySnapshot = async (sdk: TitanClient, options: CallOptions): Promise<Contents> => {
     const snapshot = await sdk.snapshot(options);
@@ -159,7 +159,7 @@ const sequences: Workload = (cluster) => {
     const marked = tags.filter((tag) => layout?.shardOf(tag) === shard).slice(0, 1);
     const others = tags.filter((tag) => layout?.shardOf(tag) !== shard).slice(0, 1);
     await putInOrder(client, marked);
-    // The cut that is under way must not serve this snapshot.
+    // The cut that is in progress must not serve this snapshot.
     await (client.random.chance(0.3) ? checkSnapshot(client) : putInOrder(client, others));
   });
   return verdictOf("a sequence of puts", (checker) => putInOrder(checker, shardTags));
@@ -185,7 +185,10 @@ const snapshots: Workload = (cluster) => {
   return verdictOf("a snapshot", checkSnapshotsInARow);
 };
 
-/** After one of its pages, writes go on, nodes drop their pins, and it may be stopped and resumed. */
+/**
+ * After one of its pages, writes continue, nodes drop their pins, and it may be stopped and
+ * resumed.
+ */
 async function checkBackup(client: SimClient): Promise<boolean> {
   const { cluster, random, nowMs: requestedMs } = client;
   const { backups, partsOf } = cluster.releases.checkout;

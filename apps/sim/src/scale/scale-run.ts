@@ -75,7 +75,7 @@ function planOf(seed: number, { nodes, shards }: Size): ClusterPlan {
   };
 }
 
-/** @returns the seconds until the cluster was settled for good */
+/** @returns the seconds until the cluster was settled permanently */
 async function settle(cluster: SimCluster): Promise<number> {
   const { world, replicas } = cluster;
   const beganMs = world.nowMs;

@@ -21,7 +21,7 @@ type Random = (bound: number) => number;
 const RECORDS = 8;
 const ROUNDS = 12;
 const LIMIT = 3;
-/** A planted bug leaves a page outdated for ever. */
+/** A planted bug leaves a page outdated forever. */
 const LONG_TIMEOUT_MS = process.env["TITAN_PLANT"] ? 3000 : 120_000;
 
 interface ModelQuery {

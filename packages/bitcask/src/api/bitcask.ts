@@ -84,7 +84,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   readonly #memory: Memory | undefined;
   readonly #changes: Changes;
   #closing: Promise<void> | undefined;
-  /** Checkpoints under way: closing waits for them. */
+  /** Checkpoints in progress: closing waits for them. */
   readonly #copies = new Set<Promise<unknown>>();
 
   private constructor(directory: string, store: Store, memory?: Memory) {
@@ -259,7 +259,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
       try {
         return this.#limit(options, () => reader.at(view).getMany(list, onDamage));
       } finally {
-        // All lookups are done, and reads under way pin their files.
+        // All lookups are done, and reads in progress pin their files.
         view.release();
       }
     } catch (error) {

@@ -44,9 +44,11 @@ export class DataFile {
   isSealed = false;
   /** Open descriptor, when there is one; see {@link FileSet}. */
   handle: FileHandle | undefined;
-  /** Readers that need the file to stay: snapshots and reads under way. */
+  /** Readers that need the file to stay: snapshots and reads in progress. */
   pinCount = 0;
-  /** Reads under way, for which the descriptor must stay open. Invariant: readCount <= pinCount. */
+  /**
+   * Reads in progress, for which the descriptor must stay open. Invariant: readCount <= pinCount.
+   */
   readCount = 0;
   /** Tick of the last use of the descriptor. */
   lastUsed = 0;

@@ -1,5 +1,5 @@
 /**
- * The data files of a store and their descriptors. Sealed files without a read under way may be
+ * The data files of a store and their descriptors. Sealed files without a read in progress may be
  * closed at any time, to keep within `maxOpenFiles`. A file that a merge has
  * replaced is unlinked once no reader pins it, unless the set is closed by then: another process
  * may own the directory, and the next opening removes such files.
@@ -151,7 +151,7 @@ export class FileSet {
     return this.#readCount;
   }
 
-  /** A reader of a pinned file. Closing the store waits only for a read that is under way. */
+  /** A reader of a pinned file. Closing the store waits only for a read that is in progress. */
   readerOf(file: DataFile): Pick<FileHandle, "read"> {
     return { read: (into, position) => this.read(file, (handle) => handle.read(into, position)) };
   }
@@ -212,7 +212,7 @@ export class FileSet {
     });
   }
 
-  /** Waits for reads under way, then closes every descriptor, for good. */
+  /** Waits for reads in progress, then closes every descriptor, permanently. */
   async closeAll(): Promise<void> {
     if (this.#readCount > 0) await this.readsDone();
     this.#isClosed = true;

@@ -136,7 +136,7 @@ export class HintCursor {
     const body = Buffer.allocUnsafe(bytes);
     this.#read(body);
     const entries = unpackBlock(head, body);
-    // An empty block would make the caller loop for ever.
+    // An empty block would make the caller loop forever.
     if (entries === undefined || entries.length === 0) return false;
     this.#buffer = entries;
     this.entry.end = 0;

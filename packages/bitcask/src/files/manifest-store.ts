@@ -36,7 +36,7 @@ export class ManifestStore {
   #manifest: Manifest;
   /** Obsolete files that were unlinked since the last sync of the directory. */
   readonly #unlinked = new Set<number>();
-  /** Unlinked files whose names are gone for good. */
+  /** Unlinked files whose names are gone permanently. */
   readonly #forgettable = new Set<number>();
   readonly #amendments: ((current: Manifest) => Manifest)[] = [];
   /** False if the file system cannot sync a directory. */

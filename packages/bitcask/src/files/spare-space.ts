@@ -261,7 +261,7 @@ export class DiskRoom {
     return this.#refreshing;
   }
 
-  /** Resolves when the check under way has ended. */
+  /** Resolves when the check in progress has ended. */
   settle(): Promise<void> {
     return this.#refreshing;
   }

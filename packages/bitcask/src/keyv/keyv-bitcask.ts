@@ -314,7 +314,7 @@ export class KeyvBitcask extends EventEmitter {
   }
 }
 
-/** Judges by shape: the package may be installed twice, or loaded by `import` and `require`. */
+/** Checks the shape: the package may be installed twice, or loaded by `import` and `require`. */
 function isStore(candidate: unknown): candidate is AnyStore {
   if (typeof candidate !== "object" || candidate === null) return false;
   const members = candidate as Record<string, unknown>;

@@ -75,7 +75,7 @@ export interface MergeStats {
   readonly failedSteps: number;
   readonly filesRemoved: number;
   readonly bytesReclaimed: number;
-  /** Bytes read so far by the step under way, and to be read in all. */
+  /** Bytes read so far by the step in progress, and to be read in all. */
   readonly currentBytes: number;
   readonly currentTotalBytes: number;
 }

@@ -1,4 +1,4 @@
-/** Clocks that are wrong: nothing goes early, comes back, or stays for ever. */
+/** Clocks that are wrong: nothing goes early, comes back, or stays forever. */
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

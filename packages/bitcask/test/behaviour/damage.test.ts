@@ -1,4 +1,4 @@
-/** One bad byte, or one bad sector, costs one value: it is named, and everything else goes on. */
+/** One bad byte, or one bad sector, costs one value: it is named, and everything else continues. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Bitcask, type BitcaskError, repair } from "../../src/index.js";
 import { DIRECTORY, StoreFixture, text } from "./store-fixture.js";

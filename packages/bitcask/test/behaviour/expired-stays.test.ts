@@ -12,7 +12,7 @@ const portsOf = ({ fileSystem, clock, machine }: StoreFixture) => ({
   processes: machine.start(99),
 });
 
-/** Each leaves a closed store on the bench that it returns. */
+/** Each leaves a closed store in the fixture that it returns. */
 const MAINTENANCE: Record<string, (db: Bitcask, fixture: StoreFixture) => Promise<unknown>> = {
   merge: (db) => db.merge({ all: true }).then(() => db.close()),
   async "power loss"(_, fixture) {

@@ -100,7 +100,8 @@ test.each([
         const put = isDone(db.put(`log-${count}`, new Uint8Array(5000)));
         alone = db.stats().writes.queuedWrites > 1 ? 0 : alone + 1;
         await put;
-        // The simulated disk refuses a write without a turn of the event loop, which merges need.
+        // The simulated disk refuses a write without an iteration of the event loop, which merges
+        // need.
         if (alone > 3) await yieldToEventLoop();
       }
     })();

@@ -142,7 +142,7 @@ test("nothing is written after the clean-close record, however slow that is", as
   };
   delay("write", /data$/, 5);
   delay("create", /manifest/, 2000);
-  // The write keeps the delete waiting, so that the expiry is judged when closing has begun.
+  // The write keeps the delete waiting, so that the expiry is evaluated when closing has begun.
   const ended = Promise.all([
     db.put("large", Buffer.alloc(2 * 1024 * 1024)),
     db.delete("short-lived"),

@@ -11,7 +11,7 @@ function dataBytes({ fileSystem }: StoreFixture): number {
   return paths.reduce((sum, path) => sum + fileSystem.contents(path).length, 0);
 }
 
-/** Lets time pass, a millisecond with each turn of the event loop. */
+/** Lets time pass, a millisecond with each iteration of the event loop. */
 async function until({ clock }: StoreFixture, condition: () => boolean): Promise<void> {
   for (let turn = 0; !condition(); turn++) {
     if (turn > 20_000) throw new Error("it never came to be");

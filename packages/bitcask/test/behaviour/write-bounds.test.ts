@@ -80,7 +80,7 @@ test("consecutive syncs are coalesced", async () => {
     queuedBytes: 0,
     syncs: expect.any(Number),
   });
-  // Also while a group is under way, and behind one that is refused.
+  // Also while a group is in progress, and behind one that is refused.
   const late = [db.put("b", "1"), db.sync(), db.sync(), db.put("c", "1")];
   const refused = db.put("d", "1");
   await expect(refused).rejects.toMatchObject({ code: "BITCASK_OVERLOADED" });

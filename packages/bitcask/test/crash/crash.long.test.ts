@@ -1,7 +1,7 @@
 /**
  * Crash enumeration, at every change of the disk. `TITAN_THOROUGH=1` (`test:exhaustive`) tries more losses at each
- * of them. `TITAN_SEED` replays the random part; `TITAN_SECONDS` goes on with new seeds and wider bounds
- * for that long.
+ * of them. `TITAN_SEED` replays the random part; `TITAN_SECONDS` continues with new seeds and wider
+ * bounds for that long.
  */
 import { describe, expect, test } from "vitest";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";

@@ -2,8 +2,8 @@ import { type FileHandle, yieldToEventLoop } from "@titan/platform";
 import type { StoreFixture } from "../behaviour/store-fixture.js";
 
 /**
- * Gives a bench a page cache. A blocking read of bytes that were neither read nor written since the
- * last `evict` takes a millisecond.
+ * Gives a fixture a page cache. A blocking read of bytes that were neither read nor written since
+ * the last `evict` takes a millisecond.
  */
 export class ColdDisk {
   /** Reads that missed the page cache since the last `evict`. */

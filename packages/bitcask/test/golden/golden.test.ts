@@ -1,4 +1,7 @@
-/** Stores written by earlier releases stay readable for ever, byte by byte and with all their content. */
+/**
+ * Stores written by earlier releases stay readable forever, byte by byte and with all their
+ * content.
+ */
 import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -14,7 +14,7 @@ async function failureOf(promise: Promise<unknown>): Promise<Error & Record<stri
   return outcome as Error & Record<string, unknown>;
 }
 
-/** Resolves once all that can go on without the clock has done so. */
+/** Resolves once all that can continue without the clock has done so. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -53,7 +53,8 @@ export class FlushedStores {
         this.tests.push({ title, changes: 0, entriesFlushed: 0, compactions: 0 });
         this.#changed.clear();
         let result: unknown;
-        // tape would begin the next test at the last planned assertion, with writes still under way.
+        // tape would begin the next test at the last planned assertion, with writes still in
+        // progress.
         t.teardown(() => result);
         result = body(t);
         return result;

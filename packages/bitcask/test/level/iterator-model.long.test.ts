@@ -123,7 +123,7 @@ class Life {
     const mode = (["iterator", "keys", "values"] as const)[this.#random.nextInt(3)] as Mode;
     const isQuiet = this.#writesUnderWay.length === 0;
     const cursor = this.#open(mode, range);
-    // Made in the same turn: with writes under way, only the store knows which of them it shows.
+    // Made in the same turn: with writes in progress, only the store knows which of them it shows.
     const reference = this.#db.iterator(range).all() as Promise<Entry[]>;
     this.#readers.push({ cursor, mode, range, rows: reference, index: 0 });
     this.counts.iterators += 1;
@@ -170,7 +170,7 @@ class Life {
     }
   }
 
-  /** Clears what is there, so nothing may be under way. */
+  /** Clears what is there, so nothing may be in progress. */
   async #clear(): Promise<void> {
     await Promise.all(this.#writesUnderWay.splice(0));
     const range = this.#range();

@@ -19,7 +19,9 @@ export type Action =
   /** The machine sleeps. */
   | { type: "sleep"; milliseconds: number }
   | { type: "reopen" }
-  /** Writes are called; after so many turns of the event loop's microtasks the machine fails. */
+  /**
+   * Writes are called; after so many iterations of the event loop's microtasks the machine fails.
+   */
   | { type: "crash"; writes: BatchOperation[][]; sync: SyncMode; turns: number; seed: number }
   | { type: "kill"; writes: BatchOperation[][]; sync: SyncMode; turns: number };
 

@@ -78,7 +78,7 @@ export class CallLimiter {
     });
   }
 
-  /** Gives up `count` slots for good. Those in use go when they are released. */
+  /** Gives up `count` slots permanently. Those in use go when they are released. */
   shrink(count: number): void {
     this.#maxRunning -= count;
   }

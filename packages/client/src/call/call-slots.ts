@@ -58,7 +58,7 @@ export class CallSlots {
     this.#common = new CallLimiter(maxRunning, maxWaiting);
   }
 
-  /** The first map with several shards fixes the reserve, and later ones divide it anew. */
+  /** The first map with several shards fixes the reserve, and later ones divide it again. */
   learn(map: GetClusterMapResponse): void {
     if (map.shards.length < Math.max(2, this.#numbers.length + 1)) return;
     const length = map.shards.length + 1;

@@ -77,7 +77,10 @@ export class Cleanup<Answer> implements HeldLease {
     return this.#isClosing;
   }
 
-  /** Sends one request. The result rejects when `scope` ends, while a request that has left goes on. */
+  /**
+   * Sends one request. The result rejects when `scope` ends, while a request that has left
+   * continues.
+   */
   async send<T>(scope: CallScope, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (scope.end !== undefined) throw scope.end;
     return scope.race(this.#follow(scope, request));

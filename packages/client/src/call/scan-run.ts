@@ -139,7 +139,7 @@ export class ScanRun implements SlotHolder {
     if (waiting === undefined || !this.#attempts.leaveSilent()) return;
     waiting.wasSilent = true;
     if (this.#stream !== undefined) this.#stream.cancel();
-    // This makes the pipeline give the call up, while the scope goes on.
+    // This makes the pipeline give the call up, while the scope continues.
     else this.#scope.onEnd?.(new ScopeEnd("timeout"));
   }
 
@@ -237,7 +237,7 @@ export class ScanRun implements SlotHolder {
     return this.#stream;
   }
 
-  /** A stream that ends without moving the cursor would be opened again for ever. */
+  /** A stream that ends without moving the cursor would be opened again forever. */
   #assertProgress({ cursor, route }: OpenStream): void {
     if (Buffer.compare(this.#cursor, cursor) !== 0) return;
     const endpoint = route.link.endpoint.address;

@@ -14,7 +14,7 @@ export type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
 
 /**
  * A call while it is being sent. As an object literal, V8 would allocate it in the old generation
- * for good once a burst of calls has waited, and from there it would keep all of its call alive.
+ * permanently once a burst of calls has waited, and from there it would keep all of its call alive.
  */
 export class Sending<M extends Method> {
   constructor(

@@ -81,7 +81,7 @@ export class SessionPool {
       } else if (this.#sessions.size < limit) {
         await this.#share(NEW_SESSION, scope, async () => this.#add(await this.#open(scope)));
       } else if (this.#isolatesCalls) {
-        // The oldest session may stay full for ever. It is left to expire.
+        // The oldest session may stay full forever. It is left to expire.
         this.#sessions.delete([...this.#sessions][0] as WriteSession);
       } else await this.#room(scope);
     }

@@ -336,7 +336,7 @@ export class FetchConnection implements Connection {
       let isFirst = true;
       const { maxMessageBytes } = this.#options;
       for await (const bytes of messagesOf(body, maxMessageBytes, signal, this.#clock)) {
-        // A stream that goes on says nothing about the other connections.
+        // A stream that continues says nothing about the other connections.
         if (isFirst) this.#liveness.heard();
         isFirst = false;
         yield decode(responseType, bytes) as ResponseOf<M>;

@@ -80,9 +80,9 @@ export interface ClientOptions<
   /** The largest answer, which must hold the server's largest value. @default 64 MiB */
   readonly maxMessageBytes?: number | undefined;
   /**
-   * Sends the calls of one turn of the event loop together over one stream, which is several times
-   * as fast, and carries all watches on another. Turn it off for proxies that do not carry long
-   * streams. It is also off if `maxMessageBytes` is below 8 MiB. @default true
+   * Sends the calls of one iteration of the event loop together over one stream, which is several
+   * times as fast, and carries all watches on another. Turn it off for proxies that do not carry
+   * long streams. It is also off if `maxMessageBytes` is below 8 MiB. @default true
    */
   readonly pipelining?: boolean | undefined;
   /**

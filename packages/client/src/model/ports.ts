@@ -59,7 +59,7 @@ export interface Connection {
   /**
    * Like {@link Connection.scan}, but the stream does not end by itself.
    * @param restart gives the request that continues after the frames taken so far. A connection
-   *   that calls it must drop the other frames, and go on with the answers to that request.
+   *   that calls it must drop the other frames, and continue with the answers to that request.
    */
   watch(
     request: WatchRequest,

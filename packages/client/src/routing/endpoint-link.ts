@@ -105,7 +105,7 @@ export class EndpointLink {
     return this.#connection;
   }
 
-  /** Connects, or joins an attempt under way. Rejects when it cannot be had in time. */
+  /** Connects, or joins an attempt in progress. Rejects when it cannot be had in time. */
   connect(): Promise<Connection> {
     const connection = this.up();
     return connection === undefined ? this.#begin() : Promise.resolve(connection);
@@ -118,12 +118,12 @@ export class EndpointLink {
     return this.#attempt;
   }
 
-  /** Whether an attempt to connect is under way, or the back-off allows one. */
+  /** Whether an attempt to connect is in progress, or the back-off allows one. */
   get mayConnect(): boolean {
     return this.#attempt !== undefined || this.#ports.clock.monotonicMs() >= this.retryAtMs;
   }
 
-  /** Connects in the background, unless an attempt is under way or the back-off forbids it. */
+  /** Connects in the background, unless an attempt is in progress or the back-off forbids it. */
   connectMeanwhile(): void {
     if (this.#connection === undefined) this.#renew();
   }
@@ -184,7 +184,7 @@ export class EndpointLink {
       this.#ports.clock.monotonicMs() + equalJitterMs(this.#ports.random, this.#failures, bounds);
   }
 
-  /** Closes the connection and aborts an attempt to connect, for good. */
+  /** Closes the connection and aborts an attempt to connect, permanently. */
   close(): void {
     this.#closing.abort(new Error("the client is closed"));
     this.#drop();

@@ -178,7 +178,7 @@ class MemoryServer implements TestServer {
     const clients = [...this.#clients];
     this.#clients.clear();
     const closing = Promise.all(clients.map((client) => client[Symbol.asyncDispose]()));
-    // They do wait to give back locks and snapshots, for ever if the clock stands still.
+    // They do wait to give back locks and snapshots, forever if the clock stands still.
     const isWaiting = (await Promise.race([closing, this.#clock.advance(0)])) === undefined;
     if (isWaiting) await this.#clock.advance(CLOSING_MS);
     await closing;

@@ -71,7 +71,7 @@ export class Credentials {
     };
   }
 
-  /** Gets token and certificates anew. Concurrent callers share one attempt. */
+  /** Gets token and certificates again. Concurrent callers share one attempt. */
   async renew(signal: AbortSignal): Promise<void> {
     throwIfAborted(signal);
     this.#renewal ??= this.#reload();

@@ -34,7 +34,7 @@ export class FakeNode {
   readonly orders: string[] = [];
   /** What the node says of its cluster. */
   cluster: ClusterStatus | undefined;
-  /** Highest number of unary calls under way at once. */
+  /** Highest number of unary calls in progress at once. */
   peak = 0;
   /** Scan streams open now. */
   openScans = 0;

@@ -54,7 +54,7 @@ export async function deleteCheckKeys(
 
 /**
  * Deletes the keys of checks, and the markers, that the definition no longer refers to. A check can
- * begin again under the same keys, so each step reads the definition anew.
+ * begin again under the same keys, so each step reads the definition again.
  */
 async function deleteEndedChecks(context: Context, options: CallOptions): Promise<void> {
   const { layout } = context;

@@ -48,7 +48,7 @@ export class SharedSweep {
       if (this.#lastComplete > atCall.begun) return;
       if (!this.#isRunning) return this.#lead(timers, options, sweep);
       const ownEndMs = Math.max(atCall.ms, this.#lastStepMs) + Math.min(timeoutMs, maxWaitMs);
-      // A stalled leader must not delay each new call. Edge runtimes can drop a call for good.
+      // A stalled leader must not delay each new call. Edge runtimes can drop a call permanently.
       const stalledAtMs = Math.max(this.#leadingSinceMs, this.#lastStepMs) + MAX_STEP_MS;
       const leftMs = Math.min(ownEndMs, stalledAtMs) - timers.monotonicMs();
       if (leftMs <= 0) break;

@@ -67,7 +67,7 @@ export class DueJobs {
     if (this.#nextDueMs <= clock.wallMs()) return;
     let key = await this.#keyAfter(keys.jobPrefix);
     if (key !== undefined && toText(key) < bound) {
-      // The take has passed over this job, so a worker holds it. That worker may die before its claim.
+      // The take has skipped this job, so a worker holds it. That worker may die before its claim.
       this.#expect(clock.wallMs() + this.#holdMs);
       key = await this.#keyAfter(bound);
     }

@@ -5,7 +5,7 @@
  *
  * The queue is first come, first served, and needs neither keys nor timers. A transaction that has
  * read no new key for some microtasks is waiting for something else, and loses its place. So nothing
- * here can deadlock or outlast a turn of the event loop. Correctness does not depend on it.
+ * here can deadlock or outlast an iteration of the event loop. Correctness does not depend on it.
  */
 
 /** How long a transaction keeps its place without a read. It allows a few nested async calls. */

@@ -23,7 +23,7 @@ export interface TurnPlan {
   readonly stable: readonly KeyRead[];
 }
 
-/** A turn is "passed" if the attempt has stopped waiting for it, and goes on out of turn. */
+/** A turn is "passed" if the attempt has stopped waiting for it, and continues out of turn. */
 export type TurnOutcome = "granted" | "passed" | "unavailable";
 
 export class HotKeys {

@@ -43,7 +43,9 @@ export interface Plan {
   readonly keys: readonly string[];
   /** @default 0 */
   readonly client?: number;
-  /** Its client freezes for good when this call asks the leader for a turn, or when it gets one. */
+  /**
+   * Its client freezes permanently when this call asks the leader for a turn, or when it gets one.
+   */
   readonly freezes?: "waiting" | "holding" | undefined;
   /** What the callback awaits after its reads. */
   readonly work?: (() => Promise<unknown>) | undefined;

@@ -54,7 +54,7 @@ function switchTo(node: NodeState, membership: Membership): ConfigState {
   if (node.role !== "leader") return state;
 
   if (node.progressOf(node.id) === undefined || node.isLearner) {
-    // A leader that is not a voter would lead for ever, and keep the voters from electing one.
+    // A leader that is not a voter would lead forever, and keep the voters from electing one.
     if (node.options.stepDownOnRemoval) node.becomeFollower(node.term, undefined);
     return state;
   }

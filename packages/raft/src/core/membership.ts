@@ -34,7 +34,7 @@ export interface ConfigState {
   readonly learners: readonly NodeId[];
   readonly learnersNext: readonly NodeId[];
   readonly autoLeave: boolean;
-  /** Index of the entry that made it; 0 for one that the group was founded with. */
+  /** Index of the entry that made it; 0 for one that the group was bootstrapped with. */
   readonly changedAt: LogIndex;
 }
 
@@ -65,7 +65,7 @@ export const EMPTY_CONFIG_STATE: ConfigState = {
   changedAt: toLogIndex(0),
 };
 
-/** The configuration that a new group is founded with. Ids may come in any order. */
+/** The configuration that a new group is bootstrapped with. Ids may come in any order. */
 export function foundingConfig(members: {
   readonly voters: readonly number[];
   readonly learners?: readonly number[];
@@ -155,7 +155,7 @@ function inconsistent(what: string): RaftError {
 /**
  * The snapshot that every founder stores before its first start. Members that join later start
  * empty and are sent a snapshot: it has index 1, so that no member gets the log without the
- * founding configuration.
+ * initial configuration.
  * @param data state that the group starts from; empty by default
  */
 export function foundingSnapshot(

@@ -51,7 +51,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // Probing goes on after a snapshot that was sent; otherwise only `match` is certain.
+    // Probing continues after a snapshot that was sent; otherwise only `match` is certain.
     const afterSnapshot = this.state === "snapshot" ? this.pendingSnapshot : INDEX_ZERO;
     this.#resetTo("probe");
     this.next = shiftIndex(laterIndex(this.match, afterSnapshot), 1);

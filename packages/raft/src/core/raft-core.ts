@@ -6,7 +6,7 @@
  * Not safe against re-entry: an observer must not call back into the node that it observes.
  *
  * Every refusal leaves the node unchanged. An error with code `RAFT_INVARIANT` means that the
- * stored state contradicts itself or the group: stop this node, others may go on.
+ * stored state contradicts itself or the group: stop this node, others may continue.
  */
 
 import { applyConfigChange } from "./apply-config-change.js";
@@ -231,7 +231,7 @@ export class RaftCore {
     if (this.#node.role === "leader") handleUnreachable(this.#node, toNodeId(id));
   }
 
-  /** The snapshot sent to `id` has been delivered, or has failed for good. */
+  /** The snapshot sent to `id` has been delivered, or has failed permanently. */
   reportSnapshot(id: number, delivered: boolean): void {
     requireType("delivered", delivered, "boolean");
     if (this.#node.role === "leader") handleSnapshotStatus(this.#node, toNodeId(id), delivered);

@@ -59,7 +59,7 @@ function checkEarlierTerm(node: NodeState, message: InTerm): boolean {
     const answer = { type: "append-response", from: id, to: message.from, term } as const;
     node.sendAfterAppend({ ...answer, index: INDEX_ZERO });
   } else if (message.type === "pre-vote-request") {
-    // Without an answer two nodes could wait for each other for ever.
+    // Without an answer two nodes could wait for each other forever.
     const answer = { type: "pre-vote-response", from: id, to: message.from, term } as const;
     node.sendAfterAppend({ ...answer, granted: false, ...knownCommit(node) });
   } else {

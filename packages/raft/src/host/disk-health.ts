@@ -93,7 +93,7 @@ export class DiskHealth {
     this.#cancelCheck?.();
   }
 
-  /** Gives up all leaderships, for good. */
+  /** Gives up all leaderships, permanently. */
   resign(): void {
     this.#isResigning = true;
     this.update();

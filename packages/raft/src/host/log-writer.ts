@@ -35,7 +35,7 @@ export interface LogWriterDeps {
   readonly onAnswer: (ms: number) => void;
   /** Called when jobs are done, which may give groups more work. */
   readonly onProgress: () => void;
-  /** Called when the log has failed for good. */
+  /** Called when the log has failed permanently. */
   readonly onFailed: (error: unknown) => void;
   readonly onSpace: (isShort: boolean) => void;
   readonly onDescriptors?: (isShort: boolean) => void;
@@ -164,7 +164,7 @@ export class LogWriter {
     this.#writing = undefined;
   }
 
-  /** @returns whether to go on */
+  /** @returns whether to continue */
   async #write(count: number): Promise<boolean> {
     const { log, livedMs, onProgress, onAnswer } = this.#deps;
     const jobs = this.#jobs.slice(0, count);
@@ -336,7 +336,7 @@ export function ignore(): void {
 
 /**
  * The jobs that a full index defers: those with entries, and later ones of the same groups.
- * Other groups go on, and so do compactions, since only they make room.
+ * Other groups continue, and so do compactions, since only they make room.
  *
  * Invariant: the jobs of a group stay in order, except for compactions. These concern only applied
  * entries, which no job that they overtake touches.

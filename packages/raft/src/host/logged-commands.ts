@@ -31,7 +31,7 @@ export function* latestCommands(
 }
 
 const BATCH_BYTES = 256 * 1024;
-/** The founding snapshot stands at index 1. */
+/** The initial snapshot stands at index 1. */
 const FIRST_ENTRY = 2;
 
 /**

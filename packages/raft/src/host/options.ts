@@ -150,7 +150,7 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   const { compaction = {}, ...given } = resolveTable(GROUP_OPTIONS, options);
   const { maxEntryBytes = Math.min(2 * MIB, room) } = given;
   const limits = { ...given, maxEntryBytes };
-  // The core would check these only after the group has been founded.
+  // The core would check these only after the group has been bootstrapped.
   resolveOptions(1, coreOptionsOf(limits));
   if (maxEntryBytes > room) {
     throw new RangeError(

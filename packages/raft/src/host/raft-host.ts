@@ -104,7 +104,8 @@ export class RaftHost {
   }
 
   /**
-   * Opens a group: one that the log knows, one to be founded, or one that this host is to join.
+   * Opens a group: one that the log knows, one to be bootstrapped, or one that this host is to
+   * join.
    * @throws RaftHostError `RAFT_HOST_GROUP_OPEN`, `RAFT_HOST_STATE_MISMATCH`,
    *   `RAFT_HOST_SNAPSHOT_DAMAGED`, `RAFT_HOST_CLOSED`, `RAFT_HOST_SETTINGS_CONFLICT` if its
    *   largest message does not fit a frame of the transport; with a `cause` from log, files or
@@ -166,9 +167,9 @@ export class RaftHost {
    * from the group: a member must not forget what it acknowledged. The caller deletes the data of a
    * state machine on disk, before or after, but completely.
    *
-   * Term and vote stay for good, so the group is never founded here again. If it is opened again,
-   * it waits to be added, and does not vote until its log is as up to date as the deleted one. So
-   * add it as a learner first.
+   * Term and vote stay permanently, so the group is never bootstrapped here again. If it is opened
+   * again, it waits to be added, and does not vote until its log is as up to date as the deleted
+   * one. So add it as a learner first.
    * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; as `openGroup` when log, files or state
    *   machine fail: the group is then closed, but not removed
    */
@@ -183,7 +184,7 @@ export class RaftHost {
   }
 
   /**
-   * Gives up the leadership of all groups for good, for a clean shutdown. It does not wait for a
+   * Gives up the leadership of all groups permanently, for a clean shutdown. It does not wait for a
    * group whose only voter is this host, because nobody could take over.
    * @param timeoutMs how long to wait for successors @default 5_000
    * @returns whether all groups have been handed over

@@ -53,7 +53,7 @@ export class SnapshotSender {
   send(group: HostedGroup, message: SnapshotRequest): void {
     const isOnDisk = group.machine.kind === "on-disk";
     if (!isOnDisk && snapshotFile(message.snapshot) === undefined) {
-      // The founding snapshot holds only the members, so it fits a frame.
+      // The initial snapshot holds only the members, so it fits a frame.
       group.send(message);
       // Frames are not confirmed. If this one is lost, the next probe finds out.
       group.reportSnapshot(message.to, true);

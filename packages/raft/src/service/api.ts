@@ -42,9 +42,9 @@ export interface Service<State, Command, Result> {
   /** Resolves with the leader's ID once a majority has confirmed it and this member has caught up. */
   waitForLeader(options?: CallOptions): Promise<number>;
   status(): ServiceStatus;
-  /** Removes a member for good, whether it is running or not. Idempotent. */
+  /** Removes a member permanently, whether it is running or not. Idempotent. */
   removeMember(nodeId: number, options?: CallOptions): Promise<void>;
-  /** Removes this member for good, and closes it. Its directory can then be deleted. */
+  /** Removes this member permanently, and closes it. Its directory can then be deleted. */
   leave(options?: CallOptions): Promise<void>;
   /**
    * Stops this member, which can be opened again. Calls in flight get two election timeouts to

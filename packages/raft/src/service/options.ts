@@ -37,7 +37,7 @@ export interface ServiceOptions<State, Command, Result> {
    * be synchronous and deterministic. If it throws, its changes are undone.
    */
   readonly apply: (state: State, command: Command) => Synchronous<Result>;
-  /** Founds the service: `"host:port"` by node ID, including this member, the same on each. */
+  /** Bootstraps the service: `"host:port"` by node ID, including this member, the same on each. */
   readonly peers?: Readonly<Record<number, string>> | undefined;
   /** Instead of `peers`: the address of any running member. Ignored once this one has joined. */
   readonly join?: string | undefined;

@@ -1,4 +1,4 @@
-/** Starts a member on injected ports: opens its log and host, and founds, joins or restarts. */
+/** Starts a member on injected ports: opens its log and host, and bootstraps, joins or restarts. */
 
 import { guardListener, reasonOf } from "@titan/platform";
 import { isEmpty } from "../host/group/bootstrap.js";

@@ -84,7 +84,7 @@ export type Fault =
       readonly dice: number;
       readonly forMs: number;
     }
-  /** The disk is lost for good, and a new node replaces this one. */
+  /** The disk is lost permanently, and a new node replaces this one. */
   | { readonly kind: "wipe"; readonly on: FaultTarget };
 
 export interface TimedFault {

@@ -1,6 +1,6 @@
 /**
  * What is known of one group, from all of its members: who led which term, what was committed, what
- * was applied. Each fact, once known, holds for ever; whatever contradicts one is a violation.
+ * was applied. Each fact, once known, holds forever; whatever contradicts one is a violation.
  * The simulator of hosts and the tests' simulator of bare cores both check safety with it.
  */
 
@@ -53,7 +53,7 @@ export class GroupFacts {
   readonly states = new Map<number, KnownState>([[0, { chain: 0 }]]);
   /** The index at which each operation was applied. */
   readonly operations = new Map<number, number>();
-  /** Operations that were refused for good. */
+  /** Operations that were refused permanently. */
   readonly refused = new Set<number>();
   /** The latest configuration that any member has applied. */
   newestConfig: { readonly changedAt: number; readonly voters: Voters } | undefined;

@@ -7,7 +7,7 @@ export { addCoverage, missedSites, SITES } from "./coverage.js";
 // What goes wrong, and when.
 export type { Fault, FaultSchedule, FaultTarget, TimedFault } from "./fault-schedule.js";
 export { drawSchedule } from "./fault-schedule.js";
-// Groups that were founded separately, and meet.
+// Groups that were bootstrapped separately, and meet.
 export type { FoundingsResult } from "./foundings/run-foundings.js";
 export { runFoundings } from "./foundings/run-foundings.js";
 // Running a seed, and shrinking a failed run.

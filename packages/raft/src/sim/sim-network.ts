@@ -39,7 +39,7 @@ export class SimNetwork {
   readonly #random: SeededRandom;
   /** How many faults currently cut each link. */
   readonly #cuts = new Map<number, number>();
-  /** Cuts of one direction that nobody is told of. */
+  /** Cuts of one direction that nobody is notified of. */
   readonly #silentCuts = new Map<number, number>();
   /** When the latest frame of each link arrives, so that later ones stay behind it. */
   readonly #lastArrivals = new Map<number, number>();

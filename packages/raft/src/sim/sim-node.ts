@@ -78,7 +78,7 @@ export class SimNode extends BaseNode {
     super.crash(power);
   }
 
-  /** Ends the process and loses the disk, for good. */
+  /** Ends the process and loses the disk, permanently. */
   wipe(): void {
     this.crash(true);
     this.isDead = true;
@@ -96,7 +96,7 @@ export class SimNode extends BaseNode {
     return this.#removals.has(group) || this.#beingRemoved.has(group);
   }
 
-  /** Closes a group while the others go on, and opens it again `forMs` later. */
+  /** Closes a group while the others continue, and opens it again `forMs` later. */
   reopenGroup(group: number, forMs: number): void {
     this.#takeAway(group, forMs, (host) => host.closeGroup(group)).catch(() => undefined);
   }

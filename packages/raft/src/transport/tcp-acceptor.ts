@@ -96,7 +96,7 @@ export class TcpAcceptor {
       this.#server.once("error", onError);
       this.#server.listen({ host, port }, () => {
         this.#server.off("error", onError);
-        // An error such as EMFILE loses one connection, and the server goes on.
+        // An error such as EMFILE loses one connection, and the server continues.
         this.#server.on("error", () => undefined);
         resolve();
       });

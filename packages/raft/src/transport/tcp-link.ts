@@ -68,7 +68,7 @@ export class TcpLink {
     this.#connection?.wake();
   }
 
-  /** Closes the link for good, without an event. */
+  /** Closes the link permanently, without an event. */
   close(): void {
     this.#closed.abort();
     this.#cancelRedial?.();

@@ -23,7 +23,7 @@ import {
 const STREAM_CHUNK_BYTES = 256 * 1024;
 const MAX_STREAM_CHUNK_BYTES = 1024 * 1024;
 const MAX_ANSWER_BYTES = 4096;
-/** The first byte of an answer. A refusal goes on with its reason, as UTF-8. */
+/** The first byte of an answer. A refusal continues with its reason, as UTF-8. */
 const ACCEPTED = 0;
 const REFUSED = 1;
 

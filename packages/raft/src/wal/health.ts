@@ -1,4 +1,4 @@
-/** Whether the log may still be written. Once poisoned it stays so until it is opened anew. */
+/** Whether the log may still be written. Once poisoned it stays so until it is opened again. */
 
 import { findDisplacement, reasonOf } from "@titan/platform";
 import { RaftWalError } from "./errors.js";

@@ -209,7 +209,9 @@ class CoreWorld {
     };
   }
 
-  /** What every host owes its node: the core waits for a snapshot until it is told of its fate. */
+  /**
+   * What every host owes its node: the core waits for a snapshot until it is notified of its fate.
+   */
   #reportLostSnapshots(): void {
     for (const { core } of this.#nodes) {
       for (const { id, state } of core.status().members) {

@@ -54,7 +54,7 @@ const ELECTIONS: Weights = {
   "stall-disk": 8,
 };
 
-/** Long partitions, behind which old leaders go on for a while. */
+/** Long partitions, behind which old leaders continue for a while. */
 const PARTITIONS: Weights = {
   ...MIXED,
   tick: 250,

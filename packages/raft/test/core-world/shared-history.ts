@@ -122,7 +122,7 @@ export class SharedHistory {
     }
   }
 
-  /** After a crash, the node begins anew. */
+  /** After a crash, the node begins again. */
   forget(node: WorldNode): void {
     this.#checkedCommit.delete(node.id);
     this.#hardStates.set(node.id, node.storage.initialState().hardState);

@@ -1,4 +1,4 @@
-/** Groups that were founded separately. `test/sim/foundings.long.test.ts` adds faults. */
+/** Groups that were bootstrapped separately. `test/sim/foundings.long.test.ts` adds faults. */
 
 import { afterEach, expect, test, vi } from "vitest";
 import type { GroupInit } from "../../src/host/group/open-group.js";

@@ -155,7 +155,8 @@ describe("a leader's lease", () => {
     leader!.transferLeadership(2);
     expect(await isServedAtOnce(leader!)).toBe(false);
     await world.run(2);
-    // The transfer is given up, and heartbeats go on: but the invitation may still be on its way.
+    // The transfer is given up, and heartbeats continue: but the invitation may still be on its
+    // way.
     world.network.heal();
     await world.run(3000);
     expect(leader!.role).toBe("leader");

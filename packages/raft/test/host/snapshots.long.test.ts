@@ -167,7 +167,7 @@ describe("snapshots", () => {
     const leader = await world.leader();
     const late = [1, 2, 3].find((id) => id !== leader.status().id)!;
     world.network.isolate(late, [1, 2, 3]);
-    // A megabyte, which takes two seconds, and four times as long as it takes to cut the log anew.
+    // A megabyte, which takes two seconds, and four times as long as it takes to cut the log again.
     const block = bytes("x".repeat(200_000));
     for (let at = 0; at < 5; at += 1) await world.settled(leader.propose(block));
     for (let at = 0; at < 60; at += 1) await world.settled(leader.propose(bytes(`w${at}`)));

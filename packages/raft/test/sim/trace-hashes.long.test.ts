@@ -1,6 +1,7 @@
 /**
  * The same seed is the same run, on every machine and every Node version: compared with what was recorded.
- * Whatever changes what hosts, cores, logs or the simulator do changes the hashes, too. Then record anew:
+ * Whatever changes what hosts, cores, logs or the simulator do changes the hashes, too. Then record
+ * again:
  *
  *     TITAN_RECORD=1 npx vitest run test/sim/trace-hashes.long.test.ts
  */

@@ -21,7 +21,7 @@ describe("garbage collection", () => {
   test("frees dead segments, copies their remaining live records, and loses nothing", async () => {
     const world = createWorld();
     const wal = await openWal(world);
-    // An idle group: its vote, snapshot and entries stay in the first segment for ever.
+    // An idle group: its vote, snapshot and entries stay in the first segment forever.
     await wal.append([{ group: 9, hardState: vote, installSnapshot: snapshotAt(10, 4) }]);
     await wal.append([{ group: 9, entries: entryRange(11, 13, 4) }]);
     await fill(wal, 6);

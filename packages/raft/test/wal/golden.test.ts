@@ -1,7 +1,7 @@
 /**
- * A log of format version 1, written once and kept for ever: every later release must read it as it
- * was. `v1.wal` and `v1.id` are the files, `v1.txt` is what they hold. Made anew only by a format that
- * has not been released: TITAN_WRITE_GOLDEN=1.
+ * A log of format version 1, written once and kept forever: every later release must read it as it
+ * was. `v1.wal` and `v1.id` are the files, `v1.txt` is what they hold. Made again only by a format
+ * that has not been released: TITAN_WRITE_GOLDEN=1.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";

@@ -25,7 +25,7 @@ export class PendingOperations {
   readonly #observers = new Set<Pending>();
   /** The answered operations that may change the state. */
   readonly #changes = new Set<Pending>();
-  /** The unanswered blind writes, by their value. They stay pending for ever. */
+  /** The unanswered blind writes, by their value. They stay pending forever. */
   readonly #unansweredBlind = new Map<Value, Alike>();
   readonly #unansweredRest = new Map<string, Alike>();
   /** Bits that are free again. */

@@ -198,7 +198,7 @@ export class Process {
     return new Promise((resolve) => this.schedule(delayMs, resolve));
   }
 
-  /** As SIGSTOP: nothing runs, while the clocks go on. */
+  /** As SIGSTOP: nothing runs, while the clocks continue. */
   freeze(): void {
     this.#deferred ??= [];
     this.runningSinceMs = Infinity;

@@ -187,7 +187,7 @@ class MapLease {
     return this.#cluster.clusterClock.steadyMs() < this.#endMs;
   }
 
-  /** Joins the round under way, or starts one. @returns whether it succeeded */
+  /** Joins the round in progress, or starts one. @returns whether it succeeded */
   renew(): Promise<boolean> {
     this.#round ??= this.#ask().finally(() => {
       this.#round = undefined;

@@ -279,8 +279,8 @@ export class Calls {
   }
 
   /**
-   * An endless stream. It fails when the node stops, so that the client goes on elsewhere. `serve`
-   * must end when its signal aborts.
+   * An endless stream. It fails when the node stops, so that the client continues elsewhere.
+   * `serve` must end when its signal aborts.
    */
   watch<Request, Response>(
     rules: StreamCall<Request, Response>,

@@ -166,7 +166,7 @@ export class FrameEncoder {
     this.#nowMs = nowMs;
   }
 
-  /** The result of encoding an equal frame in this turn, if there is one. */
+  /** The result of encoding an equal frame in this event loop iteration, if there is one. */
   find(frame: WatchFrame): Uint8Array | undefined {
     const variants = "shard" in frame && this.#known.get(frame.changes[0] as ShardChange);
     if (!variants) return undefined;

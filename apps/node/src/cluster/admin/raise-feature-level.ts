@@ -33,8 +33,8 @@ export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): P
 }
 
 /**
- * For a node that has just founded its cluster. Shards may serve before the meta group has a leader
- * or the last founder is connected, and a first call must not be refused for that.
+ * For a node that has just bootstrapped its cluster. Shards may serve before the meta group has a
+ * leader or the last founder is connected, and a first call must not be refused for that.
  * @returns `raise`, repeated during the first seconds until the map has changed
  */
 export function whileBootstrapping(

@@ -27,7 +27,7 @@ export interface BalancerPort extends Timers {
   isPassing?(error: unknown): boolean;
   /** Called after each step, with the error if it failed. */
   onStep?(step: Step, error: unknown): void;
-  /** Called when the balancer itself has a defect. It goes on afterwards. */
+  /** Called when the balancer itself has a defect. It continues afterwards. */
   onDefect?(error: unknown): void;
 }
 

@@ -48,7 +48,7 @@ async function changeReplicas(
   }
 }
 
-/** Raft refuses while another change is under way, or a learner has not caught up. */
+/** Raft refuses while another change is in progress, or a learner has not caught up. */
 function refusal(error: unknown): KvError | undefined {
   if (!isRaftError(error) || error.code !== "RAFT_CONFIG_CHANGE_REFUSED") return undefined;
   return new KvError({ code: "CLUSTER_STATE", message: error.message }, { cause: error });

@@ -145,7 +145,7 @@ export class NodeReports {
     return new KvError({ code: "DISK_FULL", message });
   }
 
-  /** Peers are asked after a delay, so that their answers include the writes under way. */
+  /** Peers are asked after a delay, so that their answers include the writes in progress. */
   #askSoon(): void {
     if (this.#stopping.signal.aborted) return;
     this.#cancelPolling = this.#deps.clock.schedule(ROUND_MS.often, () => {
@@ -297,7 +297,7 @@ export class NodeReports {
     // Rounds before the time is agreed follow each other too closely to tell anything.
     this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
     const { signal } = this.#stopping;
-    // One silent round may only mean that the connections are being made anew.
+    // One silent round may only mean that the connections are being made again.
     const isLong = [...this.#deps.detector.silences().values()].some((ms) => ms >= LONG_SILENCE_MS);
     if ((this.#silentRounds >= 2 || isLong) && !signal.aborted) await onSilence(signal);
     this.#rounds += 1;

@@ -189,8 +189,8 @@ type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "s
 };
 
 /**
- * Finds out whether this node was in a cluster before its disk was emptied: the other members go on
- * dialling its address, so it listens there for a while.
+ * Finds out whether this node was in a cluster before its disk was emptied: the other members
+ * continue dialling its address, so it listens there for a while.
  * @returns the caller's IP address; undefined if nobody called, and at once on loopback
  */
 export async function callerFromFormerCluster(

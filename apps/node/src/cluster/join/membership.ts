@@ -1,5 +1,6 @@
 /**
- * How a node enters a cluster, once in its life: it founds one alone or with peers, or joins one.
+ * How a node enters a cluster, once in its life: it bootstraps one alone or with peers, or joins
+ * one.
  *
  * Founders exchange tokens that they have drawn. Once all answer with the same list of peers, the
  * one with the lowest id makes the map, which holds all tokens, and the others fetch it. A node
@@ -53,7 +54,7 @@ const GREETINGS_PER_PAUSE = 8;
 const REPORT_MS = 10_000;
 
 /**
- * Founds a cluster of this node alone.
+ * Bootstraps a cluster of this node alone.
  * @throws NodeError `NODE_CLUSTER_REFUSED` at the address of a member of another cluster
  */
 export async function bootstrapAlone(deps: MembershipDeps): Promise<ClusterMap> {
@@ -73,9 +74,9 @@ export async function bootstrapAlone(deps: MembershipDeps): Promise<ClusterMap> 
 }
 
 /**
- * Founds a cluster with peers.
+ * Bootstraps a cluster with peers.
  * @param peers this node among them
- * @returns the first map, or the present one of the cluster that was founded with this node
+ * @returns the first map, or the present one of the cluster that was bootstrapped with this node
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
  */
 export async function bootstrapWithPeers(

@@ -57,7 +57,7 @@ export interface ClusterSetup {
   readonly servePeers: (parts: PeerServices) => void;
   readonly transactionStats: TransactionReporter["stats"];
   readonly onLockWait: (wait: LockWait) => void;
-  /** Called when the node has left the cluster for good. */
+  /** Called when the node has left the cluster permanently. */
   readonly onLeft: () => void;
   /** Called when a node of another cluster dials this one. */
   readonly onForeignCaller: () => void;

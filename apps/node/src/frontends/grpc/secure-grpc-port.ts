@@ -37,7 +37,7 @@ export class SecureGrpcPort {
     const found = await lookup(hostOf(address), { all: true });
     for (const host of new Set(found.map((each) => each.address))) {
       const listener = createServer({ noDelay: true }, this.#gate.accept);
-      // An error such as too many open files loses one connection; the listener goes on.
+      // An error such as too many open files loses one connection; the listener continues.
       listener.on("error", () => undefined);
       try {
         await once(listener.listen({ host, port }), "listening");

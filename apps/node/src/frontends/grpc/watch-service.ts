@@ -85,7 +85,7 @@ class WatchStream implements WatchCarrier {
     this.#outlet = outlet;
   }
 
-  /** It fails when the node stops, so that the client goes on elsewhere. */
+  /** It fails when the node stops, so that the client continues elsewhere. */
   async *serve(
     requests: AsyncIterable<WatchManyRequest>,
     signal: AbortSignal,

@@ -191,7 +191,7 @@ export function checkTxn({ compares, then, otherwise }: Txn, limits: KvLimits): 
   }
 }
 
-/** A command that walks keys stops behind the key that reaches one of these bounds. */
+/** A command that walks keys stops after the key that reaches one of these bounds. */
 const STEP = { keys: 1000, bytes: 1024 * 1024 };
 
 export function isStepFull(keys: number, bytes: number): boolean {

@@ -47,7 +47,7 @@ const MAX_NODES = 1000;
 
 /**
  * @param map undefined before the first command
- * @returns the map to go on with, which is the same object when nothing changed
+ * @returns the map to continue with, which is the same object when nothing changed
  */
 export function applyMapCommand(
   map: ClusterMap | undefined,

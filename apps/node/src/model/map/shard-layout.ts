@@ -92,13 +92,13 @@ export class ShardLayout {
     return found.toSorted((a, b) => a - b);
   }
 
-  /** The parent first, and a founding shard last. */
+  /** The parent first, and an initial shard last. */
   ancestorsOf(shard: number): readonly number[] {
     const parent = this.#parents[shard];
     return parent === undefined ? [] : [parent, ...this.ancestorsOf(parent)];
   }
 
-  /** The founding shard that once owned this shard's tokens, which may be the shard itself. */
+  /** The initial shard that once owned this shard's tokens, which may be the shard itself. */
   foundingAncestorOf(shard: number): number {
     return this.ancestorsOf(shard).at(-1) ?? shard;
   }

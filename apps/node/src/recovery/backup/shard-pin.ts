@@ -90,7 +90,7 @@ export async function pinShard(
     for (const [child, firstRevision] of newer) {
       const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, scope);
       children.push(snapshot);
-      // A replica that waits for its data must not pass for an empty shard.
+      // A replica that waits for its data must not be mistaken for an empty shard.
       if (snapshot.revision < firstRevision) throw shardsChanged();
     }
     return merged([own, ...children], Math.min(...newer.values()));

@@ -69,7 +69,7 @@ async function pinNewest(job: PinJob, wanted: ShardToPin): Promise<ShardPin | un
       return undefined;
     }),
   );
-  // A replica that was just being added must not pass for an empty shard.
+  // A replica that was just being added must not be mistaken for an empty shard.
   const { move, origin } = view.map.shards[shard] ?? {};
   const pins = (await Promise.all(asked))
     .filter((pin) => pin !== undefined)

@@ -65,8 +65,9 @@ export function createStandbyService(
 }
 
 /**
- * A node may learn late that it has left, and must not pass for a second cluster until then. If it is
- * leaving, or shares a node with the caller's cluster, it therefore needs its majority's confirmation.
+ * A node may learn late that it has left, and must not be mistaken for a second cluster until then.
+ * If it is leaving, or shares a node with the caller's cluster, it therefore needs its majority's
+ * confirmation.
  */
 export async function isMember(
   { map, meta, self, addresses }: Pick<Parts, "map" | "meta" | "self" | "addresses">,

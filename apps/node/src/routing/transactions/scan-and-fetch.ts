@@ -1,7 +1,7 @@
 /**
  * Reads keys, a page of a range and the keys that its values refer to, from this node's replicas in
  * one event loop iteration. If each replica then passes a read barrier and shows no change or
- * lock, all that was read was current in that turn.
+ * lock, all that was read was current in that event loop iteration.
  *
  * A barrier before the read suffices only on one shard. Of two replicas, one may have applied a
  * later write while the other still lacks an earlier one.

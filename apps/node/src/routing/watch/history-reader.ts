@@ -48,7 +48,7 @@ export class HistoryReader {
     return this.#deps.view.map;
   }
 
-  /** Calls `listener` when there may be new shards. @returns a function that ends the calls */
+  /** Calls `listener` when there may be new shards. @returns a function that unsubscribes */
   onSplit(listener: () => void): () => void {
     this.#splitListeners.add(listener);
     return () => this.#splitListeners.delete(listener);

@@ -1,6 +1,6 @@
 /**
  * What splits mean for a watch. A shard's history has the changes of all keys that it owned at the
- * time, and its child's history goes on from the revision of the split. So the changes of one key
+ * time, and its child's history continues from the revision of the split. So the changes of one key
  * are in order if a child is read only after its parent has been delivered up to that revision.
  */
 

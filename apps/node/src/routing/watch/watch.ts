@@ -46,7 +46,7 @@ export type WatchEvent =
   /** The last event: history of these shards is gone; a watch can start from there. */
   | { readonly type: "compacted"; readonly oldest: ReadonlyMap<number, number> };
 
-/** Ends behind a `compacted`, or by throwing. */
+/** Ends after a `compacted`, or by throwing. */
 export type Watch = Polled<WatchEvent>;
 
 export interface WatchDeps {

@@ -50,7 +50,7 @@ interface DialOptions {
 
 /** Polling also notices swapped symbolic links and network file systems, unlike `fs.watch`. */
 const RELOAD_MS = 1_000;
-/** How long calls may go on over a connection whose certificate needs a new check. */
+/** How long calls may continue over a connection whose certificate needs a new check. */
 export const DRAIN_MS = 30_000;
 const REFUSAL_LOG_MS = 10_000;
 const DAY_MS = 86_400_000;

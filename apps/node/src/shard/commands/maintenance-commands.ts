@@ -71,7 +71,7 @@ const OPENING: Layout<{
   readonly type: "open-session";
   readonly sessionId: Uint8Array;
   readonly idleTimeoutMs: number;
-  /** Changes the shard's rule of eviction for good. Needs feature level 9. */
+  /** Changes the shard's rule of eviction permanently. Needs feature level 9. */
   readonly evictsByExpiry?: boolean | undefined;
 }> = struct({
   type: "open-session",

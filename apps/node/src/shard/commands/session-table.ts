@@ -20,7 +20,7 @@
  * 3. A write whose answer may be gone is refused instead of applied: with `ALREADY_ANSWERED` if it
  *    is below `acknowledgedBelow`, and with `SESSION_EXPIRED` if its session has ended. Stamps
  *    keep an ended session from being opened again (`session-id.ts`).
- * 4. All replicas judge alike. Idle time is measured by the times in the log, and the limits are
+ * 4. All replicas reach the same result. Idle time is measured by the times in the log, and the limits are
  *    constants. Beyond the limits on all sessions, some are ended early; see `victimOf`.
  *
  * Example: a client sends an increment with sequence 7 and `acknowledgedBelow` 7.

@@ -35,7 +35,7 @@ export const COUNT_START: CountPosition = { type: "expiries", atMs: 0, after: NO
 
 /** Work is measured in keys that the store counts by itself. These are the costs of other work. */
 const COST = { copiedKey: 4, record: 16, recordByte: 1 / 256, shard: 64 };
-/** After this much work, other work gets a turn. */
+/** After this much work, it yields to the event loop. */
 const SLICE_WORK = 4096;
 
 /** The work of one request on one node, which may cover several shards. */

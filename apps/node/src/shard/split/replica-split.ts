@@ -39,7 +39,7 @@ export class ReplicaSplit {
       if (now === undefined || hasGarbage === (now.trim !== undefined)) return;
       hasGarbage = !hasGarbage;
       if (hasGarbage) return;
-      // A merge that is under way would miss the latest removals, so this one follows it.
+      // A merge that is in progress would miss the latest removals, so this one follows it.
       const done = Promise.resolve(this.#reclaiming)
         .then(() => machine.reclaim())
         .catch((error: unknown) => {

@@ -14,7 +14,7 @@ export interface Usage {
   bytes: number;
 }
 
-/** The founding shards, halved until there are as many as a cluster can have. */
+/** The initial shards, halved until there are as many as a cluster can have. */
 export function cellsOf(layout: ShardLayout): TokenRanges {
   let starts: Token[] = Array.from({ length: layout.foundingCount }, (_, shard) =>
     toToken(layout.rangeOf(shard).start),

@@ -51,7 +51,7 @@ const LAYOUT_FIELDS = struct({
   /** The shard owns the tokens from `start` up to, but without, `end`. */
   start: TOKEN,
   end: TOKEN,
-  /** The revision at which the shard was split off; 0 for a founding shard. */
+  /** The revision at which the shard was split off; 0 for an initial shard. */
   startRevision: varint,
   /** The number of log entries of its ancestors, which keeps the sessions' order of use. */
   inheritedEntries: varint,

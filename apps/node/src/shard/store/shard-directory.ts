@@ -136,7 +136,8 @@ export class ShardDirectory {
   async #replace(name: string, bytes: Uint8Array): Promise<void> {
     const head = Buffer.alloc(CRC_BYTES);
     head.writeUInt32LE(crc32(bytes));
-    // This is `replaceFile` written out, so that a failed sync can be told from a full disk.
+    // This is `replaceFile` written out, so that a failed sync can be distinguished from a full
+    // disk.
     const aside = this.#join(`${name}.new`);
     await unlinkIfPresent(this.#fileSystem, aside);
     const file = await this.#fileSystem.open(aside, "create-exclusive");

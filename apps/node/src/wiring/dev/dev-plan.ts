@@ -120,7 +120,7 @@ const recordSchema = z.strictObject({
   version: z.literal(1),
   /** The ports were selected automatically. */
   isAnyPort: z.boolean(),
-  /** This many of the first nodes founded the cluster, and the others joined it. */
+  /** This many of the first nodes bootstrapped the cluster, and the others joined it. */
   founders: z.int().min(1),
   nodes: z.array(peerSchema).min(1),
 });

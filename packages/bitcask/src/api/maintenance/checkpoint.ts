@@ -30,7 +30,9 @@ const MAX_COPIED_BYTES = 1024 * 1024;
 /** A copy with an image is about to be opened, which the hint of the sealed file would slow down. */
 const HINT_DELAY_MS = 2_000;
 
-/** A copy that has begun goes on, as a queued write does, whatever `timeoutMs` and `signal` say. */
+/**
+ * A copy that has begun continues, as a queued write does, whatever `timeoutMs` and `signal` say.
+ */
 export interface CheckpointOptions extends CallOptions {
   /** The index of the copy. If it differs, the first opening builds it. @default the store's */
   readonly index?: BitcaskOptions["index"];

@@ -78,8 +78,8 @@ export class FileExamination {
   }
 
   /**
-   * Scans the records. After damage it goes on where the hint says that the next record begins, or
-   * else at the first place whose checksum fits.
+   * Scans the records. After damage it continues where the hint says that the next record begins,
+   * or else at the first place whose checksum fits.
    * @param progress called about once per megabyte
    * @throws BitcaskError `BITCASK_NEWER_FORMAT` for a sound record of an unknown kind
    */

@@ -45,7 +45,7 @@ export interface MergeLoad {
   /** Grows with every write that the store answers. */
   foregroundWrites(): number;
   waitingWrites(): number;
-  /** Bytes to be merged before writers that are held back may go on. */
+  /** Bytes to be merged before writers that are held back may continue. */
   owedBytes(): number;
   /** On a crowded disk, a store does not wait for the others of its group. */
   isCrowded?(): boolean;

@@ -60,7 +60,7 @@ export interface MergeParts extends StoreParts {
   readonly cache: ValueCache | undefined;
 }
 
-/** Entries between two turns of the event loop while the keydir is moved over. */
+/** Entries between two iterations of the event loop while the keydir is moved over. */
 const MOVE_SLICE = 256;
 /** With a disk index any lookup may block, so the time is checked after this many bytes. */
 const LOOKUP_BYTES = 2048;

@@ -24,7 +24,7 @@ describe("an image of more runs than buffers", () => {
   const sizes = new Float64Array(count).fill(size);
   const sums = sizes.map((_, piece) => crc32(sound.subarray(piece * size, (piece + 1) * size)));
 
-  /** Reads end out of order. Three are under way at once, and none may outlive the check. */
+  /** Reads end out of order. Three are in progress at once, and none may outlive the check. */
   async function check(image: Buffer, failsAt?: number, progress: number[] = []) {
     let underWay = 0;
     let most = 0;

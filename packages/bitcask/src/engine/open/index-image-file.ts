@@ -206,7 +206,7 @@ export class IndexImageFile {
   }
 }
 
-/** Takes steps with a turn of the event loop after each. */
+/** Takes steps with an iteration of the event loop after each. */
 async function inTurns(steps: Iterator<void>, isEnough = () => false): Promise<void> {
   while (!isEnough() && steps.next().done !== true) await yieldToEventLoop();
 }

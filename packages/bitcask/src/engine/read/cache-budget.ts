@@ -22,7 +22,7 @@ const FIRST_READ_SEGMENTS = 4;
 const MAX_SMALL_BYTES = 512;
 const SMALL_FIRST_READ_SHARE = 1 / 16;
 const FIRST_GHOST_BITS = 14;
-/** With one slot, two keys that are read in turn would displace each other for ever. */
+/** With one slot, two keys that are read in turn would displace each other forever. */
 const BUCKET_SLOTS = 8;
 const MAX_DEFAULT_BYTES = 1024 ** 3;
 /** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */

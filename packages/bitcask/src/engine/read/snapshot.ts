@@ -144,7 +144,7 @@ export class Snapshot {
     return this.#scans.keysSync(options);
   }
 
-  /** Releases the snapshot; its scans under way end with an error. Idempotent. */
+  /** Releases the snapshot; its scans in progress end with an error. Idempotent. */
   release(): void {
     this.#view.release();
   }

@@ -3,7 +3,7 @@
  *
  * **File key.** HKDF-SHA-256 (RFC 5869) of the user's key, with the store's id as salt and purpose,
  * key id, file id and the file's random salt as info. The same derivation gives eight bytes that
- * the file's header keeps, so that a wrong key can be told from damage.
+ * the file's header keeps, so that a wrong key can be distinguished from damage.
  *
  * **Nonces**, 12 bytes in each record, are never used twice under one file key, by construction:
  * eight bytes are drawn at random when a process first writes to the file, four count the records

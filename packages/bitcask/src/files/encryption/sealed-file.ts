@@ -15,7 +15,7 @@
  * 48  12 B zero
  * 60  u32  CRC-32 of bytes 0 to 59
  * ```
- * The salt is drawn anew for every writing, so no key encrypts two contents.
+ * The salt is drawn again for every writing, so no key encrypts two contents.
  */
 import type { KeyObject } from "node:crypto";
 import { type FileHandle, seal, unseal, yieldToEventLoop } from "@titan/platform";
@@ -142,7 +142,9 @@ class SealedFile implements ReadableFile {
     return Promise.resolve(this.#contentBytes);
   }
 
-  /** This thread does the work, so each read waits for a turn of the event loop of its own. */
+  /**
+   * This thread does the work, so each read waits for an iteration of the event loop of its own.
+   */
   async read(into: Uint8Array, position: number): Promise<number> {
     this.#lastTurn = this.#lastTurn.then(yieldToEventLoop);
     await this.#lastTurn;

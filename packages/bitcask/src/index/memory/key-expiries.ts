@@ -81,7 +81,7 @@ export class KeyExpiries implements IndexExpiries {
     this.#removal.trim();
     if (!this.#isHead(id)) return;
     this.#tables.records.readLocation(id, location);
-    // Since it was listed the key may have been written anew.
+    // Since it was listed the key may have been written again.
     if (location.expiresAt === 0 || location.expiresAt > time) return;
     this.#removal.remove(id, location.sequence);
     onForgotten(location, this.#removal.probe);

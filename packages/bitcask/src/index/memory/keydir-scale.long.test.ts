@@ -191,7 +191,7 @@ describe("a bulk load", () => {
         assert.equal(keydir.get(key, out), !gone);
         if (!gone) assert.deepEqual({ ...out, isNewest: false }, { ...location, isNewest: false });
       }
-      // And goes on as a keydir like any other.
+      // And continues as a keydir like any other.
       let sequence = 1_000_000;
       for (const key of shuffledKeys(20_000, "after/")) keydir.set(key, locationOf(++sequence));
       expect(keydir.size).toBe(live.length + 20_000);

@@ -10,7 +10,7 @@
  * *claim*. Reads believe it at once, merges only once it has stood for {@link SETTLED_MS}; and a
  * jump of the wall clock against the direction of the claim takes it back, or completes it. So a
  * clock that is years ahead when the store is opened hides keys until it is put right, and removes
- * none for good.
+ * none permanently.
  *
  * A key that was seen as expired must stay so across a crash. So the latest expiry that has
  * certainly passed and was judged is written to the log (a control record, the *floor*) ahead of
@@ -25,7 +25,7 @@ import type { TimeRecord } from "./time-record.js";
 export const FLOOR_DELAY_MS = 1000;
 /** Smaller differences between two clocks come from reading one after the other. */
 const JUMP_MS = 1000;
-/** How long a claim must stand before keys that only it calls expired are removed for good. */
+/** How long a claim must stand before keys that only it calls expired are removed permanently. */
 export const SETTLED_MS = 10 * 60_000;
 /** A wall clock that shows an earlier time has not been set since its machine booted. */
 const EARLIEST_WALL_MS = Date.UTC(2020, 0);
@@ -104,7 +104,7 @@ export class StoreTime {
     return this.#claimMs;
   }
 
-  /** The store's time when the wall clock will show `wallMs`, if it goes on as it does. */
+  /** The store's time when the wall clock will show `wallMs`, if it continues as it does. */
   fromWall(wallMs: number): number {
     return wallMs + this.#aheadMs;
   }

@@ -1,4 +1,4 @@
-/** The manifest's record of time, from which the next opening goes on. */
+/** The manifest's record of time, from which the next opening continues. */
 
 /** One moment by the store's clock, the wall clock and the uptime; see `StoreTime`. */
 export interface TimeRecord {
@@ -61,7 +61,7 @@ export function correctedExpiry(
 
 /**
  * The correction for a store of an earlier release whose floor is ahead of the wall clock, because
- * a clock was once wrong. Time goes on from the floor. Keys whose expiry is nearer to now than to
+ * a clock was once wrong. Time continues from the floor. Keys whose expiry is nearer to now than to
  * the floor keep the time that they have left.
  * @returns `undefined` if the floor is not ahead
  */

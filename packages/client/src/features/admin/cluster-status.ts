@@ -126,7 +126,7 @@ export interface CallActivity {
 
 /** A cluster, as one of its nodes sees it. Nodes are named by their ids. */
 export interface ClusterStatus {
-  /** A random id, chosen when the cluster was founded. */
+  /** A random id, chosen when the cluster was bootstrapped. */
   readonly clusterId: string;
   /** The version of the cluster map, which grows with every change. */
   readonly epoch: number;

@@ -2,8 +2,8 @@
  * Times how long this process may trust a lease that it renews.
  *
  * The monotonic clock stands still while a Linux machine sleeps, so the wall clock must agree that
- * the lease goes on. If it does not, it may merely have been set: the lease is renewed at once, and
- * counts as over unless the cluster confirms it shortly.
+ * the lease continues. If it does not, it may merely have been set: the lease is renewed at once,
+ * and counts as over unless the cluster confirms it shortly.
  */
 
 import { nothing } from "../../model/call-scope.js";

@@ -83,7 +83,7 @@ const JITTER_MS = 50;
 /** Not public: `titan lock` uses it to end its command before the lease expires. */
 const LEASE_TERM: unique symbol = Symbol.for("titan.leaseTerm");
 
-/** Takes the lock once it is free, or rejects when `scope` ends or a call fails for good. */
+/** Takes the lock once it is free, or rejects when `scope` ends or a call fails permanently. */
 export async function acquire(
   request: LockRequest,
   scope: CallScope,

@@ -146,7 +146,7 @@ class TxnCall {
     if (isEntryValue(condition))
       return { key, type: "revision", operator: "equal", revision: entry.revision };
     const onBytes = { key, type: "value", operator: "equal", value: entry.value } as const;
-    // A server that rounds numbers could deny a relation for ever.
+    // A server that rounds numbers could deny a relation forever.
     if (
       condition.type === "value" &&
       condition.json &&

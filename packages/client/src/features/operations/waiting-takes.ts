@@ -86,7 +86,7 @@ class WaitGroup {
         if (type === "put" || type === "progress") this.#wakeOne();
       }
     } catch {
-      // Polling goes on, and the next attempt reports a closed client.
+      // Polling continues, and the next attempt reports a closed client.
     }
     this.#unlist();
     this.#wakeOne();

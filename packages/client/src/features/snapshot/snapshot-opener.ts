@@ -143,7 +143,7 @@ export class SnapshotOpener {
 
 /** Only the answer names a snapshot, so one whose answer never arrives ends with its lease. */
 function newCleanup(caller: Caller): Cleanup<OpenSnapshotResponse> {
-  // An isolated request may vanish with its timers, and would then stay listed for ever.
+  // An isolated request may vanish with its timers, and would then stay listed forever.
   const holdings = caller.options.isolatesCalls === true ? new Set<HeldLease>() : caller.holdings;
   return new Cleanup({ clock: caller.context.clock, holdings }, async ({ answer }, options) => {
     if (answer === undefined) return false;

@@ -32,7 +32,7 @@ export interface MirrorOptions extends RangeBounds {
   readonly maxBytes?: number | undefined;
   /**
    * Milliseconds that opening may take.
-   * @default the client's, counted anew for each 10,000 keys or 4 MiB
+   * @default the client's, counted again for each 10,000 keys or 4 MiB
    */
   readonly timeoutMs?: number | undefined;
   /** Cancels opening with `CLIENT_ABORTED`. It has no effect on a mirror that is open. */

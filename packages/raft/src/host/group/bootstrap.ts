@@ -21,7 +21,7 @@ export function isEmpty(storage: LogStorage): boolean {
 }
 
 /**
- * @returns whether it has founded the group
+ * @returns whether it has bootstrapped the group
  * @throws RangeError when this host is not a founder; RaftHostError when the log fails
  */
 export async function foundIfNew(
@@ -42,8 +42,8 @@ export async function foundIfNew(
 
 /**
  * The updates that remove all of a group but its term, its vote and the end of its log. They keep
- * it from being founded a second time, and a member that is added back from voting twice in a term,
- * or before its log is as up to date as the removed one.
+ * it from being bootstrapped a second time, and a member that is added back from voting twice in a
+ * term, or before its log is as up to date as the removed one.
  */
 export function removalOf(group: number, storage: LogStorage): readonly GroupUpdate[] {
   const { term, vote, forgotten } = storage.initialState().hardState;

@@ -384,7 +384,7 @@ export class HostedGroup implements GroupState {
     this.#notices?.suspend();
     this.#deferred?.reset();
     await this.#handOver.before(entry);
-    // Nothing is written for a group that has ended meanwhile, so its closing would wait for ever.
+    // Nothing is written for a group that has ended meanwhile, so its closing would wait forever.
     if (this.state === "running") await this.appends.settleCommit();
     if (this.state !== "running") return;
     this.config = this.core.applyConfigChange(entry);

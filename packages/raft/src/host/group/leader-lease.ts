@@ -133,7 +133,7 @@ export class TimedLease implements LeaderLease {
   #begin(core: LeasedCore): void {
     this.#term = core.term;
     this.#held = undefined;
-    // Round numbers go on, so that an old answer cannot match a new round.
+    // Round numbers continue, so that an old answer cannot match a new round.
     this.#firstRound += this.#rounds.length;
     this.#rounds = [];
     this.#answered.clear();

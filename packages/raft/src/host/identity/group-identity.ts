@@ -1,5 +1,5 @@
 /**
- * Keeps apart the histories of groups that were founded separately. Their terms and indexes
+ * Keeps apart the histories of groups that were bootstrapped separately. Their terms and indexes
  * coincide, so Raft's log matching would join them without an error.
  *
  * A group's first leader draws a random ID for the first entry of its term, and the ID shares the
@@ -43,7 +43,7 @@ const NO_HISTORY: History = {
   isCommitted: false,
 };
 
-/** The founding snapshot stands at index 1. */
+/** The initial snapshot stands at index 1. */
 const FIRST_ENTRY = toLogIndex(2);
 
 /** The round of the queries that belong to no conflict. */
@@ -256,7 +256,7 @@ export class GroupIdentity {
     if (founders !== this.own.founders) this.own = { ...NO_HISTORY, founders };
   }
 
-  /** Gives an ID to a group that an earlier release has founded. */
+  /** Gives an ID to a group that an earlier release has bootstrapped. */
   tick(): void {
     if (this.own.id !== 0) return;
     this.update();

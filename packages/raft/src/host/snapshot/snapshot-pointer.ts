@@ -1,7 +1,7 @@
 /**
  * What the log keeps as the data of a snapshot: where the state is, not the state itself.
  *
- *     nothing               the state that the group was founded with
+ *     nothing               the state that the group was bootstrapped with
  *     "f" file              a file of `SnapshotFiles` with sessions and state
  *     "h" number            held by a state machine on disk, up to this command at least; no sessions
  *     "h" number ":" file   the same, and the sessions in a file

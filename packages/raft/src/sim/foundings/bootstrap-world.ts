@@ -52,7 +52,10 @@ export class BootstrapWorld {
     return node;
   }
 
-  /** Founds a group of `voters` on those that are `present`, in a storm, and waits until it works. */
+  /**
+   * Bootstraps a group of `voters` on those that are `present`, in a storm, and waits until it
+   * works.
+   */
   async found(voters: readonly number[], present = voters): Promise<void> {
     const nodes = this.nodes(present);
     for (const node of nodes) {

@@ -26,8 +26,8 @@ const SCENARIOS: readonly (readonly [string, Scenario])[] = [
 ];
 
 /**
- * Founds groups separately, under faults, and lets their members meet. Consecutive seeds take the
- * scenarios in turn.
+ * Bootstraps groups separately, under faults, and lets their members meet. Consecutive seeds take
+ * the scenarios in turn.
  * @param seed an integer from 0 to 2^53 - 1
  */
 export async function runFoundings(

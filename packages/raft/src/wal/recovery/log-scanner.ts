@@ -153,7 +153,7 @@ class LogScanner {
     );
   }
 
-  /** Where to go on after a stop at `offset`; notes damage on the way. */
+  /** Where to continue after a stop at `offset`; notes damage on the way. */
   async #findNext(
     position: number,
     offset: number,
