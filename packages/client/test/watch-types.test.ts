@@ -1,4 +1,4 @@
-/** These tests are judged by the type check. */
+/** These tests are verified by the type check. */
 import { expectTypeOf, test } from "vitest";
 import type {
   JsonValue,

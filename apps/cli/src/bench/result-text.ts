@@ -1,4 +1,4 @@
-/** What a benchmark measured, as people read it. */
+/** Formats a benchmark's results as readable text. */
 
 import { formatCount, formatDuration, formatSize, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";

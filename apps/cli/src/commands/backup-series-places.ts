@@ -1,4 +1,4 @@
-/** How dated backups appear in a series and leave it, without ever being there by half. */
+/** Adds dated backups to a series and removes them, so that a partial backup is never visible. */
 
 import { randomUUID } from "node:crypto";
 import { mkdir, readdir, rename, rm, rmdir, stat, utimes } from "node:fs/promises";

@@ -1,6 +1,6 @@
 /**
- * A directory of dated backups. An old one is removed only when the new one is durable, and only if
- * verified backups that stay can do all that it could.
+ * A directory of dated backups. An old one is removed only once the new one is durable, and only if
+ * the remaining verified backups can fully replace it.
  */
 
 import { Buffer } from "node:buffer";

@@ -1,4 +1,4 @@
-/** Judges what clients recorded. Each judge returns its findings; none means a good history. */
+/** Checks what clients recorded. Each checker returns its findings; a good history has none. */
 import { Ledger } from "@titan/testkit/history";
 
 type Outcome = "ok" | "not-applied" | "unknown";

@@ -1,5 +1,5 @@
 /**
- * Records and judges update, take and mirror on three real nodes under faults. Every run has a
+ * Records and checks update, take and mirror on three real nodes under faults. Every run has a
  * partition, a killed node and a kill of all nodes, and then random faults for `--seconds`.
  */
 import { setTimeout as sleep } from "node:timers/promises";

@@ -65,7 +65,7 @@ function createQueue(
     steps: [produce, take, take],
     maxPauseMs: MAX_PAUSE_MS,
     async verify() {
-      // The judge names the keys that are left after a timeout.
+      // The checker names the keys that are left after a timeout.
       await waitUntil(drain, { what: "an empty queue", timeoutMs: DRAIN_MS }).catch(() => false);
       const findings = checkQueue(history, await left());
       const keys = history.takes.flatMap((one) => one.keys);

@@ -1,4 +1,4 @@
-/** Samples memory, descriptors and disk use on Linux, and judges whether they level off. */
+/** Samples memory, descriptors and disk use on Linux, and checks whether they level off. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** What the command asks of the process around it. */
+/** The command's interface to its process. */
 import type { OptionalPorts } from "../model/options.js";
 
 /** The reader of the output has gone. The command ends without an error. */

@@ -27,7 +27,7 @@ test("any change invalidates the previous index image", async () => {
     (db) => db.delete(keyOf(1)),
     (db) => db.merge({ all: true }),
     async (db, fixture) => {
-      // The first to expire does so now; that it was seen continues record.
+      // The first to expire does so now; that it was seen is recorded.
       fixture.clock.advance(1200);
       for (const index of [0, 11, 22, 33, 44]) db.has(keyOf(index));
     },

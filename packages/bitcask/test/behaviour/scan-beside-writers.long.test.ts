@@ -1,4 +1,4 @@
-/** Scans see every write that was answered before they began, whatever else continues. */
+/** Scans see every write that was answered before they began, whatever else happens. */
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";

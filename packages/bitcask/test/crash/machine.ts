@@ -65,7 +65,7 @@ export class Machine {
   }
 }
 
-/** A process with a number of its own, and dice that never give the same twice. */
+/** A process with a number of its own, and a random generator that never repeats. */
 class SimulatedProcess implements ProcessTable, Random {
   readonly #number: number;
   #draws = 0;
@@ -97,7 +97,7 @@ function tokenOf(process: number): string {
 }
 
 /**
- * The first process of which the disk knows nothing, neither its token nor a file named by its dice.
+ * The first process of which the disk knows nothing, neither its token nor a file that it named.
  * A small number comes up again and again, because images of disks are to repeat.
  */
 function unknownProcess(disk: MemoryDisk): SimulatedProcess {

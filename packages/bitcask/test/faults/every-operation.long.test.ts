@@ -133,7 +133,7 @@ describe("a disk that fails once, at each operation in turn", () => {
           }
           runs += 1;
           seen.set(code, (seen.get(code) ?? 0) + 1);
-          // A failed sync of a data file is never skipped in silence.
+          // A failed sync of a data file is never silently ignored.
           if (operation.kind === "sync" && operation.path.endsWith(".data")) {
             expect(code, what).toBe("BITCASK_SYNC_FAILED");
           }

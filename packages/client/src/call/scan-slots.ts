@@ -26,7 +26,7 @@ export class ScanSlots {
   readonly #limiter: CallLimiter;
   /** The holders whose readers are busy with a page, longest first. */
   readonly #idle = new Set<SlotHolder>();
-  /** The number of scans whose patience has run out. */
+  /** The number of scans that have waited longer than the grace period. */
   #overdue = 0;
   #scarceUntilMs = Number.NEGATIVE_INFINITY;
 

@@ -319,7 +319,7 @@ class KeyQueue {
     return (await this.#caller.call("compareAndSet", request, this.#boundsFor(updates))).answer;
   }
 
-  /** A call lasts as long as the most patient of its updates. */
+  /** A call lasts until the latest deadline of its updates. */
   #boundsFor(updates: readonly Update[]): CallOptions {
     const scope = latestDeadlineScope(updates);
     const leftMs = Math.max(1, Math.floor(scope.remainingMs()) - CALL_MARGIN_MS);

@@ -1,4 +1,4 @@
-/** Whether endpoints answer, and what those that do say of themselves. */
+/** Checks that endpoints respond, and the status that they report. */
 
 import { formatCount, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterStatus, NodeStatus } from "../features/admin/cluster-status.js";

@@ -1,4 +1,4 @@
-/** Whether the nodes of a cluster are there, reach each other, and agree. */
+/** Checks that a cluster's nodes are up, reach each other, and agree. */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { checkBlockedWork } from "./blocked-work.js";
 import { lookupAdvice } from "./dns-checks.js";

@@ -1,4 +1,4 @@
-/** Joins a call's deadline, its caller's signal and the client's close into one end. */
+/** Combines a call's deadline, its caller's signal and the client's close into one cancellation. */
 
 import { type WholeCall } from "@titan/kv-common";
 import {

@@ -1,4 +1,4 @@
-/** Converts keys and ranges of keys between what callers say and what the contract carries. */
+/** Converts keys and key ranges between the caller's form and that of the gRPC contract. */
 
 import { TextDecoder } from "node:util";
 import type { Key, KeyOf, KeysOption, RangeBounds } from "@titan/kv-common";

@@ -1,4 +1,4 @@
-/** Converts what callers say into the contract's messages, and answers into results. */
+/** Converts callers' arguments into gRPC messages, and responses into results. */
 
 import { isDeepStrictEqual } from "node:util";
 import {

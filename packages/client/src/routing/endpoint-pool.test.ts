@@ -110,7 +110,7 @@ describe("an endpoint that failed is left alone", () => {
       expect(transport.dialled.length).toBe(last + 1);
       last = transport.dialled.length;
     }
-    // Half of the ceiling, as the dice fall on 0: base 50, doubling, at most 1,000.
+    // Half of the ceiling, as the random number is 0: base 50, doubling, at most 1,000.
     expect(waits).toEqual([0, 25, 50, 100, 200, 400, 500, 500]);
   });
 

@@ -145,10 +145,10 @@ export function failure(
   });
 }
 
-/** Dice that always fall on 0: no jitter, first endpoint first. */
+/** A random generator that always returns 0: no jitter, first endpoint first. */
 export const zeroes: Random = { nextInt: () => 0 };
 
-/** Dice with a memory: the same seed, the same throws (mulberry32). */
+/** A seeded random generator (mulberry32). */
 export function seeded(seed: number): Random {
   let state = seed >>> 0;
   return {

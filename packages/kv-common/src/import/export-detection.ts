@@ -58,7 +58,7 @@ function samplesOf(head: string, options: ImportOptions): Sample[] | undefined {
   const lines = head.slice(0, SAMPLE_LENGTH).split("\n");
   const cutLine = head.length >= SAMPLE_LENGTH ? lines.pop() : undefined;
   if (cutLine !== undefined && lines.length === 0) {
-    // A long first line is judged by its key and the beginning of its value.
+    // A long first line is recognized by its key and the beginning of its value.
     const start = /^\{"key":.*?,"value":(?:\{"base64":)?"[^"\\]{0,64}/s.exec(cutLine)?.[0] ?? "";
     lines.push(start.includes(',"value":{') ? `${start}"}}` : `${start}"}`);
   }

@@ -1,4 +1,4 @@
-/** The way to a part of a JSON value, as field names and array indexes. */
+/** The path to a part of a JSON value, as field names and array indexes. */
 
 export type JsonPath = (string | number)[];
 

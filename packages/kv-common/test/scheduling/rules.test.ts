@@ -132,7 +132,7 @@ test("updates that wait for their record take none of maxConcurrentTransactions"
   expect(durationOf(other)).toBe(2);
 });
 
-test("one hung or patient call that fills maxConcurrentTransactions fails no other", async () => {
+test("one hung or long-waiting call that fills maxConcurrentTransactions fails no other", async () => {
   const { world, call, burst } = setUp({ maxConcurrentTransactions: 1 });
   call({ work: () => world.sleep(20_000), timeoutMs: 60_000 });
   call({ work: never });

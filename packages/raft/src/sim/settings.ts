@@ -30,7 +30,7 @@ export interface SimSettings {
   readonly maxSyncUs: number;
   /** The network's delay from node to node, in microseconds. */
   readonly latencyUs: readonly [least: number, most: number];
-  /** How long faults continue, in milliseconds. */
+  /** How long faults last, in milliseconds. */
   readonly chaosMs: number;
   /** Within how many milliseconds after the last fault every group must work again. */
   readonly healMs: number;

@@ -124,7 +124,7 @@ describe("a leader's lease", () => {
       () => second!.role === "leader" || third!.role === "leader",
       [second!, third!],
     );
-    // Long before their own patience would have been at its end, they are free to vote.
+    // Long before their own timeout would have passed, they are free to vote.
     expect(world.clock.monotonicMs() - isolatedMs).toBeLessThan(PROMISE_MS + 100);
     expect(leader!.role).toBe("leader");
     expect(leader!.status().hasLease).toBe(false);

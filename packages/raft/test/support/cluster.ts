@@ -33,7 +33,7 @@ export class Cluster {
     return node;
   }
 
-  /** Messages continue their way, and to their ends, until nothing moves. */
+  /** Messages are sent, and to their ends, until nothing moves. */
   settle(...messages: readonly PeerMessage[]): void {
     this.#inFlight.push(...messages);
     for (const node of this.nodes.values()) this.#inFlight.push(...node.drain());

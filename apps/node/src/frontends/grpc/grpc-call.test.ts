@@ -88,7 +88,7 @@ async function open(handle?: Route["handle"], headers: object = {}, batch = new 
   return { stream, send, request, answers, ended, timers, base };
 }
 
-// Only a call without the header may be judged by its connection's certificate.
+// Only a call without the header may be authorized by its connection's certificate.
 test.each([
   [{}, null],
   [{ authorization: "" }, ""],

@@ -1,6 +1,6 @@
 /**
- * What lies in a store's directory: creating it, finding the manifest or making the first one,
- * telling the store's own files from strangers, removing leftovers.
+ * Manages a store's directory: creates it, finds or creates the manifest, distinguishes the store's
+ * files from foreign ones, and removes leftovers.
  */
 
 import { readdirSync } from "node:fs";

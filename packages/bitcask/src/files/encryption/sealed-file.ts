@@ -15,7 +15,7 @@
  * 48  12 B zero
  * 60  u32  CRC-32 of bytes 0 to 59
  * ```
- * The salt is drawn again for every writing, so no key encrypts two contents.
+ * The salt is newly generated for every writing, so no key encrypts two contents.
  */
 import type { KeyObject } from "node:crypto";
 import { type FileHandle, seal, unseal, yieldToEventLoop } from "@titan/platform";

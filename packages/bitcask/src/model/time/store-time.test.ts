@@ -85,7 +85,7 @@ describe("between two openings", () => {
     const time = reopened(clock, before, () => clock.restart(2 * HOUR));
     expect([time.hasExpired(soon), time.hasExpired(late)]).toEqual([true, false]);
     expect(time.certainNow()).toBeLessThan(soon);
-    // Nothing continues record that the clock may take back.
+    // Nothing is recorded that the clock may take back.
     expect(time.floor).toBe(0);
     clock.advance(SETTLED_MS);
     expect(time.hasExpired(soon)).toBe(true);

@@ -13,7 +13,7 @@
  * none permanently.
  *
  * A key that was seen as expired must stay so across a crash. So the latest expiry that has
- * certainly passed and was judged is written to the log (a control record, the *floor*) ahead of
+ * certainly passed and was seen is written to the log (a control record, the *floor*) ahead of
  * the next write, or on its own after {@link FLOOR_DELAY_MS}; whatever is durable after a crash,
  * the expiries seen before it are too. Times that users give and get are by the wall clock, and are
  * converted by its current offset.
@@ -32,7 +32,7 @@ const EARLIEST_WALL_MS = Date.UTC(2020, 0);
 
 /** What is known of the past when a store is opened. */
 export interface KnownTime {
-  /** Latest expiry that was judged as passed. */
+  /** Latest expiry that was seen to have passed. */
   readonly floor: number;
   /** `undefined` for a fresh store, or one that a release without such records has written. */
   readonly record?: TimeRecord | undefined;
@@ -54,7 +54,7 @@ export class StoreTime {
   #nextComparisonMs = 0;
   /** Whether the wall clock was unset on opening a store without a record of time. */
   #isWallUnset: boolean;
-  /** Latest expiry judged as passed. Invariant: recordedFloor <= observedFloor <= certain time. */
+  /** Latest expiry seen as passed. Invariant: recordedFloor <= observedFloor <= certain time. */
   #observedFloor: number;
   #recordedFloor: number;
   /** Called when a floor wants to be recorded and was not wanted before. */

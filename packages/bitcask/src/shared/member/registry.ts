@@ -55,7 +55,7 @@ export async function join(path: string, settings: Settings): Promise<Membership
   }
 }
 
-/** Handles that differ in any of this meet over the socket, where the handshake judges them. */
+/** Handles that differ in any of this meet over the socket, where the handshake checks them. */
 async function nameOf({ directory, identity, settings, keys }: Target): Promise<string> {
   const { given, options, timeoutMs, isGuest } = settings;
   const keyId = keys.currentKeyId;

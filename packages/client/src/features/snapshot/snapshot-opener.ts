@@ -152,13 +152,13 @@ function newCleanup(caller: Caller): Cleanup<OpenSnapshotResponse> {
   });
 }
 
-/** A shared request lasts as long as the most patient of its callers. */
+/** A shared request lasts until the latest deadline of its callers. */
 function boundsFor(waiters: readonly Waiter[]): PartOptions {
-  const patient = latestDeadlineScope(waiters);
+  const latest = latestDeadlineScope(waiters);
   const whole: WholeCall = {
-    statedTimeoutMs: patient.statedTimeoutMs,
+    statedTimeoutMs: latest.statedTimeoutMs,
     onThrottled: () => waiters.forEach(({ scope }) => scope.onThrottled()),
-    remainingMs: () => patient.remainingMs(),
+    remainingMs: () => latest.remainingMs(),
   };
-  return { timeoutMs: wholeMs(patient.remainingMs()), [PART_OF]: whole };
+  return { timeoutMs: wholeMs(latest.remainingMs()), [PART_OF]: whole };
 }

@@ -55,7 +55,7 @@ export class MirrorContents<V> {
     for await (const changes of source) loaded.apply(changes);
     return [...new Set([...this.#stored.keys(), ...loaded.#stored.keys()])].flatMap((key) => {
       const next = loaded.#stored.get(key);
-      // Revisions alone would not do: a cluster that was bootstrapped again uses the same ones
+      // Revisions alone would not do: a recreated cluster uses the same ones
       // again.
       return isUnchanged(this.#stored.get(key), next) ? [] : this.#set(key, next);
     });

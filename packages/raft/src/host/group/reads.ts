@@ -2,7 +2,7 @@
  * Linearizable reads of one group (Raft thesis §6.4): a round asks the core for an index, and the
  * reads in it may be served once everything up to there has been applied here.
  *
- * All reads that come between two passes share a round. A round is numbered again each time that it
+ * All reads that come between two passes share a round. A round gets a new number each time that it
  * is asked, from a random start, so that no answer can be taken for one to another round, not even
  * across a restart (etcd issue 20418).
  *

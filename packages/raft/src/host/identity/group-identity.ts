@@ -49,7 +49,7 @@ const FIRST_ENTRY = toLogIndex(2);
 /** The round of the queries that belong to no conflict. */
 const NO_ROUND = 0;
 
-/** These rare messages carry all terms, because the addressee must be able to judge them at once. */
+/** These rare messages carry all terms, because the addressee must be able to check them at once. */
 const WITH_ALL_TERMS: ReadonlySet<WireMessage["type"]> = new Set([
   "pre-vote-request",
   "vote-request",

@@ -1,4 +1,4 @@
-/** A machine for logs: a disk in memory, a clock by hand, dice with a seed, processes that can die. */
+/** A machine for logs: a disk in memory, a manual clock, seeded randomness and fake processes. */
 
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import type { RaftWalOptions } from "../../../src/wal/options.js";
