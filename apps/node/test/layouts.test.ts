@@ -258,10 +258,13 @@ test.each(CASES)("the encoding and validation of %s are unchanged", (name, bytes
   expect(digest, `"${label}": "${digest}"`).toBe(GOLDEN[label]);
 });
 
-test.each(Object.keys(KEY_WRITES))("the write %s has a sample body and result in this file", (type) => {
-  expect(BODIES.map((body) => body.type)).toContain(type);
-  expect(RESULTS.map((result) => result.type)).toContain(type);
-});
+test.each(Object.keys(KEY_WRITES))(
+  "the write %s has a sample body and result in this file",
+  (type) => {
+    expect(BODIES.map((body) => body.type)).toContain(type);
+    expect(RESULTS.map((result) => result.type)).toContain(type);
+  },
+);
 
 test("a new write waits for a feature level that no release has", () => {
   const versions = readFileSync(

@@ -41,21 +41,25 @@ test("an unknown flag exits with code 2 and suggests a correction", async () => 
   expect(stderr).toContain('unknown flag --data-dri; did you mean "--data-dir"?');
 });
 
-test.each(["SIGTERM", "SIGINT"] as const)("%s stops the node with code 0, and keeps the data", (signal) =>
-  withDirectory(async (directory) => {
-    const args = ["--data-dir", directory];
-    await withSpawnedNode(args, async ({ child, listening, ended, output }) => {
-      await withClient(await listening, ({ kv }) => kv.put({ key: bytes("k"), value: bytes("v") }));
-      child.kill(signal);
-      expect(await ended).toEqual({ code: 0, signal: null });
-      expect(output().stdout).toContain('"msg":"serving"');
-      expect(output().stderr).toBe("");
-    });
-    await withSpawnedNode(args, async ({ listening }) => {
-      const found = await withClient(await listening, ({ kv }) => kv.get({ key: bytes("k") }));
-      expect(found.found).toBe(true);
-    });
-  }),
+test.each(["SIGTERM", "SIGINT"] as const)(
+  "%s stops the node with code 0, and keeps the data",
+  (signal) =>
+    withDirectory(async (directory) => {
+      const args = ["--data-dir", directory];
+      await withSpawnedNode(args, async ({ child, listening, ended, output }) => {
+        await withClient(await listening, ({ kv }) =>
+          kv.put({ key: bytes("k"), value: bytes("v") }),
+        );
+        child.kill(signal);
+        expect(await ended).toEqual({ code: 0, signal: null });
+        expect(output().stdout).toContain('"msg":"serving"');
+        expect(output().stderr).toBe("");
+      });
+      await withSpawnedNode(args, async ({ listening }) => {
+        const found = await withClient(await listening, ({ kv }) => kv.get({ key: bytes("k") }));
+        expect(found.found).toBe(true);
+      });
+    }),
 );
 
 /** Opens a scan that the client does not read, and so keeps a stop waiting. */

@@ -50,11 +50,14 @@ test("a shard's clock ignores an unconfirmed cluster time", () => {
   expect(clock.nowMs()).toBe(6_000);
 });
 
-test.each([true, false])("time that the machine's clock missed is counted once (learned from peers first: %s)", (isHeard) => {
-  const time = Object.assign(timeAt(5_000, true), { driftMs: 0 });
-  const clock = new ShardClock(time, 5_000);
-  expect(clock.nowMs()).toBe(5_000);
-  if (isHeard) clock.hear(9_000);
-  time.driftMs += 4_000;
-  expect(clock.nowMs()).toBe(9_000);
-});
+test.each([true, false])(
+  "time that the machine's clock missed is counted once (learned from peers first: %s)",
+  (isHeard) => {
+    const time = Object.assign(timeAt(5_000, true), { driftMs: 0 });
+    const clock = new ShardClock(time, 5_000);
+    expect(clock.nowMs()).toBe(5_000);
+    if (isHeard) clock.hear(9_000);
+    time.driftMs += 4_000;
+    expect(clock.nowMs()).toBe(9_000);
+  },
+);

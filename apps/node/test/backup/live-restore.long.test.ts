@@ -52,12 +52,15 @@ const KINDS = [
   ["quorum", { quorum: {} }],
 ] as const;
 
-test.each(KINDS)("%s: missing keys are restored, and all others are kept", async (kind, settings) => {
-  const { run } = await damaged(`keep-${kind}`, settings);
-  await expect(run({})).rejects.toThrow(/^[^-]*-\w+"[^-]*--only-missing.*--into.*--replace/);
-  expect((await run({ existing: "keep" })).changes).toEqual({ ...NONE, created: 1, kept: 2 });
-  expect(await contents(`keep-${kind}`)).toEqual({ ...DAMAGED, "o/1": "old" });
-});
+test.each(KINDS)(
+  "%s: missing keys are restored, and all others are kept",
+  async (kind, settings) => {
+    const { run } = await damaged(`keep-${kind}`, settings);
+    await expect(run({})).rejects.toThrow(/^[^-]*-\w+"[^-]*--only-missing.*--into.*--replace/);
+    expect((await run({ existing: "keep" })).changes).toEqual({ ...NONE, created: 1, kept: 2 });
+    expect(await contents(`keep-${kind}`)).toEqual({ ...DAMAGED, "o/1": "old" });
+  },
+);
 
 test.each(KINDS)("%s: a replace does what its dry run says", async (kind, settings) => {
   const name = `replace-${kind}`;
@@ -101,17 +104,20 @@ test.each(KINDS)("%s: a key that is written during the restore is kept", async (
   for (const key of kept) expect(await view.get(key)).toBe("new");
 });
 
-test.each(KINDS)("%s: a keyspace is restored under another name in the same cluster", async (kind, settings) => {
-  const { run } = await damaged(`beside-${kind}`, settings);
-  const into = `copy-${kind}`;
-  await run({ into, dryRun: true });
-  expect((await client.admin.listKeyspaces()).map(({ name }) => name)).not.toContain(into);
-  await run({ into });
-  expect(await contents(into)).toEqual({ "o/1": "old", "o/2": "old", "o/3": "old" });
-  expect(await contents(`beside-${kind}`)).toEqual(DAMAGED);
-  await expect(run({ into })).rejects.toMatchObject({ code: "BACKUP_NOT_EMPTY" });
-  expect((await run({ into, resume: true })).changes).toEqual({ ...NONE, kept: 3 });
-});
+test.each(KINDS)(
+  "%s: a keyspace is restored under another name in the same cluster",
+  async (kind, settings) => {
+    const { run } = await damaged(`beside-${kind}`, settings);
+    const into = `copy-${kind}`;
+    await run({ into, dryRun: true });
+    expect((await client.admin.listKeyspaces()).map(({ name }) => name)).not.toContain(into);
+    await run({ into });
+    expect(await contents(into)).toEqual({ "o/1": "old", "o/2": "old", "o/3": "old" });
+    expect(await contents(`beside-${kind}`)).toEqual(DAMAGED);
+    await expect(run({ into })).rejects.toMatchObject({ code: "BACKUP_NOT_EMPTY" });
+    expect((await run({ into, resume: true })).changes).toEqual({ ...NONE, kept: 3 });
+  },
+);
 
 test("ambiguous options are refused, and change nothing", async () => {
   const { run } = await damaged("unclear");

@@ -281,25 +281,30 @@ describe("a move that cannot finish", () => {
     ["node node4 has not opened its new replica", neverOpens, 20_000],
     ["refused", stepFails, 20_000],
     ["damaged", copyFails, 20_000],
-  ])("does not block other moves, is reported, and finishes once its cause is gone: %s", async (why, fault, ms) => {
-    const cluster = replacing(4);
-    const { port, advance } = rig(cluster);
-    let isBroken = true;
-    fault(cluster, port, (shard) => isBroken && shard === 0);
-    const balancer = new Balancer(port, OPTIONS);
-    const lines: string[] = [];
-    port.onStep = () => void lines.push(describeBalancer(balancer.status()));
-    balancer.start();
-    await advance(ms);
-    expect(holdersOfNode1(cluster)).toEqual([0]);
-    expect(cluster.map.shards[0]?.move).toEqual({ add: 4, remove: 1 });
-    expect(lines.join("\n")).toMatch(new RegExp(`begin move: shard 3.*; stalled: shard 0: ${why}`));
-    expect(describeBalancer(balancer.status())).toContain(`stalled: shard 0: ${why}`);
-    isBroken = false;
-    await advance(20_000);
-    expect(cluster.map.nodes[0]?.state).toBe("left");
-    await balancer.stop();
-  });
+  ])(
+    "does not block other moves, is reported, and finishes once its cause is gone: %s",
+    async (why, fault, ms) => {
+      const cluster = replacing(4);
+      const { port, advance } = rig(cluster);
+      let isBroken = true;
+      fault(cluster, port, (shard) => isBroken && shard === 0);
+      const balancer = new Balancer(port, OPTIONS);
+      const lines: string[] = [];
+      port.onStep = () => void lines.push(describeBalancer(balancer.status()));
+      balancer.start();
+      await advance(ms);
+      expect(holdersOfNode1(cluster)).toEqual([0]);
+      expect(cluster.map.shards[0]?.move).toEqual({ add: 4, remove: 1 });
+      expect(lines.join("\n")).toMatch(
+        new RegExp(`begin move: shard 3.*; stalled: shard 0: ${why}`),
+      );
+      expect(describeBalancer(balancer.status())).toContain(`stalled: shard 0: ${why}`);
+      isBroken = false;
+      await advance(20_000);
+      expect(cluster.map.nodes[0]?.state).toBe("left");
+      await balancer.stop();
+    },
+  );
 
   test("does not cause unlimited further moves to the same failing node", async () => {
     const cluster = replacing(8);

@@ -107,16 +107,18 @@ test("a start before the mount warns, and leaves the real backup alone", () =>
     expect(namesIn(host.feed)).toEqual(names);
   }));
 
-test.runIf(process.geteuid?.() === 0)("files that root adds to a backup get the backup's owner", () =>
-  withHost(async (host) => {
-    await (await host.follow()).stop();
-    for (const name of namesIn(host.feed)) chownSync(join(host.feed, name), NOBODY, NOBODY);
-    const data = namesIn(host.feed).find((name) => name.endsWith("data.titan")) ?? "";
-    writeFileSync(join(host.feed, data), readFileSync(join(host.feed, data)).fill(0, 100));
-    await expect(verifyFeed(host.feed)).rejects.toThrow("What can be restored");
-    await (await host.follow()).stop();
-    expect(namesIn(host.feed)).toContain("damage");
-    const owners = namesIn(host.feed).map((name) => statSync(join(host.feed, name)).uid);
-    expect(new Set(owners)).toEqual(new Set([NOBODY]));
-  }),
+test.runIf(process.geteuid?.() === 0)(
+  "files that root adds to a backup get the backup's owner",
+  () =>
+    withHost(async (host) => {
+      await (await host.follow()).stop();
+      for (const name of namesIn(host.feed)) chownSync(join(host.feed, name), NOBODY, NOBODY);
+      const data = namesIn(host.feed).find((name) => name.endsWith("data.titan")) ?? "";
+      writeFileSync(join(host.feed, data), readFileSync(join(host.feed, data)).fill(0, 100));
+      await expect(verifyFeed(host.feed)).rejects.toThrow("What can be restored");
+      await (await host.follow()).stop();
+      expect(namesIn(host.feed)).toContain("damage");
+      const owners = namesIn(host.feed).map((name) => statSync(join(host.feed, name)).uid);
+      expect(new Set(owners)).toEqual(new Set([NOBODY]));
+    }),
 );

@@ -94,31 +94,34 @@ const body = fc.oneof(
   fc.record({ if: fc.array(condition, { maxLength: 1 }), then: steps }),
 );
 
-test.each(ROUTES)("$method $path answers arbitrary parameters without an internal error", async (route) => {
-  const some = (names: string[], value: fc.Arbitrary<string>) =>
-    fc.dictionary(fc.constantFrom("other", ...names), value, { maxKeys: 3 });
-  const inUrl = fc.oneof(
-    { weight: 4, arbitrary: word.map(encodeURIComponent) },
-    bytes.map(escaped),
-  );
-  const query = some(Object.keys(route.query), inUrl);
-  const headers = some(Object.keys(route.headers ?? {}), fc.oneof(word, fc.string()));
-  const property = fc.asyncProperty(
-    inUrl,
-    query,
-    headers,
-    body,
-    async (rest, pairs, sent, content) => {
-      const search = Object.entries(pairs).map((pair) => pair.join("="));
-      const line = `${route.method} ${route.path.replace(/\{.*/, rest)}?${search.join("&")}`;
-      const all = { ...sent, "content-type": "application/json" };
-      const response = await api.open(line, route.body && content, all);
-      response.destroy();
-      const { statusCode = 0, headers: got } = response;
-      // A time limit of 1 ms may run out.
-      if (pairs["timeout"] === undefined) expect(statusCode).toBeLessThan(500);
-      expect(got["titan-reason"] !== undefined).toBe(statusCode >= 400);
-    },
-  );
-  await fc.assert(property, { seed, numRuns: Math.ceil(runs.numRuns / 2) });
-});
+test.each(ROUTES)(
+  "$method $path answers arbitrary parameters without an internal error",
+  async (route) => {
+    const some = (names: string[], value: fc.Arbitrary<string>) =>
+      fc.dictionary(fc.constantFrom("other", ...names), value, { maxKeys: 3 });
+    const inUrl = fc.oneof(
+      { weight: 4, arbitrary: word.map(encodeURIComponent) },
+      bytes.map(escaped),
+    );
+    const query = some(Object.keys(route.query), inUrl);
+    const headers = some(Object.keys(route.headers ?? {}), fc.oneof(word, fc.string()));
+    const property = fc.asyncProperty(
+      inUrl,
+      query,
+      headers,
+      body,
+      async (rest, pairs, sent, content) => {
+        const search = Object.entries(pairs).map((pair) => pair.join("="));
+        const line = `${route.method} ${route.path.replace(/\{.*/, rest)}?${search.join("&")}`;
+        const all = { ...sent, "content-type": "application/json" };
+        const response = await api.open(line, route.body && content, all);
+        response.destroy();
+        const { statusCode = 0, headers: got } = response;
+        // A time limit of 1 ms may run out.
+        if (pairs["timeout"] === undefined) expect(statusCode).toBeLessThan(500);
+        expect(got["titan-reason"] !== undefined).toBe(statusCode >= 400);
+      },
+    );
+    await fc.assert(property, { seed, numRuns: Math.ceil(runs.numRuns / 2) });
+  },
+);

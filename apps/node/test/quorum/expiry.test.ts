@@ -32,15 +32,18 @@ async function reboot(world: QuorumNodes, aheadMs: number): Promise<void> {
   Object.assign(world.node(1).time, { aheadMs, isGuess: true });
 }
 
-test.each(["get", "scan"])("a value that a %s found expired stays expired after a reboot", async (call) => {
-  const world = await loneNode();
-  await world.pass(1_000);
-  if (call === "get") expect(await world.node(1).values("brief")).toEqual([]);
-  else expect(await listed(world)).toEqual(["long"]);
-  await reboot(world, -HOUR_MS);
-  expect(await world.node(1).values("brief")).toEqual([]);
-  expect(await listed(world)).toEqual(["long"]);
-});
+test.each(["get", "scan"])(
+  "a value that a %s found expired stays expired after a reboot",
+  async (call) => {
+    const world = await loneNode();
+    await world.pass(1_000);
+    if (call === "get") expect(await world.node(1).values("brief")).toEqual([]);
+    else expect(await listed(world)).toEqual(["long"]);
+    await reboot(world, -HOUR_MS);
+    expect(await world.node(1).values("brief")).toEqual([]);
+    expect(await listed(world)).toEqual(["long"]);
+  },
+);
 
 test("a value that may have expired while the machine was off is neither returned nor lost", async () => {
   const world = await loneNode();

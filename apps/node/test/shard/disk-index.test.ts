@@ -41,21 +41,24 @@ test.each([
   },
 );
 
-test.each([0, 9_000])("a failed index read never becomes a command's result (TTL %i)", async (ttlMs) => {
-  const fixture = await filled("disk", ttlMs);
-  fixture.fileSystem.faults.add({
-    kind: "read",
-    path: /\.run$/,
-    fault: { type: "error", code: "EIO" },
-  });
-  await expect(fixture.run({ type: "delete", ...KEY })).rejects.toMatchObject({
-    code: "BITCASK_READ_FAILED",
-  });
-  expect(fixture.machine).toMatchObject({ loss: undefined, appliedIndex: 80 });
-  await fixture.machine.close();
-  const again = await fixture.reopen(optionsOf("disk"));
-  expect(await again.run({ type: "delete", ...KEY })).toMatchObject({ existed: true });
-});
+test.each([0, 9_000])(
+  "a failed index read never becomes a command's result (TTL %i)",
+  async (ttlMs) => {
+    const fixture = await filled("disk", ttlMs);
+    fixture.fileSystem.faults.add({
+      kind: "read",
+      path: /\.run$/,
+      fault: { type: "error", code: "EIO" },
+    });
+    await expect(fixture.run({ type: "delete", ...KEY })).rejects.toMatchObject({
+      code: "BITCASK_READ_FAILED",
+    });
+    expect(fixture.machine).toMatchObject({ loss: undefined, appliedIndex: 80 });
+    await fixture.machine.close();
+    const again = await fixture.reopen(optionsOf("disk"));
+    expect(await again.run({ type: "delete", ...KEY })).toMatchObject({ existed: true });
+  },
+);
 
 test("commands wait for their keys to be prefetched", async () => {
   const fixture = await filled("disk");

@@ -1,7 +1,7 @@
 /**
- * Decides whether this host is fit to lead, from how fast its log's disk writes and how much space
- * is left on it and in the log's index. An unfit host hands its groups over, and leads only those
- * that no fit host can.
+ * Decides whether this host is fit to lead, from its disk's write latency and the free space on the
+ * disk and in the log's index. An unfit host transfers its leaderships, and leads only groups that
+ * no fit host can.
  */
 
 import { warnOfFailure } from "@titan/platform";

@@ -1,7 +1,4 @@
-/**
- * Logs that live in memory and are gone with the process: for tests, and for groups that may
- * forget.
- */
+/** In-memory logs, for tests and for groups that need no durability. */
 
 import { requireInteger } from "../core/arguments.js";
 import { MemoryStorage } from "../core/memory-storage.js";

@@ -1,4 +1,4 @@
-/** Takes requests to the leader, wherever it is, and commands exactly once. */
+/** Forwards requests to the current leader, and ensures that commands are applied exactly once. */
 
 import { reasonOf } from "@titan/platform";
 import { NO_BYTES } from "../core/entry.js";

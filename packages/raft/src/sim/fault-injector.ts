@@ -1,4 +1,4 @@
-/** Makes a schedule of faults happen. */
+/** Injects the faults of a schedule. */
 
 import { isRaftError } from "../core/errors.js";
 import { isRaftHostError } from "../host/errors.js";

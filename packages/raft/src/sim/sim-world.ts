@@ -1,6 +1,6 @@
 /**
- * A cluster of real hosts and logs under a virtual clock, on a network and disks that fail by a
- * schedule. After the faults comes a time of peace, in which every group has to work again.
+ * A cluster of real hosts and logs with a virtual clock, whose network and disks fail on a
+ * schedule. A fault-free period follows, in which every group must recover.
  */
 
 import type { CoreEvent, Role } from "../core/options.js";

@@ -1,6 +1,6 @@
 /**
- * What every state machine has to do. A host relies on all of it, and some mistakes would show only
- * after a restart, or as members that silently differ.
+ * The conformance suite for state machines. A host relies on all of it, and some mistakes would
+ * otherwise show only after a restart, or as members that silently differ.
  */
 
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-/** What every implementation of the {@link Transport} port has to do. */
+/** The conformance suite for implementations of the {@link Transport} port. */
 
 import assert from "node:assert/strict";
 import type { RegisterTest } from "@titan/platform/testing";

@@ -1,4 +1,4 @@
-/** Dials a peer and shakes hands with it. */
+/** Connects to a peer and performs the handshake. */
 
 import { createConnection, isIP, type LookupFunction, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";

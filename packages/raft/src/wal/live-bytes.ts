@@ -1,6 +1,6 @@
 /**
- * How many bytes of each segment are still needed, and by whom. A segment that nobody needs can go;
- * one that few bytes keep is worth rewriting.
+ * Tracks the live bytes of each segment, by group. A segment with none can be deleted, and one with
+ * few is worth rewriting.
  */
 
 /** Bytes that one group needs of one segment. */

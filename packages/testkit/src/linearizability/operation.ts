@@ -1,4 +1,4 @@
-/** What a client did to one key, when, and what it learnt of it. */
+/** One client operation on one key: its input, its timing and its result. */
 
 /** The value of a key; `undefined` when it has none. */
 export type Value = string | undefined;

@@ -1,4 +1,4 @@
-/** Makes a violation small enough to be read. */
+/** Shrinks a violating history to a readable counterexample. */
 
 import { type Beginning, type CheckLimits, checkKey } from "./check-key.js";
 import type { Operation, Value } from "./operation.js";

@@ -1,4 +1,4 @@
-/** A directory for the time of a test. */
+/** A temporary directory that lasts for one test. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Waits for a condition, looking often at first and then less so, instead of sleeping for a guessed time. */
+/** Polls for a condition with a growing interval, instead of sleeping for a guessed time. */
 
 const FIRST_PAUSE_MS = 2;
 const MAX_PAUSE_MS = 100;

@@ -1,4 +1,4 @@
-/** A load balancer for HTTP/1.1 on loopback, which takes turns among its targets and can fail. */
+/** A round-robin HTTP/1.1 load balancer on loopback, with injectable failures. */
 import { once } from "node:events";
 import {
   Agent,

@@ -41,13 +41,16 @@ test.each([
   ["BITCASK_INDEX_FULL", "RESOURCE_EXHAUSTED", "INDEX_FULL"],
   ["BITCASK_TOO_MANY_SNAPSHOTS", "RESOURCE_EXHAUSTED", "OVERLOADED"],
   ["ERR_SOMETHING_ELSE", "INTERNAL", "INTERNAL"],
-])("the store error %s is reported as %s %s, without the store's message", (code, status, reason) => {
-  const failure = newErrors().describe(
-    storeError(code, { file: "/data/store/7.data", offset: 12 }),
-  );
-  expect(failure).toMatchObject({ status, reason });
-  expect(JSON.stringify(failure)).not.toMatch(/secret|\/data/);
-});
+])(
+  "the store error %s is reported as %s %s, without the store's message",
+  (code, status, reason) => {
+    const failure = newErrors().describe(
+      storeError(code, { file: "/data/store/7.data", offset: 12 }),
+    );
+    expect(failure).toMatchObject({ status, reason });
+    expect(JSON.stringify(failure)).not.toMatch(/secret|\/data/);
+  },
+);
 
 test("a write is reported as not-applied only if that is certain", () => {
   const outcomeOf = (outcome: unknown) =>

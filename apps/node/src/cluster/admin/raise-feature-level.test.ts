@@ -5,18 +5,21 @@ import { requireFeatureLevel, whileBootstrapping } from "./raise-feature-level.j
 test.each([
   [700, 700],
   [Infinity, 10_000],
-])("if the feature level can rise after %d ms, an initial member retries for %d ms", async (possibleMs, triedMs) => {
-  let nowMs = 0;
-  const schedule = (delayMs: number, callback: () => void) => {
-    nowMs += delayMs;
-    callback();
-    return () => undefined;
-  };
-  const map = { current: { epoch: 1 } };
-  const raise = async () => void (nowMs >= possibleMs && map.current.epoch++);
-  await whileBootstrapping(raise, map, { monotonicMs: () => nowMs, wallMs: () => 0, schedule })();
-  expect(nowMs).toBe(triedMs);
-});
+])(
+  "if the feature level can rise after %d ms, an initial member retries for %d ms",
+  async (possibleMs, triedMs) => {
+    let nowMs = 0;
+    const schedule = (delayMs: number, callback: () => void) => {
+      nowMs += delayMs;
+      callback();
+      return () => undefined;
+    };
+    const map = { current: { epoch: 1 } };
+    const raise = async () => void (nowMs >= possibleMs && map.current.epoch++);
+    await whileBootstrapping(raise, map, { monotonicMs: () => nowMs, wallMs: () => 0, schedule })();
+    expect(nowMs).toBe(triedMs);
+  },
+);
 
 test.each([
   [1, 1_500, "fulfilled", 1_500],

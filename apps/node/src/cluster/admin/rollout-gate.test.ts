@@ -52,22 +52,28 @@ test.each<[Facts, string]>([
   [{ replicas: [2, 3] }, "2 of 3 replicas"],
   [{ hasState: false }, "being opened"],
   [{ isCurrent: false }, "behind its leader"],
-])("%j keeps the rollout gate closed indefinitely, but does not close an open one", async (faults, reason) => {
-  const after = startGate();
-  expect(await after(70, faults)).toContain(reason);
-  expect(await after(1)).toBeUndefined();
-  expect(await after(1, faults)).toBeUndefined();
-});
+])(
+  "%j keeps the rollout gate closed indefinitely, but does not close an open one",
+  async (faults, reason) => {
+    const after = startGate();
+    expect(await after(70, faults)).toContain(reason);
+    expect(await after(1)).toBeUndefined();
+    expect(await after(1, faults)).toBeUndefined();
+  },
+);
 
 test.each<[Facts, string]>([
   [{ leader: undefined }, "no leader"],
   [{ responding: [1, 2] }, "node n3"],
   [{ hints: 5 }, "undelivered writes"],
-])("%j, which other nodes can cause, keeps the rollout gate closed for a minute", async (faults, reason) => {
-  const after = startGate();
-  expect(await after(59, faults)).toContain(reason);
-  expect(await after(2, faults)).toBeUndefined();
-});
+])(
+  "%j, which other nodes can cause, keeps the rollout gate closed for a minute",
+  async (faults, reason) => {
+    const after = startGate();
+    expect(await after(59, faults)).toContain(reason);
+    expect(await after(2, faults)).toBeUndefined();
+  },
+);
 
 test("the rollout gate stays closed while hints are being delivered", async () => {
   const after = startGate();

@@ -10,13 +10,16 @@ const nodeOf = (id: string) => {
 test.each([
   [FEATURE_LEVEL, 1, true],
   [undefined, 16, undefined],
-])("--shards auto with an initial member of level %s gives %i shards", (featureLevel, count, isAutoSplit) => {
-  const shape = { shards: "auto", replicationFactor: 3, virtualNodes: 4 };
-  const greeting = { peer: nodeOf("b"), answer: { joinToken: "b", featureLevel }, problem: "" };
-  const deps = { self: nodeOf("a"), shape, random: { nextInt: () => 0 }, logger: silentLogger };
-  const map = bootstrapMap([greeting as never], deps as never);
-  expect([map.shards.length, map.isAutoSplit]).toEqual([count, isAutoSplit]);
-});
+])(
+  "--shards auto with an initial member of level %s gives %i shards",
+  (featureLevel, count, isAutoSplit) => {
+    const shape = { shards: "auto", replicationFactor: 3, virtualNodes: 4 };
+    const greeting = { peer: nodeOf("b"), answer: { joinToken: "b", featureLevel }, problem: "" };
+    const deps = { self: nodeOf("a"), shape, random: { nextInt: () => 0 }, logger: silentLogger };
+    const map = bootstrapMap([greeting as never], deps as never);
+    expect([map.shards.length, map.isAutoSplit]).toEqual([count, isAutoSplit]);
+  },
+);
 
 test.each([
   ["auto", 2],

@@ -249,11 +249,14 @@ test("a stale read is refused only for a key whose expiry depends on an unconfir
 test.each([
   [HOUR, false],
   [-HOUR, true],
-])("after a trusted wall clock has moved by %i ms, the time is unconfirmed: %s", (awayMs, isGuess) => {
-  const machine = new Machine();
-  machine.startAlone();
-  machine.restart(awayMs);
-  const clock = machine.start(true);
-  clock.agree(PEERS);
-  expect(clock.isGuess).toBe(isGuess);
-});
+])(
+  "after a trusted wall clock has moved by %i ms, the time is unconfirmed: %s",
+  (awayMs, isGuess) => {
+    const machine = new Machine();
+    machine.startAlone();
+    machine.restart(awayMs);
+    const clock = machine.start(true);
+    clock.agree(PEERS);
+    expect(clock.isGuess).toBe(isGuess);
+  },
+);

@@ -31,17 +31,20 @@ test("a message decrypts only if it is unaltered, at its original position and w
   }
 });
 
-test.each([0, 100, 65_536, 150_000])("an encrypted file of %i bytes can be read from any offset", async (size) => {
-  const disk = new MemoryFileSystem();
-  const sealed = withSealedFiles(disk, keys);
-  const content = Buffer.alloc(size, secret);
-  await createSyncedFile(sealed, "/g2.partial", content);
-  expect((await readSmallFile(disk, "/g2.partial"))?.includes(secret)).toBe(false);
-  assert.deepEqual(await readSmallFile(sealed, "/g2.partial"), content);
-  const rest = Buffer.alloc(size);
-  const count = await (await sealed.open("/g2.partial", "read")).read(rest, size / 2);
-  assert.deepEqual(rest.subarray(0, count), content.subarray(size / 2));
-});
+test.each([0, 100, 65_536, 150_000])(
+  "an encrypted file of %i bytes can be read from any offset",
+  async (size) => {
+    const disk = new MemoryFileSystem();
+    const sealed = withSealedFiles(disk, keys);
+    const content = Buffer.alloc(size, secret);
+    await createSyncedFile(sealed, "/g2.partial", content);
+    expect((await readSmallFile(disk, "/g2.partial"))?.includes(secret)).toBe(false);
+    assert.deepEqual(await readSmallFile(sealed, "/g2.partial"), content);
+    const rest = Buffer.alloc(size);
+    const count = await (await sealed.open("/g2.partial", "read")).read(rest, size / 2);
+    assert.deepEqual(rest.subarray(0, count), content.subarray(size / 2));
+  },
+);
 
 test.each([
   ["hexadecimal", Buffer.from(hex)],

@@ -1,4 +1,4 @@
-/** The writes to the log that found a group on this host, and that remove it. */
+/** The log writes that bootstrap a group on this host, and those that remove it. */
 
 import { INDEX_ZERO, isAsUpToDate, type LogPosition, toTerm } from "../../core/ids.js";
 import { foundingSnapshot } from "../../core/membership.js";

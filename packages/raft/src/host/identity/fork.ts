@@ -1,6 +1,7 @@
 /**
- * Finds a fork within one history. Members whose disks were lost or rolled back can elect a leader
- * that lacks committed entries. A member that has those could never follow it, and must not seem to.
+ * Detects a fork within one history. Members whose disks were lost or rolled back can elect a
+ * leader that lacks committed entries. A member that has those entries must stop rather than follow
+ * that leader.
  */
 
 import { type LogPosition, shiftIndex } from "../../core/ids.js";

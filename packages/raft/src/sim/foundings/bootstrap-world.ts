@@ -1,4 +1,7 @@
-/** Nodes that found groups apart and then meet. It shares loop, network and disks with `SimWorld`. */
+/**
+ * A simulation in which nodes bootstrap separate groups and then meet. It uses the same event loop,
+ * network and disks as `SimWorld`.
+ */
 
 import type { RaftGroup } from "../../host/raft-group.js";
 import { SeededRandom } from "../../testing/seeded-random.js";

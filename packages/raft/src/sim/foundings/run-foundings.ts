@@ -1,4 +1,6 @@
-/** The ways in which two histories come to meet, and who must stop in each. */
+/**
+ * Scenarios in which two separately bootstrapped groups meet, each with the members that must stop.
+ */
 
 import { SeededRandom } from "../../testing/seeded-random.js";
 import type { SimOptions, SimResult } from "../run-seed.js";
