@@ -5,6 +5,7 @@
 #
 # The console is at http://localhost:7440, and the HTTP API at http://localhost:7460. Add --profile
 # proxy for nginx, and --profile monitoring for Prometheus and Grafana. See docs/operate/containers.md.
+# DistKV's names for these profiles, with-proxy and with-monitoring, work too.
 #
 # The cluster is created once all three nodes run with empty volumes. After that they can start in any
 # order. A node that returns without its volume is refused, and logs how to replace it.
@@ -52,7 +53,7 @@ services:
     volumes: ["node3:/data"]
 
   nginx:
-    profiles: [proxy]
+    profiles: [proxy, with-proxy]
     image: nginx:1.28-alpine
     command: [nginx, -e, stderr, -g, "daemon off;"]
     restart: unless-stopped
@@ -64,7 +65,7 @@ services:
     volumes: ["../nginx/nginx.conf:/etc/nginx/nginx.conf:ro"]
 
   prometheus:
-    profiles: [monitoring]
+    profiles: [monitoring, with-monitoring]
     image: prom/prometheus:v3.5.0
     command: [--config.file=/etc/prometheus/prometheus.yml, --storage.tsdb.path=/prometheus]
     restart: unless-stopped
@@ -75,7 +76,7 @@ services:
       - prometheus:/prometheus
 
   grafana:
-    profiles: [monitoring]
+    profiles: [monitoring, with-monitoring]
     image: grafana/grafana:12.1.0
     restart: unless-stopped
     environment:

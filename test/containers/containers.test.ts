@@ -93,6 +93,17 @@ test.each(["compose", "compose.single", "compose.dev", "compose.prod"])(
   },
 );
 
+test.each([
+  ["compose.yaml", "proxy", ["nginx"]],
+  ["compose.yaml", "monitoring", ["grafana", "prometheus"]],
+  ["compose.prod.yaml", "monitoring", ["grafana", "prometheus", "secrets"]],
+])("%s has the profile %s under DistKV's name too", (file, profile, added) => {
+  for (const name of [profile, `with-${profile}`]) {
+    const { services } = compose(file, `--profile=${name}`);
+    expect(new Set(Object.keys(services))).toEqual(new Set([...NODES, ...added]));
+  }
+});
+
 test("without a profile, compose.yaml keeps its released services, ports and volumes", () => {
   const { name, services } = compose("compose.yaml");
   const summary = Object.entries(services).map(
