@@ -9,6 +9,7 @@ import { allocatedBytes } from "../embedded/disk.js";
 import { preparePeers } from "../embedded/peers.js";
 import { fixed, median, table } from "../figures.js";
 import { runJob } from "../processes.js";
+import { compareStrategies } from "./strategies.js";
 import type { Figures, Job, Step } from "./worker.js";
 
 const USAGE = `usage: bench:disk-index [options]    (Linux only)
@@ -16,6 +17,7 @@ const USAGE = `usage: bench:disk-index [options]    (Linux only)
   --mebibytes N    memory for each store (16)
   --stores A,B     of titan and classic-level (all)
   --scale N,N      instead of comparing, run Titan with each of these numbers of keys
+  --strategies N   instead of comparing, count the work of each compaction strategy with N keys
   --rounds N       (1)
   --seconds N      of each warm measurement (2)
   --directory DIR  on the disk to measure`;
@@ -29,6 +31,7 @@ const options = readFlags(USAGE, {
   mebibytes: (given = "16") => positive("mebibytes", given),
   stores: (given) => chosen("store", STORES, given),
   scale: (given) => given?.split(",").map((keys) => positive("scale", keys)),
+  strategies: (given) => (given === undefined ? undefined : positive("strategies", given)),
   rounds: (given = "1") => positive("rounds", given),
   seconds: (given = "2") => positive("seconds", given),
   directory: (given = tmpdir()) => given,
@@ -119,7 +122,11 @@ async function scale(setup: Setup): Promise<Column> {
   };
 }
 
-const { stores, scale: sizes, rounds, mebibytes, ...settings } = options;
+const { stores, scale: sizes, strategies, rounds, mebibytes, ...settings } = options;
+if (strategies !== undefined) {
+  console.log(await compareStrategies(strategies));
+  process.exit(0);
+}
 const memoryBytes = mebibytes * MIB;
 const directory = createDataDirectory(options.directory);
 const base: Setup = { ...settings, store: "titan", directory, memoryBytes, valueBytes: 100 };

@@ -102,7 +102,7 @@ async function runStep(
     case "reopen":
       await db.close();
       history.promise(history.submittedCount);
-      return machine.open(step.index && { index: step.index });
+      return machine.open({ ...step.tuning, ...(step.index && { index: step.index }) });
     case "advance":
       machine.clock.advance(step.milliseconds);
       // Timers and earlier writes start work in the background; let it happen before the next step.

@@ -1,5 +1,5 @@
 /** Workloads that take a small store through everything that changes its files. */
-import type { BatchOperation, Random, SyncMode } from "../../src/index.js";
+import type { BatchOperation, BitcaskOptions, Random, SyncMode } from "../../src/index.js";
 import type { Write } from "./history.js";
 
 /** One step; the next begins when all of it has been answered. */
@@ -7,7 +7,11 @@ export type Step =
   | { readonly type: "write"; readonly writes: readonly Write[]; readonly sync: SyncMode }
   | { readonly type: "merge"; readonly writes: readonly Write[]; readonly sync: SyncMode }
   | { readonly type: "sync" }
-  | { readonly type: "reopen"; readonly index?: "memory" | "disk" }
+  | {
+      readonly type: "reopen";
+      readonly index?: "memory" | "disk";
+      readonly tuning?: BitcaskOptions;
+    }
   | { readonly type: "advance"; readonly milliseconds: number };
 
 export const KEYS = ["a", "b", "c", "d", "e", "f", "long-key-".repeat(8)] as const;
@@ -129,6 +133,25 @@ export function conversionWorkload(): readonly Step[] {
     { type: "reopen", index: "disk" },
     write(w.put("b", 5), w.delete("c")),
     { type: "reopen", index: "memory" },
+  ];
+}
+
+/** Fills several levels of a disk index, and reopens it with `tuning` while it has tombstones. */
+export function retuningWorkload(tuning: BitcaskOptions): readonly Step[] {
+  const w = new Writer();
+  const write = (...writes: Write[]): Step => ({ type: "write", writes, sync: "always" });
+  const put = (...keys: string[]): Step => write(...keys.map((key) => w.put(key, 4)));
+  return [
+    put(...KEYS),
+    put("a", "f"),
+    put("b", "e"),
+    put("c", "d"),
+    write(w.delete("b"), w.put("e", 4)),
+    put("a", "f"),
+    { type: "reopen", tuning },
+    write(w.delete("e"), w.put("c", 4)),
+    write(w.delete("a"), w.put("b", 4)),
+    put("d", "f"),
   ];
 }
 

@@ -49,3 +49,28 @@ test.each([
 ])("%o is refused", async (options) => {
   await expect(new StoreFixture().open(options)).rejects.toThrow(RangeError);
 });
+
+test("the strategy, the growth, the number of levels and the target rate take effect", async () => {
+  const small = { memtableEntries: 256, indexCompactionThreshold: 2 };
+  const levelled = { ...small, indexCompactionStrategy: "levelled" } as const;
+  expect((await measure(levelled)).levels).toHaveLength(2);
+  const deep = await measure({ ...levelled, indexLevelGrowth: 2, indexFalsePositiveRate: 0.001 });
+  const flat = await measure({ ...small, indexMaxLevels: 2, indexFalsePositiveRate: 0.5 });
+  expect(deep.levels.length).toBeGreaterThan(2);
+  expect(flat.levels).toHaveLength(2);
+  expect(deep.needlessReads).toBeLessThan(20);
+  expect(flat.needlessReads).toBeGreaterThan(1_000);
+});
+
+test.each<[object, string]>([
+  [{ indexCompactionStrategy: "leveled" }, 'must be "mixed", "levelled" or "size-tiered": leveled'],
+  [{ indexLevelGrowth: 1 }, "indexLevelGrowth must be an integer from 2 to 100"],
+  [{ indexMaxLevels: 1 }, "indexMaxLevels must be an integer from 2 to 32"],
+  [{ indexMaxLevels: "7" }, "indexMaxLevels must be a number"],
+  [{ indexFalsePositiveRate: 0.0009 }, "must be from 0.001 to 0.5"],
+  [{ indexFalsePositiveRate: 1 }, "must be from 0.001 to 0.5"],
+  [{ indexFalsePositiveRate: Number.NaN }, "must be from 0.001 to 0.5"],
+  [{ indexFalsePositiveRate: 0.01, indexFilterBits: 11 }, "cannot be combined"],
+])("%o is refused with the reason", async (options, reason) => {
+  await expect(new Bench().open(options)).rejects.toThrow(reason);
+});

@@ -3,13 +3,14 @@
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import type { BitcaskOptions } from "../../src/index.js";
 import { seedFrom } from "../../src/testing/index.js";
 import { FORM_NAMES } from "../crash/forms.js";
 import type { IndexMode } from "../crash/index-modes.js";
 import { type Action, action } from "./actions.js";
 import { Subject } from "./subject.js";
 
-const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["MODE"] === "quick" ? 12 : 50));
+const DEFAULT_RUNS = process.env["MODE"] === "quick" ? 12 : 50;
 /** A life that is too short to flush and compact its disk index continues until it has. */
 const MAX_EXTRA_ACTIONS = 200;
 const ACTION_KINDS = 14;
@@ -35,9 +36,15 @@ class Command implements fc.AsyncCommand<object, Subject> {
   }
 }
 
-export function testRandomLives(index: IndexMode): void {
+/** @param tunings are used in rotation, one each time that the store is opened */
+export function testRandomLives(
+  index: IndexMode,
+  tunings: readonly BitcaskOptions[] = [],
+  defaultRuns = DEFAULT_RUNS,
+): void {
+  const runs = Number(process.env["TITAN_RUNS"] ?? defaultRuns);
   test(
-    `${RUNS} random lives with a ${index} index show what a map with a clock would show`,
+    `${runs} random lives with a ${index} index show what a map with a clock would show`,
     async () => {
       const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
       const counts = new Map<string, number>();
@@ -47,7 +54,8 @@ export function testRandomLives(index: IndexMode): void {
       const forms = fc.constantFrom(...FORM_NAMES);
       const extras = fc.infiniteStream(action);
       const property = fc.asyncProperty(forms, commands, extras, async (form, life, extra) => {
-        const subject = new Subject(form, index);
+        let openings = 0;
+        const subject = new Subject(form, index, () => tunings[openings++ % tunings.length] ?? {});
         await subject.start();
         await fc.asyncModelRun(() => ({ model: {}, real: subject }), life);
         for (let count = 0; count < MAX_EXTRA_ACTIONS && subject.needsIndexWork; count++)
@@ -60,7 +68,7 @@ export function testRandomLives(index: IndexMode): void {
         // A dozen lives lack one of the rare actions at a few seeds in a hundred, and then more follow.
         for (let round = 0; round < MAX_ROUNDS && counts.size < ACTION_KINDS; round++) {
           await fc.assert(property, {
-            numRuns: RUNS,
+            numRuns: runs,
             seed: seed + round,
             endOnFailure: process.env["TITAN_SEED"] === undefined,
           });
@@ -72,6 +80,6 @@ export function testRandomLives(index: IndexMode): void {
       // Each kind of action has come up, or the generator has lost one.
       expect(counts.size).toBe(ACTION_KINDS);
     },
-    300_000 + RUNS * 1_000,
+    300_000 + runs * 1_000,
   );
 }

@@ -41,17 +41,24 @@ export class Subject {
   readonly #model = new Model();
   readonly #options: InternalOptions;
   readonly #indexWork = new IndexWork();
+  readonly #nextTuning: () => InternalOptions;
   #machine: Machine;
   #store: Bitcask | undefined;
   #views: View[] = [];
 
-  constructor(form: FormName, index: IndexMode = "memory") {
+  /** @param nextTuning gives further options each time that the store is opened */
+  constructor(
+    form: FormName,
+    index: IndexMode = "memory",
+    nextTuning = (): InternalOptions => ({}),
+  ) {
+    this.#nextTuning = nextTuning;
     this.#options = { ...OPTIONS, ...FORMS[form], ...(index === "disk" && TINY_INDEX) };
     this.#machine = new Machine({ options: this.#options, clock: this.#clock });
   }
 
   async start(): Promise<void> {
-    this.#store = await this.#machine.open();
+    this.#store = await this.#machine.open(this.#nextTuning());
   }
 
   async stop(): Promise<void> {
@@ -142,7 +149,7 @@ export class Subject {
         await this.#close();
         this.#views = [];
         this.#model.promise();
-        this.#store = await this.#machine.open();
+        this.#store = await this.#machine.open(this.#nextTuning());
         if (this.#options.index !== "disk") this.#expectImage();
         else expectSame(this.#db.stats().open.indexRebuilt, undefined, "a rebuild");
         return;
@@ -228,7 +235,7 @@ export class Subject {
 
   async #boot(disk: MemoryDisk): Promise<void> {
     this.#machine = new Machine({ options: this.#options, disk, clock: this.#clock });
-    this.#store = await this.#machine.open();
+    this.#store = await this.#machine.open(this.#nextTuning());
   }
 
   async #adopt(isPowerCut: boolean, what: string): Promise<void> {

@@ -29,6 +29,13 @@ export const INDEX_BUGS = [
     foundBy: ["test/disk-index/random-use.long.test.ts", "."],
   },
   {
+    name: "a level with several tiers becomes levelled",
+    file: "src/index/disk/runs/reshaping.ts",
+    before: ", ...depths",
+    after: "",
+    foundBy: ["test/runs/strategies.long.test.ts", "from size-tiered to levelled$"],
+  },
+  {
     name: "a damaged block reads as an absent key",
     file: "src/index/disk/disk-index.ts",
     before: "throw this.noteFailure(error);",

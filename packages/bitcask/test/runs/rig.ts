@@ -13,6 +13,7 @@ import { RunTree } from "../../src/index/disk/runs/run-tree.js";
 import { RunWriter } from "../../src/index/disk/runs/run-writer.js";
 import { createLocation, type Location } from "../../src/index/key-index.js";
 import { bytesOfWords } from "../../src/index/keys/key-words.js";
+import type { BitcaskOptions } from "../../src/model/options.js";
 
 export const seed = seedFrom(process.env, 1);
 /** Keys are Latin-1, which sorts like its bytes. `undefined` is a tombstone. */
@@ -72,6 +73,7 @@ export class Rig {
   readonly errors: unknown[] = [];
   readonly random = new SeededRandom(seed);
   memtableEntries = 4;
+  tuning: BitcaskOptions = {};
 
   static async open(settings: Partial<Rig> = {}): Promise<Rig> {
     const rig = Object.assign(new Rig(), settings);
@@ -93,7 +95,7 @@ export class Rig {
       directory: "/",
       storeId: "ab".repeat(16),
     };
-    const limits = { cache, sizes: runSizes(this.memtableEntries) };
+    const limits = { cache, sizes: runSizes(this.memtableEntries, undefined, this.tuning) };
     this.files = await RunFiles.open(
       { ...place, ...limits, clock: new ManualClock(), random, keys },
       this.layout,

@@ -2,7 +2,7 @@
 
 import { memoryLimit } from "@titan/platform";
 import type { z } from "zod";
-import { byteSize, choice, MiB, setting, wholeNumber } from "./value-types.js";
+import { byteSize, choice, MiB, number, setting, wholeNumber } from "./value-types.js";
 
 export const MIN_MEMORY_BYTES = 384 * MiB;
 /** The runtime, the code and an idle heap. */
@@ -30,6 +30,26 @@ export const MEMORY_SETTINGS = {
     wholeNumber(1, 32).optional(),
     "COUNT",
     "Bits per key in new Bloom filters with --index disk. More bits avoid more reads and take more cache. [default: 11]",
+  ),
+  indexFalsePositiveRate: setting(
+    number(0.001, 0.5).optional(),
+    "FRACTION",
+    "Target rate of false positives in new Bloom filters with --index disk, from 0.001 to 0.5. It cannot be combined with --index-filter-bits. [default: about 0.007]",
+  ),
+  indexCompactionStrategy: setting(
+    choice("mixed", "levelled", "size-tiered").optional(),
+    "STRATEGY",
+    "How the index is compacted with --index disk: levelled favours lookups and space, size-tiered writes least, and mixed is size-tiered in the upper levels only. [default: mixed]",
+  ),
+  indexLevelGrowth: setting(
+    wholeNumber(2, 100).optional(),
+    "COUNT",
+    "Size ratio between two levelled levels with --index disk. A higher ratio means fewer levels and more writing. [default: 10]",
+  ),
+  indexMaxLevels: setting(
+    wholeNumber(2, 32).optional(),
+    "COUNT",
+    "Maximum number of levels with --index disk. The last level has no size limit. [default: no limit]",
   ),
   indexCompactionThreshold: setting(
     wholeNumber(2, 16).optional(),
@@ -104,6 +124,12 @@ export function replicaPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
   };
 }
 
+export function indexConflict(settings: MemorySettings): string | undefined {
+  const { indexFilterBits, indexFalsePositiveRate } = settings;
+  if (indexFilterBits === undefined || indexFalsePositiveRate === undefined) return undefined;
+  return "--index-filter-bits and --index-false-positive-rate are mutually exclusive: both set the size of the Bloom filters";
+}
+
 export function memoryWarnings(
   settings: MemorySettings,
   machineBytes: number = memoryLimit(),
@@ -133,10 +159,21 @@ export function memoryWarnings(
     const given = {
       "--index-memtable-bytes": settings.indexMemtableBytes,
       "--index-filter-bits": settings.indexFilterBits,
+      "--index-false-positive-rate": settings.indexFalsePositiveRate,
+      "--index-compaction-strategy": settings.indexCompactionStrategy,
+      "--index-level-growth": settings.indexLevelGrowth,
+      "--index-max-levels": settings.indexMaxLevels,
       "--index-compaction-threshold": settings.indexCompactionThreshold,
     };
     for (const [flag, value] of Object.entries(given))
       if (value !== undefined) warnings.push(`${flag} has no effect with --index memory`);
+  } else if (
+    settings.indexCompactionStrategy === "size-tiered" &&
+    settings.indexLevelGrowth !== undefined
+  ) {
+    warnings.push(
+      "--index-level-growth has no effect with --index-compaction-strategy size-tiered, whose levels grow by --index-compaction-threshold",
+    );
   }
   return warnings;
 }

@@ -12,7 +12,7 @@ import { DEFAULT_SHARDS } from "../map/genesis.js";
 import { API_SETTINGS } from "./api-settings.js";
 import { CONSOLE_SETTINGS } from "./console-settings.js";
 import { nextPort, overlap } from "./host-port.js";
-import { MEMORY_SETTINGS } from "./memory-settings.js";
+import { indexConflict, MEMORY_SETTINGS } from "./memory-settings.js";
 import { SNAPSHOT_SETTINGS } from "./snapshot-settings.js";
 import { TIMING_SETTINGS, timingConflict } from "./timing-settings.js";
 import { TLS_SETTINGS, tlsConflict } from "./tls-settings.js";
@@ -423,7 +423,7 @@ export function settingsConflict(settings: Settings): string | undefined {
       `Raise ${flagOf("maxBatchBytes")}, or lower ${flagOf("maxValueBytes")}`
     );
   }
-  const problem = tlsConflict(settings) ?? timingConflict(settings);
+  const problem = tlsConflict(settings) ?? timingConflict(settings) ?? indexConflict(settings);
   if (problem !== undefined) return problem;
   if (settings.autoJoin) return autoJoinConflict(settings) ?? portConflict(settings);
   if (join.length > 0 && bootstrap) return conflict("join", "bootstrap");

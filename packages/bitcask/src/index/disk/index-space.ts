@@ -13,7 +13,7 @@ export function surplusBytes({ tree, size }: DiskIndex): number {
 
 /** Room to flush, to rewrite all runs, and to keep old ones for the scan of the keys to delete. */
 export function reservedBytes(index: DiskIndex): number {
-  const { tieredLevels, runBytes } = index.runFiles.options.sizes;
+  const { tieredLevels, runBytes } = index.tree.sizes;
   const { levels, runs } = index.tree.current;
   const upper = levels.slice(0, Math.max(tieredLevels, levels.length - 1)).flat(2);
   const stepBytes = sumOf(upper, "bytes") + (RUNS_PER_STEP + 1) * runBytes;

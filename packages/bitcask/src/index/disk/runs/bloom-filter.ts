@@ -9,6 +9,34 @@ export const LINE_BYTES = 64;
 export const FIRST_LINE = 48;
 export const MAX_LINES = 31;
 
+/**
+ * The false positives measured in a run of the largest size. The textbook formula predicts too few,
+ * because a key always sets six bits within three words, and its hash has only 31 bits.
+ */
+const MEASURED_RATES = [
+  { bits: 3, rate: 0.41 },
+  { bits: 6, rate: 0.069 },
+  { bits: 8, rate: 0.025 },
+  { bits: 10, rate: 0.011 },
+  { bits: 12, rate: 0.0053 },
+  { bits: 16, rate: 0.0017 },
+  { bits: 20, rate: 0.0008 },
+] as const;
+
+/** The bits per key that give a `target` rate of false positives. The result may be a fraction. */
+export function filterBitsFor(target: number): number {
+  let previous = { bits: 2, rate: 0.72 };
+  for (const next of MEASURED_RATES) {
+    if (next.rate <= target) {
+      // Between two measurements, the rate falls about exponentially.
+      const share = Math.log(previous.rate / target) / Math.log(previous.rate / next.rate);
+      return previous.bits + share * (next.bits - previous.bits);
+    }
+    previous = next;
+  }
+  throw new RangeError(`no filter size is known for a false positive rate of ${target}`);
+}
+
 /** Part of the format. It is not keyed, because a collision costs only one block read. */
 export function filterHash({ words, wordCount, length }: KeyWords): number {
   let hash = Math.imul(length, 0x9e37_79b9);

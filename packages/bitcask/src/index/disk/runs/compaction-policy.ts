@@ -5,6 +5,8 @@ import { levelCapacity, type RunSizes } from "./run-sizes.js";
 
 /** Beyond this share of all entries, tombstones are pushed down until they can be dropped. */
 const MAX_TOMBSTONE_SHARE = 0.25;
+/** Flushes wait while a level holds this many times its share. */
+export const STALLING_FILL = 3;
 
 /** How full a level is. From 1 on, it is due. */
 function fillOf(levels: Levels, level: number, sizes: RunSizes): number {
@@ -24,9 +26,10 @@ export function dueLevels(levels: Levels, sizes: RunSizes): number[] {
   return [tombstones.indexOf(Math.max(...tombstones))];
 }
 
-/** The bytes that have to leave their level. */
-export function backlogBytes(levels: Levels, sizes: RunSizes): number {
+/** The bytes that have to leave their level. All bytes of the `surplus` level do. */
+export function backlogBytes(levels: Levels, sizes: RunSizes, surplus: number | undefined): number {
   return levels.reduce((sum, tiers, level) => {
+    if (level === surplus) return sum + sumOf(tiers.flat(), "bytes");
     const fill = fillOf(levels, level, sizes);
     const share = level < sizes.tieredLevels ? 1 : 1 - 1 / fill;
     return fill < 1 ? sum : sum + Math.ceil(share * sumOf(tiers.flat(), "bytes"));
@@ -35,5 +38,6 @@ export function backlogBytes(levels: Levels, sizes: RunSizes): number {
 
 /** Rises from 0, when a level holds twice its share, to 1, when it holds three times. */
 export function pressureOf(levels: Levels, sizes: RunSizes): number {
-  return Math.max(0, ...levels.map((_, level) => fillOf(levels, level, sizes) - 2));
+  const fills = levels.map((_, level) => fillOf(levels, level, sizes));
+  return Math.max(0, Math.max(...fills) - (STALLING_FILL - 1));
 }

@@ -31,6 +31,8 @@ export interface CompactionHost {
   readonly slices: WorkSlices;
   /** The current levels. Their runs are loaded, as far as they fit into the cache. */
   levels(): Levels;
+  /** Whether `level` collects tiers. This does not change while a compaction uses the level. */
+  isTiered(level: number): boolean;
   commit(change: RunChange): Promise<void>;
   /** @throws BitcaskError `BITCASK_CLOSED` */
   assertOpen(): void;
@@ -51,7 +53,7 @@ function overlapping(tier: Tier, { tail }: Run): Tier {
 /** The inputs that relieve `level`: all its tiers, or the run that is cheapest to push down. */
 export function chooseInputs(host: CompactionHost, level: number): readonly Tier[] {
   const tiers = host.levels()[level] ?? [];
-  if (level < host.files.options.sizes.tieredLevels) return tiers;
+  if (host.isTiered(level)) return tiers;
   const below = host.levels()[level + 1]?.[0] ?? [];
   const choices = tiers.flat().map((run) => {
     const { entries, tombstones } = run.info;
@@ -112,7 +114,7 @@ export class Compaction {
   }
 
   get #isTiered(): boolean {
-    return this.#level < this.#host.files.options.sizes.tieredLevels;
+    return this.#host.isTiered(this.#level);
   }
 
   /** The tiers below the output. Another compaction may replace them at any `await`. */

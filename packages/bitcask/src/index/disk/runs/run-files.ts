@@ -19,7 +19,7 @@ import {
 import { type BitcaskError, corruption, storeClosed } from "../../../model/errors.js";
 import { readFailure, writeFailure } from "../../../model/system/io-errors.js";
 import type { BlockCache } from "./block-cache.js";
-import { type RunSizes, sizesFor } from "./run-sizes.js";
+import type { RunSizes } from "./run-sizes.js";
 
 export interface RunFilesOptions {
   readonly descriptors: Descriptors;
@@ -88,7 +88,7 @@ export class RunFiles {
   /** Asks for the encryption keys of `layout`. Reads no file. */
   static async open(options: RunFilesOptions, layout: RunLayout): Promise<RunFiles> {
     const { keys, storeId, random } = options;
-    const files = new RunFiles({ ...options, sizes: sizesFor(layout, options.sizes) });
+    const files = new RunFiles(options);
     files.reserveIds(layout);
     for (const { id, keyId } of [{ id: 0, keyId: keys.currentKeyId }, ...layout.flat(2)]) {
       if (keyId === 0 || files.#ciphers.has(keyId)) continue;

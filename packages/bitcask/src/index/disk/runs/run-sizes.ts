@@ -1,6 +1,8 @@
 /** The sizes of blocks, runs and levels. Readers do not depend on them. */
 import { TAG_BYTES } from "../../../files/format/record-format.js";
 import { PAGE_BYTES, type RunInfo, type RunLayout } from "../../../files/format/run-format.js";
+import type { BitcaskOptions } from "../../../model/options.js";
+import { filterBitsFor } from "./bloom-filter.js";
 
 export interface RunSizes {
   readonly memtableEntries: number;
@@ -18,6 +20,10 @@ export interface RunSizes {
   readonly tiersPerLevel: number;
   /** The size ratio of the deeper levels. */
   readonly growth: number;
+  /** More than `tieredLevels`, and Infinity for no limit. The last level is never full. */
+  readonly maxLevels: number;
+  /** Whether more levels become tiered as the index grows. */
+  readonly isSizeTiered: boolean;
 }
 
 /**
@@ -27,43 +33,61 @@ export interface RunSizes {
 export function runSizes(
   memtableEntries: number,
   budgetEntries = memtableEntries,
-  tuning = { indexFilterBits: 11, indexCompactionThreshold: 4 },
+  tuning: BitcaskOptions = {},
 ): RunSizes {
+  const { indexCompactionStrategy: strategy, indexFalsePositiveRate: rate } = tuning;
+  const { indexFilterBits = 11, indexCompactionThreshold = 4, indexMaxLevels = Infinity } = tuning;
   const isTiny = memtableEntries < 256;
   const entries = isTiny ? memtableEntries : Math.min(budgetEntries, 8 * memtableEntries);
   const runEntries = Math.min(entries * (isTiny ? 2 : 4), 2 ** 19);
   // A large budget suggests a large index, and has room for the filters of more tiers.
-  const tieredLevels = entries >= 4 * memtableEntries ? 4 : 3;
+  let tieredLevels = entries >= 4 * memtableEntries ? 4 : 3;
+  if (isTiny) tieredLevels = 2;
+  if (strategy === "levelled") tieredLevels = 1;
   return {
     memtableEntries,
     blockBytes: isTiny ? 96 : PAGE_BYTES - TAG_BYTES,
-    filterBits: tuning.indexFilterBits,
+    filterBits: rate === undefined ? indexFilterBits : filterBitsFor(rate),
     runEntries,
     runBytes: Math.max(40 * runEntries, 2 ** 20),
     bufferBytes: isTiny ? 512 : Math.min(Math.max(4 * entries, 2 ** 15), 2 ** 19),
-    tieredLevels: isTiny ? 2 : tieredLevels,
-    tiersPerLevel: isTiny ? 2 : tuning.indexCompactionThreshold,
-    growth: isTiny ? 2 : 10,
+    tieredLevels: Math.min(tieredLevels, indexMaxLevels - 1),
+    tiersPerLevel: isTiny ? 2 : indexCompactionThreshold,
+    growth: tuning.indexLevelGrowth ?? (isTiny ? 2 : 10),
+    maxLevels: indexMaxLevels,
+    isSizeTiered: strategy === "size-tiered",
   };
 }
 
-/** A level that has several tiers stays tiered, even if it was written with other sizes. */
-export function sizesFor(layout: RunLayout, sizes: RunSizes): RunSizes {
-  const depths = layout.map((tiers, level) => (tiers.length > 1 ? level + 1 : 0));
-  return { ...sizes, tieredLevels: Math.max(sizes.tieredLevels, ...depths) };
+/**
+ * The sizes for an index whose largest tier has `entries`. With the size-tiered strategy, a level is
+ * tiered if its tiers are smaller than that one. Overwrites therefore add no levels.
+ */
+export function sizesFor(entries: number, sizes: RunSizes): RunSizes {
+  if (!sizes.isSizeTiered) return sizes;
+  let { tieredLevels } = sizes;
+  while (sizes.memtableEntries * sizes.tiersPerLevel ** tieredLevels < entries) tieredLevels++;
+  return { ...sizes, tieredLevels: Math.min(tieredLevels, sizes.maxLevels - 1) };
 }
 
 /** The entries that a level below the tiered ones may hold. */
 export function levelCapacity(level: number, sizes: RunSizes): number {
-  const { memtableEntries, tiersPerLevel, tieredLevels, growth } = sizes;
+  const { memtableEntries, tiersPerLevel, tieredLevels, growth, maxLevels } = sizes;
+  if (level >= maxLevels - 1) return Infinity;
   return memtableEntries * tiersPerLevel ** tieredLevels * growth ** (level - tieredLevels + 1);
+}
+
+/** The first levelled level that has room for `entries`. */
+export function levelFor(entries: number, sizes: RunSizes): number {
+  let level = sizes.tieredLevels;
+  while (levelCapacity(level, sizes) < entries) level++;
+  return level;
 }
 
 /** The layout of an index that consists of one tier. */
 export function layoutOf(tier: readonly RunInfo[], sizes: RunSizes): RunLayout {
   if (tier.length === 0) return [];
   const entries = tier.reduce((sum, run) => sum + run.entries, 0);
-  let level = sizes.tieredLevels;
-  while (levelCapacity(level, sizes) < entries) level++;
+  const level = levelFor(entries, sizesFor(entries, sizes));
   return [...Array.from({ length: level }, () => []), [tier]];
 }

@@ -14,6 +14,7 @@ import {
   type RunChange,
 } from "./compaction.js";
 import { backlogBytes, dueLevels, pressureOf } from "./compaction-policy.js";
+import { effectiveSizes, spreadLevels, surplusLevel } from "./reshaping.js";
 import { Run, sumOf, type Tier } from "./run.js";
 import type { LookupCounters, RunFiles } from "./run-files.js";
 import { type Levels, RunSet } from "./run-set.js";
@@ -42,11 +43,12 @@ export class RunTree {
   current: RunSet;
   /** Above 0, writers should slow down. From 1 on, flushes should wait. */
   pressure: number;
+  /** The sizes in effect, which may have more tiered levels than the configured ones. */
+  sizes: RunSizes;
   readonly #files: RunFiles;
-  readonly #sizes: RunSizes;
   readonly #hooks: RunTreeHooks;
   readonly #host: CompactionHost;
-  /** The compactions in flight, by input level. They never reject. */
+  /** The compactions in flight, by lane (see `#schedule`). They never reject. */
   readonly #jobs = new Map<number, Promise<void>>();
   /** New runs of failed commits. The manifest may name them until another commit succeeds. */
   readonly #inDoubt: RunInfo[] = [];
@@ -61,14 +63,17 @@ export class RunTree {
 
   constructor(files: RunFiles, layout: RunLayout, hooks: RunTreeHooks) {
     this.#files = files;
-    this.#sizes = files.options.sizes;
     this.#hooks = hooks;
-    this.current = RunSet.of(files, layout);
-    this.pressure = pressureOf(this.current.levels, this.#sizes);
+    const stored = RunSet.of(files, layout);
+    this.sizes = effectiveSizes(stored.levels, files.options.sizes);
+    this.current = new RunSet(files, spreadLevels(stored.levels, this.sizes));
+    stored.release();
+    this.pressure = pressureOf(this.current.levels, this.sizes);
     this.#host = {
       files,
       slices: new WorkSlices(files.options.clock, INDEX_SLICE_MS),
       levels: () => this.current.levels,
+      isTiered: (level) => level < this.sizes.tieredLevels,
       commit: (change) => this.#commit(change, (next) => hooks.commit(next)),
       assertOpen: () => {
         if (this.#closing !== undefined) throw storeClosed();
@@ -117,7 +122,11 @@ export class RunTree {
         bytes: sumOf(tiers.flat(), "bytes"),
       })),
       bytes: sumOf(runs, "bytes"),
-      backlogBytes: backlogBytes(levels, this.#sizes),
+      backlogBytes: backlogBytes(
+        levels,
+        this.sizes,
+        surplusLevel(levels, this.#files.options.sizes),
+      ),
       compactions: this.#compactions,
       entriesRewritten: this.#entriesRewritten,
     };
@@ -140,19 +149,38 @@ export class RunTree {
 
   #schedule(): void {
     if (this.#hasFailed || this.#closing !== undefined) return;
-    // The last tiered level and those below it rewrite each other's runs, so they take turns.
-    const deep = this.#sizes.tieredLevels - 1;
-    for (const level of dueLevels(this.current.levels, this.#sizes)) {
+    const { levels } = this.current;
+    const areSizesCurrent = this.#updateSizes();
+    const due = dueLevels(levels, this.sizes);
+    const surplus = surplusLevel(levels, this.#files.options.sizes);
+    if (surplus !== undefined && areSizesCurrent) due.push(surplus);
+    // A lane runs one compaction at a time. Each tiered level has its own lane, but the last one
+    // shares it with the levels below, because they rewrite each other's runs.
+    const deep = this.sizes.tieredLevels - 1;
+    for (const level of due) {
       const lane = Math.min(level, deep);
       if (lane >= this.#firstReservedLane || this.#jobs.has(lane)) continue;
       this.#jobs.set(lane, this.#compactLevel(level, lane));
     }
   }
 
+  /** Changes which levels are tiered. @returns false if that must wait for a compaction of them */
+  #updateSizes(): boolean {
+    const { levels } = this.current;
+    const next = effectiveSizes(levels, this.#files.options.sizes);
+    if (next.tieredLevels === this.sizes.tieredLevels) return true;
+    const firstAffectedLane = Math.min(next.tieredLevels, this.sizes.tieredLevels) - 1;
+    const isInUse = [...this.#jobs.keys()].some((lane) => lane >= firstAffectedLane);
+    if (isInUse || this.#firstReservedLane !== Infinity) return false;
+    this.sizes = next;
+    this.pressure = pressureOf(levels, next);
+    return true;
+  }
+
   async #compactLevel(level: number, lane: number): Promise<void> {
     try {
       await this.#loadRuns();
-      await new Compaction(this.#host, chooseInputs(this.#host, level), level + 1).run(false);
+      await this.#compactOnce(level);
       this.#compactions++;
       this.#jobs.delete(lane);
       this.#schedule();
@@ -163,8 +191,22 @@ export class RunTree {
     }
   }
 
+  #compactOnce(level: number): Promise<void> {
+    const host = this.#host;
+    const { levels } = this.current;
+    if (levels[level]?.length === 0) {
+      // An empty level is due only if it is surplus. The last level takes its place.
+      const runs = levels[level + 1]?.flat() ?? [];
+      return host.commit({ removed: runs, added: runs, level });
+    }
+    // The last allowed level is due only for its tombstones, and drops them in place.
+    const isLast = level + 1 >= Math.max(levels.length, this.sizes.maxLevels);
+    const target = isLast && !host.isTiered(level) ? level : level + 1;
+    return new Compaction(host, chooseInputs(host, level), target).run(false);
+  }
+
   async #rewriteAll(isOnePass: boolean): Promise<void> {
-    const deep = this.#sizes.tieredLevels - 1;
+    const deep = this.sizes.tieredLevels - 1;
     // The small upper levels are emptied first, so that they can take flushes during the long part.
     this.#firstReservedLane = deep;
     await this.#jobs.get(deep);
@@ -209,7 +251,7 @@ export class RunTree {
     for (const run of written) run.retain();
     try {
       if (level > 0) for (const run of written) await run.load();
-      next = new RunSet(this.#files, changed(this.current.levels, change, this.#sizes));
+      next = new RunSet(this.#files, changed(this.current.levels, change, this.sizes));
       await commit(next.layout);
     } catch (error) {
       next?.release();
@@ -222,7 +264,7 @@ export class RunTree {
     if (level > 0) this.#entriesRewritten += sumOf(written, "entries");
     this.current.release();
     this.current = next;
-    this.pressure = pressureOf(next.levels, this.#sizes);
+    this.pressure = pressureOf(next.levels, this.sizes);
     void this.#files.remove(this.#inDoubt.splice(0));
     this.#hooks.onProgress?.();
   }

@@ -1,0 +1,36 @@
+/** Completes the option `ports` with the real file system, clock, random source and process table. */
+import { NodeFileSystem, NodeProcessTable, SystemClock, SystemRandom } from "@titan/platform";
+import type { BitcaskPorts, OptionalPorts } from "./options.js";
+
+/** For each port, what else people call it, and a method by which it is recognised. */
+const PORT_SIGNS = [
+  { port: "fileSystem", alias: /^(fs|fil|disk)/i, method: "syncDirectory" },
+  { port: "clock", alias: /^(cl|time)/i, method: "monotonicMs" },
+  { port: "random", alias: /^(ran|rng|dice)/i, method: "nextInt" },
+  { port: "processes", alias: /^proc/i, method: "isAlive" },
+] as const;
+
+/** All stores share it, because job queues recognise their process by its clock. */
+const SYSTEM_CLOCK = new SystemClock();
+// Queues isolate their jobs together on all clocks with this mark.
+Object.defineProperty(SYSTEM_CLOCK, Symbol.for("titan.systemClock"), { value: true });
+
+/**
+ * Programs share one object of ports among their parts, so it may have further members. Only a
+ * misnamed port is refused, because the real one would silently take its place.
+ */
+export function resolvePorts(ports: OptionalPorts = {}): BitcaskPorts {
+  for (const { port, alias, method } of PORT_SIGNS) {
+    if (ports[port] !== undefined) continue;
+    for (const [name, member] of Object.entries(ports)) {
+      if (alias.test(name) && method in Object(member))
+        throw new TypeError(`ports has no option "${name}": use ${port}`);
+    }
+  }
+  return {
+    fileSystem: ports.fileSystem ?? new NodeFileSystem(),
+    clock: ports.clock ?? SYSTEM_CLOCK,
+    random: ports.random ?? new SystemRandom(),
+    processes: ports.processes ?? new NodeProcessTable(),
+  };
+}
