@@ -16,9 +16,9 @@ import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { anotherWriter, type BackupStorage } from "../model/storage.js";
 import { isUrl } from "../storage/open-storage.js";
 import { BaseKeeper } from "./base-keeper.js";
-import { CutWriter, type Purpose } from "./cut-writer.js";
+import { type CutPurpose, CutWriter } from "./cut-writer.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
-import { explained, Outage } from "./outage.js";
+import { explainWrongCluster, Outage } from "./outage.js";
 import { prune } from "./retention.js";
 import { Spool } from "./spool.js";
 import type { GuardedTarget } from "./target-guard.js";
@@ -28,7 +28,7 @@ export type Timing = Readonly<
   Record<"intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "retryForMs", number>
 >;
 
-interface Request {
+interface CutRequest {
   resolve(record: Promise<CutRecord>): void;
   reject(reason: unknown): void;
 }
@@ -44,10 +44,10 @@ const USUAL_INTERVAL_MS = 1_000;
 const WARN_AFTER_MS = 5_000;
 /** The longest interval that a slow target causes. */
 const MAX_PACE_MS = 10_000;
-const BASES_AT_STOP = 3;
+const MAX_BASES_AT_STOP = 3;
 /** How long a stop waits for a running check. Reading a large base would outlast its deadline. */
 const CHECK_AT_STOP_MS = 10_000;
-const UNCHECKED =
+const UNCHECKED_WARNING =
   "the base backup is unchecked, because the follower stopped before it had read it: run `titan backup verify` before you rely on it";
 
 export class BackupFollower {
@@ -62,7 +62,7 @@ export class BackupFollower {
   /** Ends the work beside the loop. */
   readonly #background = new AbortController();
   readonly #tasks = new Map<"base" | "prune", Promise<unknown>>();
-  #request: Request | undefined;
+  #cutRequest: CutRequest | undefined;
   #wake: (() => void) | undefined;
   #rounds = 0;
   #isPruningDue = true;
@@ -133,12 +133,13 @@ export class BackupFollower {
           cause,
         });
       });
-      if (this.#bases.newest && !this.#bases.checker.hasRead) await this.#warn(UNCHECKED);
+      if (this.#bases.newest && !this.#bases.checker.hasReadAll)
+        await this.#warn(UNCHECKED_WARNING);
       return this.#progress();
     } finally {
       stopListening();
       this.#background.abort(signal?.reason);
-      this.#request?.reject(this.#background.signal.reason);
+      this.#cutRequest?.reject(this.#background.signal.reason);
       await Promise.allSettled([reporting, ...this.#tasks.values()]);
       // The report of a follower that has lost to another one would replace the winner's.
       if (failure && this.#cuts.hasWritten && !hasCode(failure.error, "BACKUP_NOT_EMPTY"))
@@ -159,7 +160,8 @@ export class BackupFollower {
       protectedMs: this.#bases.protectedMs,
       quorumLagMs: last ? this.#bases.quorumLagMs(last.cut, throughMs) : 0,
       problem:
-        this.#outage?.reason ?? (progress.isRestorable ? this.#cuts.rivalry : this.#bases.problem),
+        this.#outage?.reason ??
+        (progress.isRestorable ? this.#cuts.formerSiteWarning : this.#bases.problem),
     };
   }
 
@@ -170,7 +172,7 @@ export class BackupFollower {
     for (let failures = 0; !isStopping(); ) {
       const startedMs = clock.monotonicMs();
       const failure = await this.#round().catch((error: unknown) => ({
-        error: explained(error, this.#store.storage.location),
+        error: explainWrongCluster(error, this.#store.storage.location),
       }));
       failures = failure === undefined ? 0 : failures + 1;
       if (this.#bases.fatal !== undefined) throw this.#bases.fatal;
@@ -236,7 +238,8 @@ export class BackupFollower {
       stoppedAt ??= last.cut.sequence;
       this.#error = undefined;
       if (!(await this.#needsBase(last, stoppedAt))) return;
-      if (bases === BASES_AT_STOP) throw new Error("they need a new base backup, which has failed");
+      if (bases === MAX_BASES_AT_STOP)
+        throw new Error("they need a new base backup, which has failed");
       this.#start("base", () => this.#bases.take());
       void this.#tasks.get("base")?.then(() => this.#wake?.());
       while (this.#tasks.has("base")) {
@@ -288,22 +291,22 @@ export class BackupFollower {
   }
 
   async #round(): Promise<void> {
-    const request = this.#request;
+    const request = this.#cutRequest;
     if (this.#calls.clock.monotonicMs() - this.#checkedMs >= CHECK_TARGET_MS)
-      await this.#spool.ask(() => this.#checkTarget());
+      await this.#spool.tryRequest(() => this.#checkTarget());
     const before = this.#cuts.stored.last;
     await this.#advance(request === undefined ? "regular" : "base");
-    await this.#checkKept(before);
-    if (request !== undefined) this.#request = undefined;
+    await this.#checkStillStored(before);
+    if (request !== undefined) this.#cutRequest = undefined;
     request?.resolve(this.#storedCut());
   }
 
   /** A directory may have been emptied, or replaced by an older copy that has the same header. */
-  async #checkKept(record: CutRecord | undefined): Promise<void> {
+  async #checkStillStored(record: CutRecord | undefined): Promise<void> {
     if (record === undefined || isUrl(this.#store.storage.location)) return;
-    await this.#spool.ask(async () => {
+    await this.#spool.tryRequest(async () => {
       const found = await this.#store.readableCut(record.cut.sequence);
-      if (found?.id !== record.id) this.#bases.distrust();
+      if (found?.id !== record.id) this.#bases.markUnrestorable();
     });
   }
 
@@ -320,14 +323,14 @@ export class BackupFollower {
     this.#checkedMs = nowMs;
   }
 
-  async #advance(purpose: Purpose): Promise<void> {
+  async #advance(purpose: CutPurpose): Promise<void> {
     for (let conflicts = 0; !(await this.#cuts.advance(purpose)); conflicts += 1) {
       if (conflicts === MAX_CONFLICTS) throw anotherWriter(this.#store.storage.location);
     }
   }
 
   #pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> | undefined {
-    if (this.#request !== undefined) return undefined;
+    if (this.#cutRequest !== undefined) return undefined;
     return waitFor(this.#calls.clock, Math.max(0, delayMs), signal, (wake) => {
       this.#wake = wake;
     });
@@ -337,7 +340,7 @@ export class BackupFollower {
     return new Promise((resolve, reject) => {
       const { signal } = this.#background;
       if (signal.aborted) reject(signal.reason as Error);
-      this.#request = { resolve, reject };
+      this.#cutRequest = { resolve, reject };
       this.#wake?.();
     });
   }

@@ -17,7 +17,7 @@ import { Denials } from "../model/denials.js";
 import { isBackupError } from "../model/errors.js";
 import type { BackupManifest } from "../model/manifest.js";
 import type { BackupOptions, BackupProgress } from "../model/options.js";
-import { FeedChecker, type Verdict } from "./feed-checker.js";
+import { type CheckResult, FeedChecker } from "./feed-checker.js";
 import { type BaseRecord, type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
 import { removeBase } from "./retention.js";
 import type { FeedBase, FeedCut } from "./types.js";
@@ -36,11 +36,11 @@ interface BaseKeeperDeps {
 /** After a base that failed, or that a gap made useless. */
 const BACKOFF = { baseMs: 1_000, maxMs: 300_000 };
 /** Within this many cuts, a second follower meets the first and stops, before it touches its base. */
-const RIVAL_CUTS = 5;
-const RIVAL_PAUSE_MS = 1_000;
+const CUTS_BEFORE_RESUMING = 5;
+const RESUME_PAUSE_MS = 1_000;
 const MAX_STALLS = 3;
 
-interface Unfinished {
+interface UnfinishedBase {
   readonly name: string;
   /** The attempts since one copied anything. */
   stalls: number;
@@ -52,7 +52,7 @@ export class BaseKeeper {
   /** The newest base that leads to a cut. */
   newest: BaseEntry | undefined;
   /** The base that is being taken, or that was interrupted. */
-  unfinished: Unfinished | undefined;
+  unfinished: UnfinishedBase | undefined;
   copying: BackupProgress | undefined;
   /** At the last check, the last restorable time, or else since when there has been none. */
   protectedMs: number | undefined;
@@ -65,15 +65,15 @@ export class BaseKeeper {
   readonly checker: FeedChecker;
   readonly #deps: BaseKeeperDeps;
   readonly #denials: Readonly<Record<"check" | "base", Denials>>;
-  #verdict: Verdict | undefined;
+  #lastCheck: CheckResult | undefined;
   /** The base from which the latest moment is restored. */
-  #usable: FeedBase | undefined;
+  #usableBase: FeedBase | undefined;
   /** Why that base has to be replaced. */
   #damage: string | undefined;
   #failures = 0;
   /** By the monotonic clock. */
   #retryAtMs = -Infinity;
-  #restedAtMs = -Infinity;
+  #cooldownEndMs = -Infinity;
 
   constructor(deps: BaseKeeperDeps) {
     this.#deps = deps;
@@ -84,28 +84,28 @@ export class BaseKeeper {
 
   async load(): Promise<void> {
     const { store } = this.#deps;
-    const verdict = await this.checker.assess();
-    await this.#accept(verdict);
-    const { entries } = verdict.planner;
+    const result = await this.checker.assess();
+    await this.#accept(result);
+    const { entries } = result.planner;
     this.newest = entries.findLast(({ run }) => run !== 0);
     const lastFrom = entries.at(-1)?.from ?? 0;
     const name = (await store.baseNames()).findLast((one) => (startOfBase(one) ?? 0) > lastFrom);
-    if (name !== undefined) this.unfinished = { name, stalls: 0, cutsToWait: RIVAL_CUTS };
+    if (name !== undefined) this.unfinished = { name, stalls: 0, cutsToWait: CUTS_BEFORE_RESUMING };
   }
 
   leadsTo({ run }: FeedCut): boolean {
-    return this.#usable?.run === run;
+    return this.#usableBase?.run === run;
   }
 
   /** Counts the latest moment as not restorable, until a check or a new base shows otherwise. */
-  distrust(): void {
-    this.#usable = undefined;
+  markUnrestorable(): void {
+    this.#usableBase = undefined;
   }
 
   /** How much older the quorum keyspaces are than a cut that is current at `throughMs`. */
   quorumLagMs(cut: FeedCut, throughMs: number): number {
-    const base = this.#usable;
-    const keyspaces = (this.#verdict?.plan?.catalog ?? base?.manifest)?.keyspaces;
+    const base = this.#usableBase;
+    const keyspaces = (this.#lastCheck?.plan?.catalog ?? base?.manifest)?.keyspaces;
     const hasQuorum = cut.quorum !== undefined || keyspaces?.some(({ quorum }) => quorum);
     return base && hasQuorum
       ? Math.max(0, throughMs - quorumThroughMs({ cut, base, throughMs }))
@@ -116,7 +116,7 @@ export class BaseKeeper {
   async check(isBeforeBase = false): Promise<void> {
     const { options, warn } = this.#deps;
     try {
-      this.checking = this.checker.check(isBeforeBase).then((verdict) => this.#accept(verdict));
+      this.checking = this.checker.check(isBeforeBase).then((result) => this.#accept(result));
       await this.checking;
       this.#denials.check.clear();
     } catch (error) {
@@ -125,11 +125,11 @@ export class BaseKeeper {
     }
   }
 
-  async #accept(verdict: Verdict): Promise<void> {
+  async #accept(result: CheckResult): Promise<void> {
     const { store, warn } = this.#deps;
-    const { planner, plan, damage } = verdict;
-    this.#verdict = verdict;
-    this.#usable = plan?.base;
+    const { planner, plan, damage } = result;
+    this.#lastCheck = result;
+    this.#usableBase = plan?.base;
     this.protectedMs =
       plan?.throughMs ??
       (await planner.lastMs()) ??
@@ -144,10 +144,10 @@ export class BaseKeeper {
     const { calls, baseIntervalMs } = this.#deps;
     const nowMs = calls.clock.monotonicMs();
     if (nowMs < this.#retryAtMs) return false;
-    const base = this.#usable;
+    const base = this.#usableBase;
     if (base?.run !== cut.run || this.#damage !== undefined) return true;
     if (needsQuorumBase(cut, base)) return true;
-    return cut.timeMs - base.readyMs >= baseIntervalMs && nowMs >= this.#restedAtMs;
+    return cut.timeMs - base.readyMs >= baseIntervalMs && nowMs >= this.#cooldownEndMs;
   }
 
   /** It reports a failure as a warning, and the base is due again a little later. */
@@ -164,7 +164,7 @@ export class BaseKeeper {
       isUseful = entry.run !== 0;
       if (isUseful) {
         this.newest = entry;
-        this.#usable = entry;
+        this.#usableBase = entry;
         this.#damage = undefined;
         this.protectedMs = entry.readyMs;
       }
@@ -181,7 +181,7 @@ export class BaseKeeper {
     this.#failures = isUseful ? 0 : this.#failures + 1;
     this.#retryAtMs = isUseful ? nowMs : nowMs + backoffMs(this.#failures, BACKOFF);
     // Bases that take longer than their interval must not run all the time.
-    this.#restedAtMs = nowMs + (nowMs - startedMs);
+    this.#cooldownEndMs = nowMs + (nowMs - startedMs);
   }
 
   async #take(): Promise<FeedBase> {
@@ -226,7 +226,7 @@ export class BaseKeeper {
     }
   }
 
-  async #copy(base: Unfinished, more: BackupOptions): Promise<BackupManifest> {
+  async #copy(base: UnfinishedBase, more: BackupOptions): Promise<BackupManifest> {
     const { calls, store, options } = this.#deps;
     const { encryptionKey, signal } = options;
     const storage = store.baseStorage(base.name);
@@ -258,7 +258,7 @@ export class BaseKeeper {
     const isOutdated = start.cut.run !== cut.run || needsQuorumBase(cut, { from });
     if (isFull !== isFullBase(base.name) || (!isFull && isOutdated)) return undefined;
     for (; base.cutsToWait; base.cutsToWait -= 1) {
-      await waitFor(calls.clock, RIVAL_PAUSE_MS, options.signal);
+      await waitFor(calls.clock, RESUME_PAUSE_MS, options.signal);
       await nextCut();
     }
     return start;
@@ -291,9 +291,9 @@ export class BaseKeeper {
     const full = entries.findLast(({ isFull }) => isFull);
     if (full === undefined || full.from < lineage) return undefined;
     if (Math.abs(cut.timeMs - full.readyMs) >= fullIntervalMs) return undefined;
-    const base = this.#verdict && (await unlessDamaged(this.#verdict.planner.base(full)));
-    const isAlike = base?.manifest.selection.keyspaces?.join() === keyspaces?.join();
-    return isAlike ? base : undefined;
+    const base = this.#lastCheck && (await unlessDamaged(this.#lastCheck.planner.base(full)));
+    const hasSameKeyspaces = base?.manifest.selection.keyspaces?.join() === keyspaces?.join();
+    return hasSameKeyspaces ? base : undefined;
   }
 
   /**
@@ -304,12 +304,12 @@ export class BaseKeeper {
     const { store } = this.#deps;
     // Quorum keys are read as they come, and a keyspace that was dropped meanwhile is missing.
     const ids = new Set(manifest.keyspaces.map(({ id }) => id));
-    const isAtPins =
+    const isFromSnapshots =
       // A pin that is replaced after a split does not have the revision of the new shard.
       manifest.shards.length === end.cut.revisions.length &&
       manifest.keyspaces.every(({ quorum }) => quorum === undefined) &&
       (await store.catalogOf(start)).keyspaces.every(({ id }) => ids.has(id));
-    if (!isAtPins) return end.cut;
+    if (!isFromSnapshots) return end.cut;
     const isEarly = ({ run, revisions }: FeedCut): boolean =>
       run === start.cut.run &&
       manifest.shards.some(({ shard, revision }) => (revisions[shard] ?? -1) < revision);
@@ -319,6 +319,6 @@ export class BaseKeeper {
 }
 
 /** A base that is damaged or mismatched cannot be continued, and one on a full disk would keep it full. */
-function isWorthResuming({ stalls }: Unfinished, error: unknown): boolean {
+function isWorthResuming({ stalls }: UnfinishedBase, error: unknown): boolean {
   return stalls < MAX_STALLS && (!isBackupError(error) || error.code === "BACKUP_IO");
 }

@@ -29,23 +29,23 @@ const MAX_CLOCK_STEP_MS = 60_000;
 const MAX_SKEW_MS = 5_000;
 const RELEASE_MS = 2_000;
 /** One cut of an older follower may be the late write of one that has crashed. */
-const SIGHTINGS_TO_YIELD = 2;
+const MAX_OLDER_WRITER_CUTS = 2;
 /** Object stores charge for each write, so an idle follower renews its note ever less often. */
 const MAX_IDLE_PAUSE_MS = 10_000;
 const ROLLED_BACK = "the cluster may have gone back to an earlier state";
 
 /** A cut for a base has the catalog, so that earlier ones may go. Only a regular one may be omitted. */
-export type Purpose = "regular" | "base" | "last";
+export type CutPurpose = "regular" | "base" | "last";
 
 /** What the target has. */
-interface Stored {
+interface StoredHead {
   readonly head: number;
   readonly last: CutRecord | undefined;
   readonly throughMs: number;
 }
 
 interface Round {
-  readonly purpose: Purpose;
+  readonly purpose: CutPurpose;
   /** By the monotonic clock. */
   readonly startedMs: number;
   /** The id of the next cut. */
@@ -53,7 +53,7 @@ interface Round {
   readonly delta: DeltaWriter;
 }
 
-interface Taken extends Round {
+interface TakenCut extends Round {
   readonly answer: TakeCutResponse;
   readonly timeMs: number;
   readonly quorum: QuorumState | undefined;
@@ -64,7 +64,7 @@ export class CutWriter {
   last: CutRecord | undefined;
   /** Until when `last` is known to have been current. */
   throughMs = 0;
-  stored: Stored = { head: 0, last: undefined, throughMs: 0 };
+  stored: StoredHead = { head: 0, last: undefined, throughMs: 0 };
   /** Resolves with whether `last` has reached the target. */
   outcome: Promise<boolean> = Promise.resolve(true);
   /** When the stored state was last known to be the cluster's, by the monotonic clock. */
@@ -85,15 +85,15 @@ export class CutWriter {
   #writer: Writer | undefined;
   #head = 0;
   /** When the head was last known, by the monotonic clock. */
-  #checkedMs = -Infinity;
+  #headCheckedMs = -Infinity;
   /** The catalog of `last`, if this process wrote that. */
-  #known: { readonly epoch: number; readonly catalog: FeedCatalog } | undefined;
+  #cachedCatalog: { readonly epoch: number; readonly catalog: FeedCatalog } | undefined;
   /** The spool's count of drops when the head was read. Undefined if it must be read again. */
   #drops: number | undefined;
   /** When the last changes were found, and when the idle note is due, by the monotonic clock. */
   #changedMs: number;
   #idleDueMs = -Infinity;
-  #sightings = 0;
+  #olderWriterCuts = 0;
   #hasWarnedOfSkew = false;
 
   constructor(
@@ -114,15 +114,15 @@ export class CutWriter {
   }
 
   /** Set while a former site of the cluster answers. */
-  get rivalry(): string | undefined {
-    return this.#guard.rivalry;
+  get formerSiteWarning(): string | undefined {
+    return this.#guard.formerSiteWarning;
   }
 
   /**
    * Saves a cut, or notes that the last one is still current.
    * @returns false if another follower was faster, and the call should be repeated
    */
-  async advance(purpose: Purpose): Promise<boolean> {
+  async advance(purpose: CutPurpose): Promise<boolean> {
     const calls = this.#calls;
     const startedMs = calls.clock.monotonicMs();
     await this.#guard.watch();
@@ -145,7 +145,7 @@ export class CutWriter {
     const askedMs = calls.wallMs();
     const answer = await calls.read("takeCut", {
       revisions: last?.cut.revisions.map((revision, shard) => ({ shard, revision })) ?? [],
-      unlessEpoch: mayBeIdle ? this.#known?.epoch : undefined,
+      unlessEpoch: mayBeIdle ? this.#cachedCatalog?.epoch : undefined,
     });
     const taken = { ...round, answer, timeMs: calls.wallMs(), quorum };
     const release = this.#keepLeased(answer);
@@ -160,7 +160,7 @@ export class CutWriter {
       return isDone;
     } catch (error) {
       // A write that failed may have happened.
-      this.#checkedMs = -Infinity;
+      this.#headCheckedMs = -Infinity;
       throw error;
     } finally {
       await release();
@@ -169,7 +169,10 @@ export class CutWriter {
 
   async #copyQuorum({ purpose, delta }: Round) {
     const before = this.last?.cut.quorum;
-    if (before === undefined && !this.#known?.catalog.keyspaces.some(({ quorum }) => quorum)) {
+    if (
+      before === undefined &&
+      !this.#cachedCatalog?.catalog.keyspaces.some(({ quorum }) => quorum)
+    ) {
       this.quorumProblem = undefined;
       return { state: undefined, needsCut: false };
     }
@@ -194,15 +197,15 @@ export class CutWriter {
     if (this.#writer === undefined) await this.#resume();
     // The monotonic clock misses the time in which the machine was suspended.
     const pausedMs = Math.max(
-      calls.clock.monotonicMs() - this.#checkedMs,
+      calls.clock.monotonicMs() - this.#headCheckedMs,
       calls.wallMs() - this.throughMs,
     );
     if (this.#drops !== spool.drops) {
       await spool.flush();
       this.#continueFrom(await this.#readHead());
     } else if (pausedMs > STALE_MS) {
-      this.#checkedMs = -Infinity;
-      const answer = await spool.ask(() => this.#readHead());
+      this.#headCheckedMs = -Infinity;
+      const answer = await spool.tryRequest(() => this.#readHead());
       if (answer !== undefined) this.#continueFrom(answer.result);
     }
   }
@@ -224,7 +227,7 @@ export class CutWriter {
     if (record !== undefined && record.cut.sequence > this.#head) this.#add(record, this.savedMs);
   }
 
-  async #readHead(atLeast = 0): Promise<Stored> {
+  async #readHead(atLeast = 0): Promise<StoredHead> {
     const store = this.#store;
     const head = Math.max(await store.head(), atLeast);
     if (head <= this.stored.head) return this.stored;
@@ -232,17 +235,17 @@ export class CutWriter {
     return { head, last, throughMs: last === undefined ? 0 : await store.idleThrough(last) };
   }
 
-  #continueFrom(stored: Stored): void {
+  #continueFrom(stored: StoredHead): void {
     if (stored.head > this.stored.head && stored.last) this.#checkWriter(stored.last.writer);
     if (stored.last !== this.last) {
       this.throughMs = stored.throughMs;
-      this.#known = undefined;
+      this.#cachedCatalog = undefined;
     }
     this.stored = stored;
     this.last = stored.last;
     this.#head = stored.head;
     this.#drops = this.#spool.drops;
-    this.#checkedMs = this.#calls.clock.monotonicMs();
+    this.#headCheckedMs = this.#calls.clock.monotonicMs();
   }
 
   /** Continues after a cut, which counts as saved only once the target has it. */
@@ -251,9 +254,9 @@ export class CutWriter {
     this.last = last;
     this.throughMs = throughMs;
     this.#head = head;
-    this.#checkedMs = this.#calls.clock.monotonicMs();
+    this.#headCheckedMs = this.#calls.clock.monotonicMs();
     this.#idleDueMs = -Infinity;
-    if (changes > 0) this.#changedMs = this.#checkedMs;
+    if (changes > 0) this.#changedMs = this.#headCheckedMs;
     const outcome = this.#spool.outcomeOf(last) ?? this.#drops === this.#spool.drops;
     this.outcome = Promise.resolve(outcome).then((isStored) => {
       if (isStored) {
@@ -272,8 +275,8 @@ export class CutWriter {
     const own = this.#writer;
     if (own === undefined || this.#guard.isReturning) return;
     const isOlder = other.since < own.since || (other.since === own.since && other.id < own.id);
-    if (isOlder) this.#sightings += 1;
-    if (this.#sightings >= SIGHTINGS_TO_YIELD) throw anotherFollower(this.#store);
+    if (isOlder) this.#olderWriterCuts += 1;
+    if (this.#olderWriterCuts >= MAX_OLDER_WRITER_CUTS) throw anotherFollower(this.#store);
   }
 
   async #noteIdle({ id }: CutRecord, askedMs: number, nowMs: number): Promise<boolean> {
@@ -282,7 +285,7 @@ export class CutWriter {
     this.throughMs = throughMs;
     // Unless it is spooled or was dropped, the last cut is stored.
     if (this.stored.last?.id !== id) return true;
-    const answer = await this.#spool.ask(async () => {
+    const answer = await this.#spool.tryRequest(async () => {
       if ((await store.readableCut(this.stored.head + 1)) !== undefined) return false;
       if (throughMs > this.stored.throughMs && nowMs >= this.#idleDueMs) {
         const maxMs = isUrl(store.storage.location) ? MAX_IDLE_PAUSE_MS : 0;
@@ -293,13 +296,13 @@ export class CutWriter {
         this.#idleDueMs = nowMs + pauseMs;
       }
       this.savedMs = nowMs;
-      if (this.#checkedMs > -Infinity) this.#checkedMs = nowMs;
+      if (this.#headCheckedMs > -Infinity) this.#headCheckedMs = nowMs;
       return true;
     });
     return answer?.result !== false;
   }
 
-  async #save(taken: Taken): Promise<boolean> {
+  async #save(taken: TakenCut): Promise<boolean> {
     const { answer, id, delta } = taken;
     const sequence = this.#head + 1;
     const site = await readSite(this.#calls);
@@ -307,11 +310,12 @@ export class CutWriter {
     const catalog = await this.#catalogAt(answer, site);
     const gap = await this.#copy(delta, taken, catalog);
     if (gap === ROLLED_BACK) await this.#guard.admitRollback(site, this.last as CutRecord);
-    const isNew = gap !== undefined || taken.purpose === "base" || catalog !== this.#known?.catalog;
+    const isNew =
+      gap !== undefined || taken.purpose === "base" || catalog !== this.#cachedCatalog?.catalog;
     const made = { site, formerSites, gap, catalog: isNew ? catalog : undefined };
     const record = this.#recordOf(taken, made);
     const isDirect = (): boolean =>
-      this.#checkedMs > -Infinity &&
+      this.#headCheckedMs > -Infinity &&
       this.#drops === this.#spool.drops &&
       this.stored.last === this.last;
     if (!(await delta.close(record, isDirect))) {
@@ -323,7 +327,7 @@ export class CutWriter {
     this.#add(record, taken.startedMs);
     this.#guard.own = record;
     // After a rollback, the same epoch may stand for another catalog.
-    this.#known = gap === ROLLED_BACK ? undefined : { epoch: answer.epoch, catalog };
+    this.#cachedCatalog = gap === ROLLED_BACK ? undefined : { epoch: answer.epoch, catalog };
     if (sequence === 1 || (gap === undefined && !endsPause(record))) return true;
     const from = lostFromMs === 0 ? "" : ` from ${isoOf(lostFromMs)}`;
     const until = gap === undefined ? isoOf(record.cut.timeMs) : "the next base backup";
@@ -334,7 +338,7 @@ export class CutWriter {
   }
 
   /** @returns why no delta can lead to the cut, if none can */
-  async #copy(delta: DeltaWriter, { answer, timeMs }: Taken, catalog: FeedCatalog) {
+  async #copy(delta: DeltaWriter, { answer, timeMs }: TakenCut, catalog: FeedCatalog) {
     const { last } = this;
     const keyspaces = catalog.keyspaces.flatMap(({ id, quorum }) => (quorum ? [] : { id }));
     const prefix = Buffer.from(this.#store.identity.selection.prefix, "hex");
@@ -344,17 +348,17 @@ export class CutWriter {
       await delta.copy(this.#calls, onlyEras, [], { keyspaces: [], prefix });
       return last === undefined ? "its last cut is missing or damaged" : ROLLED_BACK;
     }
-    const isWhole = await delta.copy(this.#calls, answer, last.eras, { keyspaces, prefix });
-    const hasStepped = timeMs < this.throughMs - MAX_CLOCK_STEP_MS;
-    if (isWhole && !hasStepped && !delta.hasDiverged) return undefined;
+    const hasAllChanges = await delta.copy(this.#calls, answer, last.eras, { keyspaces, prefix });
+    const hasClockGoneBack = timeMs < this.throughMs - MAX_CLOCK_STEP_MS;
+    if (hasAllChanges && !hasClockGoneBack && !delta.hasDiverged) return undefined;
     await delta.discard();
     if (delta.hasDiverged) return ROLLED_BACK;
-    if (isWhole) return "this machine's clock has gone back";
+    if (hasAllChanges) return "this machine's clock has gone back";
     return "the nodes no longer remember all changes since the last cut";
   }
 
   #recordOf(
-    { answer, timeMs: takenMs, purpose, quorum, id, delta }: Taken,
+    { answer, timeMs: takenMs, purpose, quorum, id, delta }: TakenCut,
     made: Pick<CutRecord, "catalog" | "formerSites"> & {
       site: CurrentSite;
       gap: string | undefined;
@@ -411,7 +415,7 @@ export class CutWriter {
     { epoch, keyspaces: all }: TakeCutResponse,
     site: CurrentSite,
   ): Promise<FeedCatalog> {
-    const known = this.#known;
+    const known = this.#cachedCatalog;
     if (known?.epoch === epoch) return known.catalog;
     const { selection, access } = this.#store.identity;
     const keyspaces = all.filter(

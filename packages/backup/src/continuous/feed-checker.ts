@@ -8,7 +8,7 @@ import { type FeedStore, unlessDamaged } from "./feed-store.js";
 import type { Planner } from "./planner.js";
 import type { FeedPlan } from "./types.js";
 
-export interface Verdict {
+export interface CheckResult {
   readonly planner: Planner;
   /** Undefined if the latest moment cannot be restored. */
   readonly plan: FeedPlan | undefined;
@@ -22,13 +22,13 @@ const BYTES_PER_MS = 1_000;
 
 export class FeedChecker {
   /** Whether a check has read every byte. */
-  hasRead = false;
+  hasReadAll = false;
   readonly #store: FeedStore;
   readonly #clock: Timers;
   readonly #feed: Feed;
   /** By the monotonic clock. */
-  #checkAtMs = -Infinity;
-  #readAtMs = -Infinity;
+  #nextCheckMs = -Infinity;
+  #nextFullCheckMs = -Infinity;
 
   constructor(store: FeedStore, clock: Timers, { encryptionKey, signal }: VerifyOptions) {
     this.#store = store;
@@ -37,34 +37,34 @@ export class FeedChecker {
   }
 
   get isDue(): boolean {
-    return this.#clock.monotonicMs() >= this.#checkAtMs;
+    return this.#clock.monotonicMs() >= this.#nextCheckMs;
   }
 
   /** If the rate allows it, it reads every byte before a base, and until that has once succeeded. */
-  async check(isBeforeBase: boolean): Promise<Verdict> {
+  async check(isBeforeBase: boolean): Promise<CheckResult> {
     const nowMs = this.#clock.monotonicMs();
-    const shouldRead = (isBeforeBase || !this.hasRead) && nowMs >= this.#readAtMs;
-    this.#checkAtMs = nowMs + CHECK_MS;
+    const shouldRead = (isBeforeBase || !this.hasReadAll) && nowMs >= this.#nextFullCheckMs;
+    this.#nextCheckMs = nowMs + CHECK_MS;
     const planner = await this.#feed.planner();
     if (!shouldRead) return this.assess(planner);
     // The next base builds on this one, even if it leads to no cut.
     const entry = planner.entries.findLast(({ isFull }) => isFull);
     const full = entry && (await unlessDamaged(planner.base(entry)));
-    this.#readAtMs = nowMs + (full?.manifest.bytes ?? 0) / BYTES_PER_MS;
+    this.#nextFullCheckMs = nowMs + (full?.manifest.bytes ?? 0) / BYTES_PER_MS;
     const opened = await unlessDamaged(planner.open("latest"));
     await opened?.chain.close();
     const base = opened?.plan.base;
-    if (base?.isFull === false) this.#readAtMs += base.manifest.bytes / BYTES_PER_MS;
+    if (base?.isFull === false) this.#nextFullCheckMs += base.manifest.bytes / BYTES_PER_MS;
     if (full !== undefined && full.name !== (base?.parent ?? base?.name)) {
       await (await planner.readBase(full))?.close();
     }
     await saveFindings(this.#store, planner.findings);
-    this.hasRead = true;
+    this.hasReadAll = true;
     return this.assess(planner);
   }
 
   /** It reads only listings and a few records. */
-  async assess(given?: Planner): Promise<Verdict> {
+  async assess(given?: Planner): Promise<CheckResult> {
     const planner = given ?? (await this.#feed.planner());
     try {
       const plan = await planner.plan("latest");

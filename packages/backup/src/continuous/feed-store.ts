@@ -286,10 +286,10 @@ export class FeedStore {
   }
 
   missing(name: string): never {
-    throw this.absence(name);
+    throw this.missingError(name);
   }
 
-  absence(name: string): BackupError {
+  missingError(name: string): BackupError {
     const message = `${locationOf(this.storage, name)} is missing from the backup: use another copy`;
     return new BackupError("BACKUP_INCOMPLETE", message);
   }

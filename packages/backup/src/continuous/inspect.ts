@@ -27,7 +27,7 @@ export async function inspectFeed(
 ): Promise<FeedSummary> {
   const store = await openStore(location, options, "inspectFeed()");
   const read = async () => summarize(store, await new Feed(store, options).planner());
-  return (await despiteRetention(store, read)).summary;
+  return (await retryIfPruned(store, read)).summary;
 }
 
 /**
@@ -42,7 +42,7 @@ export async function verifyFeed(
 ): Promise<VerifiedFeed> {
   const store = await openStore(location, options, "verifyFeed()");
   const read = () => readAll(store, options);
-  const { planner, deltas, summary, cause } = await despiteRetention(store, read);
+  const { planner, deltas, summary, cause } = await retryIfPruned(store, read);
   const isSaved = await saveFindings(store, planner.findings);
   if (cause === undefined) {
     return { ...summary, deltas, manifest: (await planner.plan("latest")).base.manifest };
@@ -54,7 +54,7 @@ export async function verifyFeed(
 }
 
 /** Files that retention removes during a reading look like damage, so that reading is repeated. */
-async function despiteRetention<Result extends { cause: unknown }>(
+async function retryIfPruned<Result extends { cause: unknown }>(
   store: FeedStore,
   read: () => Promise<Result>,
 ): Promise<Result> {

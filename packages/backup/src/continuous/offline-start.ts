@@ -22,14 +22,14 @@ export async function openWhileSpooling(
   open: () => Promise<FeedStore>,
 ): Promise<FeedStore> {
   const { clock, signal, warn } = deps;
-  const silence = () => new BackupError("BACKUP_IO", "the target does not answer");
+  const noAnswerError = () => new BackupError("BACKUP_IO", "the target does not answer");
   // Nothing is uploaded from here, since the target may have another feed by now.
-  const offline = memoryStorage({ intercept: () => Promise.reject(permanent(silence())) });
+  const offline = memoryStorage({ intercept: () => Promise.reject(permanent(noAnswerError())) });
   const target = deps.target.withStorage(offline);
   const cuts = new CutWriter(calls, target, new Spool({ ...deps, target }), warn, intervalMs);
   if (!(await cuts.resumeOffline().catch(() => false))) return open();
   const endMs = clock.monotonicMs() + retryForMs;
-  const state: { store?: FeedStore; error: unknown } = { error: silence() };
+  const state: { store?: FeedStore; error: unknown } = { error: noAnswerError() };
   let opening: Promise<unknown> | undefined;
   for (let round = 0; ; round += 1) {
     opening ??= open().then(

@@ -57,7 +57,7 @@ export class Outage {
 }
 
 /** Replaces the client's advice about another cluster, which does not help a follower. */
-export function explained(error: unknown, location: string): unknown {
+export function explainWrongCluster(error: unknown, location: string): unknown {
   if (!isClientError(error) || error.reason !== "WRONG_CLUSTER") return error;
   const { cluster_id: found, expected } = error.metadata;
   const message = `the endpoints now lead to another cluster, ${found}, and ${location} is the backup of ${expected}: if the cluster was recreated, start the follower with a new target`;

@@ -57,7 +57,7 @@ export class Planner {
   readonly #reader: Reader;
   readonly #head: number;
   /** The bases whose files are present. */
-  readonly #whole = new Set<string>();
+  readonly #completeBases = new Set<string>();
   #idleMs: number | undefined;
 
   /** @param seen its `head` was read after its `entries` */
@@ -85,7 +85,7 @@ export class Planner {
       try {
         const base = await this.base(entry);
         if (this.isOrphan(base)) {
-          const error = this.#store.absence(`index/*.${base.parent}`);
+          const error = this.#store.missingError(`index/*.${base.parent}`);
           damage.set(error.message, error);
         }
         if (entry.run === 0 || entry.ready <= covered) continue;
@@ -214,7 +214,7 @@ export class Planner {
     const base = await this.#store.base(entry);
     const parent = this.entries.find(({ name }) => name === base.parent);
     await this.#checkFiles(base.name, base.size);
-    if (base.parent !== undefined && !this.#whole.has(base.parent)) {
+    if (base.parent !== undefined && !this.#completeBases.has(base.parent)) {
       await this.#checkFiles(
         base.parent,
         parent && (await unlessDamaged(this.#store.base(parent)))?.size,
@@ -230,13 +230,13 @@ export class Planner {
   }
 
   async #checkFiles(name: string, expected: number | undefined): Promise<void> {
-    if (this.#whole.has(name)) return;
+    if (this.#completeBases.has(name)) return;
     const size = await this.#store.baseSize(name);
     if (size !== (expected ?? size)) {
       const { location } = this.#store.baseStorage(name);
       throw size < (expected ?? 0) ? incomplete(location) : corrupt(location, "it has grown");
     }
-    this.#whole.add(name);
+    this.#completeBases.add(name);
   }
 
   /** The span of a base, up to the cut of `atMs`. @throws BackupError if it leads to no cut */
@@ -247,8 +247,12 @@ export class Planner {
       (one) =>
         one.ready > entry.ready && one.run !== 0 && (one.run !== entry.run || one.readyMs > atMs),
     );
-    const end = await this.#unbroken(entry.from, Math.min(later?.ready ?? Infinity, this.#head));
-    if (end < entry.ready) throw this.findings.get(end + 1) ?? store.absence(deltaName(end + 1));
+    const end = await this.#lastContiguousCut(
+      entry.from,
+      Math.min(later?.ready ?? Infinity, this.#head),
+    );
+    if (end < entry.ready)
+      throw this.findings.get(end + 1) ?? store.missingError(deltaName(end + 1));
     let first = await store.cutRecord(entry.ready);
     const last = await store.lastWhere(
       first,
@@ -265,7 +269,7 @@ export class Planner {
   }
 
   /** The last cut up to which all deltas after `from` are listed and have no finding. */
-  async #unbroken(from: number, limit: number): Promise<number> {
+  async #lastContiguousCut(from: number, limit: number): Promise<number> {
     let end = from;
     for await (const { name } of this.#store.storage.list({
       prefix: DELTAS,

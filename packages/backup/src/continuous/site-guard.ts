@@ -73,12 +73,12 @@ export class SiteGuard {
   /** Whether the last admission found that this cluster is at a former site. */
   isReturning = false;
   /** The warning that a former site answers, while it does. */
-  rivalry: string | undefined;
+  formerSiteWarning: string | undefined;
   readonly #deps: SiteGuardDeps;
   /** When the former sites are next probed, by the monotonic clock. */
   #probeDueMs = -Infinity;
   /** The address at which a former site has answered. */
-  #returned: string | undefined;
+  #returnedAddress: string | undefined;
   /** The shards' revisions at the previous cut, while this cluster waits to take the feed back. */
   #waitingAt: TakeCutResponse["revisions"] = [];
   /** Whether a client has written to this cluster during that wait, which ends it. */
@@ -95,19 +95,19 @@ export class SiteGuard {
   async watch(): Promise<void> {
     const { calls, warn } = this.#deps;
     const addresses = this.#formerSites(this.own).flatMap((former) => former.addresses);
-    const hasWarned = this.rivalry !== undefined;
-    this.rivalry =
-      addresses.length === 0 || this.#returned === undefined
+    const hasWarned = this.formerSiteWarning !== undefined;
+    this.formerSiteWarning =
+      addresses.length === 0 || this.#returnedAddress === undefined
         ? undefined
-        : `an earlier copy of this cluster is running again at ${this.#returned}, and takes the backup back if clients write to it: stop that copy if it is outdated, or else this follower`;
-    if (this.rivalry !== undefined && !hasWarned) await warn(this.rivalry);
+        : `an earlier copy of this cluster is running again at ${this.#returnedAddress}, and takes the backup back if clients write to it: stop that copy if it is outdated, or else this follower`;
+    if (this.formerSiteWarning !== undefined && !hasWarned) await warn(this.formerSiteWarning);
     if (addresses.length === 0 || calls.clock.monotonicMs() < this.#probeDueMs) return;
     this.#probeDueMs = Infinity;
     void readSite(calls)
       .then((site) => findOriginal(calls, site, addresses))
       .catch(() => undefined)
       .then((address) => {
-        this.#returned = address;
+        this.#returnedAddress = address;
         this.#probeDueMs = calls.clock.monotonicMs() + FORMER.probeEveryMs;
       });
   }
@@ -126,35 +126,35 @@ export class SiteGuard {
   ): Promise<readonly FormerSite[]> {
     const { calls, warn } = this.#deps;
     const record = this.own ?? last;
-    const formers = this.#formerSites(record);
+    const formerSites = this.#formerSites(record);
     // If the feed has moved away from this site, the cluster gets it back only after a client's
     // write.
-    this.isReturning = last !== undefined && this.#placeAmongFormer(site, last) >= 0;
+    this.isReturning = last !== undefined && this.#formerSiteIndex(site, last) >= 0;
     this.#checkTakenBack(site, last);
     if (this.isReturning) await this.#admitReturn(site, last?.site as BackupSite, cut);
     else [this.#waitingAt, this.#isInUse] = [[], false];
     const earlier = record && (await this.#siteOf(record, site));
-    if (record === undefined || earlier === undefined) return formers;
+    if (record === undefined || earlier === undefined) return formerSites;
     // The usual case: a node has been running ever since this follower's own last cut.
-    if (isSettledIn(site, earlier) && record === this.own) return formers;
-    const hasMoved = !isSettledIn(site, earlier) && isElsewhere(site, earlier);
+    if (hasRunSince(site, earlier) && record === this.own) return formerSites;
+    const hasMoved = !hasRunSince(site, earlier) && isElsewhere(site, earlier);
     if (hasMoved && site.epoch < cut.epoch)
       throw waiting("the responding node has an outdated list of the cluster's nodes");
     const [was, now] = [earlier.addresses.join(", "), site.record.addresses.join(", ")];
     // A cluster that is back at a former site drops that site, and all later ones, from the list.
-    const returned = this.#placeAmongFormer(site, record);
+    const returned = this.#formerSiteIndex(site, record);
     if (returned >= 0) {
       this.isReturning = true;
-      return formers.slice(0, returned);
+      return formerSites.slice(0, returned);
     }
     // A cluster at new addresses is a copy if the original still answers at any earlier address.
-    const rivals = hasMoved ? [...formers, earlier].flatMap((one) => one.addresses) : [];
-    const running = await findOriginal(calls, site, rivals);
-    if (running !== undefined) throw this.#refusal(`which is running at ${running}`);
-    if (isSettledIn(site, earlier)) return formers;
+    const oldAddresses = hasMoved ? [...formerSites, earlier].flatMap((one) => one.addresses) : [];
+    const running = await findOriginal(calls, site, oldAddresses);
+    if (running !== undefined) throw this.#copyError(`which is running at ${running}`);
+    if (hasRunSince(site, earlier)) return formerSites;
     // No node is known to have kept running. If another follower still writes, it has the original.
     if (hasMoved || earlier.runs.length > 0) await this.#awaitSilence(record);
-    if (!hasMoved) return formers;
+    if (!hasMoved) return formerSites;
     await warn(
       `the cluster was at ${was}, and is now at ${now}: if it is a copy and has not moved, stop this follower`,
     );
@@ -162,7 +162,7 @@ export class SiteGuard {
     // addresses may include the follower's endpoints; see `#siteOf`.
     const isMixed = record.site === undefined || undefined;
     const left = { addresses: earlier.addresses, leftMs: calls.wallMs(), isMixed };
-    return [...formers, left].slice(-FORMER.max);
+    return [...formerSites, left].slice(-FORMER.max);
   }
 
   /**
@@ -173,9 +173,9 @@ export class SiteGuard {
     const record = this.own ?? last;
     const earlier = await this.#siteOf(record, site);
     if (earlier === undefined || sharesRun(site, earlier)) return;
-    if (this.#placeAmongFormer(site, record) >= 0) return;
+    if (this.#formerSiteIndex(site, record) >= 0) return;
     if (ranBeside(site, earlier, this.#deps.calls.wallMs() - record.cut.timeMs))
-      throw this.#refusal("which has run beside this one");
+      throw this.#copyError("which has run beside this one");
     if (earlier.runs.length === 0) await this.#awaitSilence(record);
   }
 
@@ -209,7 +209,7 @@ export class SiteGuard {
    * The index of the cluster's site among the cut's former sites. It is -1 if the cluster is at the
    * cut's own site, or at none of them.
    */
-  #placeAmongFormer(site: CurrentSite, record: CutRecord): number {
+  #formerSiteIndex(site: CurrentSite, record: CutRecord): number {
     if (record.site === undefined || !isElsewhere(site, record.site)) return -1;
     return this.#formerSites(record).findIndex((former) => isAt(site.addresses, former));
   }
@@ -221,10 +221,10 @@ export class SiteGuard {
     if (last.cut.sequence < own.cut.sequence || !isElsewhere(site, last.site)) return;
     const { addresses } = last.site;
     if (this.#formerSites(own).some((former) => isAt(addresses, former)))
-      throw this.#yielding(addresses.join(", "));
+      throw this.#takenBackError(addresses.join(", "));
   }
 
-  #yielding(address: string): BackupError {
+  #takenBackError(address: string): BackupError {
     const { location } = this.#deps.store.storage;
     return mismatch(
       `${location} is the backup of another copy of this cluster, which is running again at ${address}: use another target, or stop that copy if it is outdated`,
@@ -268,7 +268,7 @@ export class SiteGuard {
     }
   }
 
-  #refusal(evidence: string): BackupError {
+  #copyError(evidence: string): BackupError {
     const { location } = this.#deps.store.storage;
     return mismatch(
       `${location} is the backup of another copy of this cluster, ${evidence}: use another target`,
@@ -307,7 +307,7 @@ function isAt(addresses: readonly string[], former: FormerSite): boolean {
 }
 
 /** Whether some node has certainly been running since `earlier`, so the cluster is no copy. */
-function isSettledIn(site: CurrentSite, earlier: BackupSite): boolean {
+function hasRunSince(site: CurrentSite, earlier: BackupSite): boolean {
   const isSameProcess = earlier.runs.includes(site.runs[0] ?? "");
   return isSameProcess || (site.uptimeMs >= SETTLED_MS && sharesRun(site, earlier));
 }

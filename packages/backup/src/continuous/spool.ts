@@ -88,7 +88,9 @@ export class Spool {
   }
 
   /** Makes a request that can be omitted. @returns undefined if the target is or falls behind */
-  async ask<Result>(request: () => Promise<Result>): Promise<{ result: Result } | undefined> {
+  async tryRequest<Result>(
+    request: () => Promise<Result>,
+  ): Promise<{ result: Result } | undefined> {
     if (this.isBehind) return undefined;
     const { clock, signal } = this.#deps;
     let answer: { result: Result } | undefined;
@@ -115,7 +117,8 @@ export class Spool {
   async put(name: string, bytes: Uint8Array, isDirect: boolean): Promise<boolean> {
     const { local, maxBytes, signal, warn } = this.#deps;
     const direct: { isCreated?: boolean } = {};
-    if (isDirect) await this.ask(async () => (direct.isCreated = await this.#send(name, bytes)));
+    if (isDirect)
+      await this.tryRequest(async () => (direct.isCreated = await this.#send(name, bytes)));
     if (direct.isCreated !== undefined) return direct.isCreated;
     try {
       // The parts of a delta are written concurrently, so their space is reserved first.
@@ -146,7 +149,7 @@ export class Spool {
     const entry = this.#entries.findLast((one) => one.name === name);
     // The first entry may be on its way to the target.
     if (entry !== undefined && entry !== this.#entries[0]) await this.#remove([entry]);
-    else await this.ask(() => this.#deps.target.storage.delete(name).catch(() => {}));
+    else await this.tryRequest(() => this.#deps.target.storage.delete(name).catch(() => {}));
   }
 
   /** Resolves with whether a spooled cut was stored. @returns undefined if it is not spooled */
