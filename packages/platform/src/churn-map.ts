@@ -1,13 +1,16 @@
 /**
- * Maps and sets that live long while their entries come and go, as calls under way do.
+ * Maps and sets for long-lived tables with short-lived entries, such as the calls in flight.
  *
- * V8 replaces the table of a `Map` or `Set` as entries are deleted or cleared, and the former table
- * keeps its entries and points to the next. Once one of them is in the old generation, this chain
- * keeps all later entries alive until a full collection, so every scavenge has to copy them.
- * Moving to a new `Map` now and then ends the chain.
+ * V8 replaces the table of a `Map` or `Set` as entries are deleted or cleared, and the old table
+ * keeps its entries and points to the next. Once one table is in the old generation, this chain
+ * keeps all later entries alive until a full collection, so every scavenge has to copy them. Moving
+ * the entries to a new `Map` now and then ends the chain.
  */
 
-/** A move copies all entries, so it also waits for as many deletions as there are entries. */
+/**
+ * The minimum number of deletions between two moves. A move copies all entries, so a larger map
+ * waits for as many deletions as it has entries.
+ */
 const LEAST_DELETIONS = 256;
 
 export class ChurnMap<Key, Value> {

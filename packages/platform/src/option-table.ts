@@ -1,6 +1,8 @@
 /** Declares each option in one row. This file imports nothing, so that the Raft core can use it. */
 
-/** Throws if the value is wrong. Each package has its own, since its messages are released. */
+/**
+ * Throws if the value is invalid. Each package has its own checks, to keep its released messages.
+ */
 export type Check<Value> = (name: string, value: Value) => void;
 
 /** A row for each of `Options`, in the order in which messages list them. */

@@ -1,4 +1,17 @@
-/** The follower's loop. It saves a cut at each interval, and starts bases and retention beside it. */
+/**
+ * The main loop of a continuous backup. `types.ts` defines cuts, deltas and bases.
+ *
+ * For example, a follower starts with an empty target and an interval of one second:
+ * 1. Each *round* of the loop saves one cut, with the changes since the last (`cut-writer.ts`).
+ * 2. After the first round, a base backup starts in the background (`base-keeper.ts`). Once it has
+ *    finished, every later cut can be restored.
+ * 3. The target is down for a minute. The rounds continue, and their cuts wait on the local disk
+ *    until it is back (`spool.ts`).
+ * 4. An hour later the next base is taken, and backups that are no longer needed are removed
+ *    (`retention.ts`).
+ * 5. The caller's signal aborts. The follower saves a last cut, checks that it can be restored, and
+ *    returns.
+ */
 
 import { backoffMs, onAbort, reasonOf, unlessAborted, waitFor } from "@titan/platform";
 import { type FeedState, reportFailure, reportFeed } from "../create/status-report.js";
@@ -28,15 +41,20 @@ export type Timing = Readonly<
   Record<"intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "retryForMs", number>
 >;
 
+/** A base backup's request for a new cut, which the next round answers. */
 interface CutRequest {
   resolve(record: Promise<CutRecord>): void;
   reject(reason: unknown): void;
 }
 
-/** Short, since the nodes remember changes only for seconds under heavy load. */
+/** Retries are quick, because under heavy load the nodes keep their changes for only seconds. */
 const BACKOFF = { baseMs: 100, maxMs: 2_000 };
-/** By then, a second follower has met the first and stopped, without removing any of its work. */
+/**
+ * Retention waits for this many rounds. If another follower already uses the target, this one
+ * notices within that time and stops, before it has removed any of the other's files.
+ */
 const ROUNDS_BEFORE_PRUNING = 5;
+/** How often in a row another follower may write a cut first before this one gives up. */
 const MAX_CONFLICTS = 8;
 const CHECK_TARGET_MS = 10_000;
 const USUAL_INTERVAL_MS = 1_000;
@@ -44,6 +62,7 @@ const USUAL_INTERVAL_MS = 1_000;
 const WARN_AFTER_MS = 5_000;
 /** The longest interval that a slow target causes. */
 const MAX_PACE_MS = 10_000;
+/** How many base backups a stopping follower attempts, if its last cut needs one. */
 const MAX_BASES_AT_STOP = 3;
 /** How long a stop waits for a running check. Reading a large base would outlast its deadline. */
 const CHECK_AT_STOP_MS = 10_000;
@@ -59,7 +78,7 @@ export class BackupFollower {
   readonly #cuts: CutWriter;
   readonly #spool: Spool;
   readonly #bases: BaseKeeper;
-  /** Ends the work beside the loop. */
+  /** Aborts the background tasks: bases, retention, uploads from the spool and status reports. */
   readonly #background = new AbortController();
   readonly #tasks = new Map<"base" | "prune", Promise<unknown>>();
   #cutRequest: CutRequest | undefined;
@@ -106,7 +125,8 @@ export class BackupFollower {
   async run(deadline: AbortSignal, replacedId: string | undefined): Promise<FollowProgress> {
     const { signal } = this.#options;
     await this.#bases.load();
-    // Otherwise a follower that keeps restarting would never report a lag.
+    // The lag counts from the last restorable moment. If it counted from the start of this process,
+    // a follower that keeps restarting would never report one.
     const { protectedMs } = this.#bases;
     this.#cuts.savedMs -= Math.max(0, this.#calls.wallMs() - (protectedMs ?? Infinity));
     const excusedMs = Math.max(0, this.#timing.intervalMs - USUAL_INTERVAL_MS);
@@ -147,7 +167,7 @@ export class BackupFollower {
     }
   }
 
-  /** From then on, it reports its own failure. */
+  /** Whether it has saved a cut. If so, `run` reports a failure to the cluster itself. */
   get hasWritten(): boolean {
     return this.#cuts.hasWritten;
   }
@@ -177,7 +197,7 @@ export class BackupFollower {
       failures = failure === undefined ? 0 : failures + 1;
       if (this.#bases.fatal !== undefined) throw this.#bases.fatal;
       await this.#assess(failure ?? this.#spool.failure, startedMs);
-      // Only retention can make room in a full target.
+      // A round that finds the target full counts too, because only retention can make room there.
       if (failure === undefined || isFull(failure.error)) this.#rounds += 1;
       if (!isStopping() && !isWaiting(failure?.error)) this.#startTasks();
       await this.#options.onProgress?.(this.#progress());
@@ -189,7 +209,7 @@ export class BackupFollower {
     }
   }
 
-  /** Only a process that was frozen wakes much too late. */
+  /** Waits for the next round. Waking much too late means that the process was suspended. */
   async #awaitRound(delayMs: number, isBackoff: boolean): Promise<void> {
     const { clock } = this.#calls;
     const { signal } = this.#options;
@@ -219,6 +239,7 @@ export class BackupFollower {
     const stalledMs = this.#calls.clock.monotonicMs() - sinceMs;
     const hasWorked =
       this.#spool.isInherited || (isFull(error) && this.#bases.newest !== undefined);
+    // If the target has never worked, a failure probably means a wrong setting, and is not retried.
     const isAtStart = failure !== undefined && this.#rounds === 0 && !hasWorked;
     if ((isAtStart && !isWaiting(error)) || (isDenial(error) && !this.#cuts.hasWritten))
       throw error;
@@ -271,7 +292,10 @@ export class BackupFollower {
     }
   }
 
-  /** A first base that is unfinished is left to the next run, and the result is not restorable. */
+  /**
+   * Whether a stopping follower must take a base so that `last` can be restored. It does not wait
+   * for the feed's very first base, which the next follower continues.
+   */
   async #needsBase(last: CutRecord, stoppedAt: number): Promise<boolean> {
     const { newest, checker } = this.#bases;
     const { signal } = this.#background;
@@ -301,7 +325,10 @@ export class BackupFollower {
     request?.resolve(this.#storedCut());
   }
 
-  /** A directory may have been emptied, or replaced by an older copy that has the same header. */
+  /**
+   * Checks that a directory still has a cut that was stored. It may have been emptied, or replaced
+   * by an older copy that has the same header.
+   */
   async #checkStillStored(record: CutRecord | undefined): Promise<void> {
     if (record === undefined || isUrl(this.#store.storage.location)) return;
     await this.#spool.tryRequest(async () => {
@@ -347,7 +374,7 @@ export class BackupFollower {
 
   #startTasks(): void {
     const { last, throughMs } = this.#cuts;
-    // A target that is merely slow must get its bases too.
+    // Bases wait while the target is down, but not if it is only slow.
     const isWorking = this.#outage?.reason === undefined || this.#spool.uploadMs !== undefined;
     if (last === undefined) return;
     if (isWorking && this.#bases.isDue({ ...last.cut, timeMs: throughMs })) {
@@ -363,6 +390,7 @@ export class BackupFollower {
     }
   }
 
+  /** Starts a background task, unless one of that name is running. */
   #start(name: "base" | "prune", task: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
     // Only the caller's `onWarning` can fail here.

@@ -1,4 +1,16 @@
-/** Takes a feed's base backups beside its deltas, when they are due or the last one is damaged. */
+/**
+ * Takes the base backups of a feed, when one is due or the last one is damaged.
+ *
+ * For example:
+ * 1. The keeper asks for a new cut, which is number 100, and starts an ordinary backup.
+ * 2. The follower saves cuts 101 to 160 while that backup is being copied.
+ * 3. Cut 102 is the first that includes every write in the backup. So the keeper writes an index
+ *    entry with `from: 100` and `ready: 102`, which publishes the base.
+ *
+ * The base now *leads to* cut 102 and all later ones: each can be restored from the base and the
+ * deltas after 100. Had there been a gap between 100 and 102, the base would lead to no cut, and
+ * another would be due. If the follower is killed in step 2, the next one resumes the backup.
+ */
 
 import { backoffMs, randomHex, reasonOf, waitFor } from "@titan/platform";
 import { backup } from "../create/backup.js";
@@ -33,18 +45,21 @@ interface BaseKeeperDeps {
   readonly warn: (message: string) => Promise<unknown>;
 }
 
-/** After a base that failed, or that a gap made useless. */
+/** The delay before the next base, after one has failed or a gap has made it useless. */
 const BACKOFF = { baseMs: 1_000, maxMs: 300_000 };
-/** Within this many cuts, a second follower meets the first and stops, before it touches its base. */
+/**
+ * A base that another process began is resumed only after this many cuts. If that process is still
+ * running, this follower notices within that time and stops.
+ */
 const CUTS_BEFORE_RESUMING = 5;
 const RESUME_PAUSE_MS = 1_000;
 const MAX_STALLS = 3;
 
 interface UnfinishedBase {
   readonly name: string;
-  /** The attempts since one copied anything. */
+  /** The number of attempts since the last one that copied any data. */
   stalls: number;
-  /** Set if another process began it. */
+  /** The cuts left to wait for before resuming. Set only if another process began the base. */
   cutsToWait?: number;
 }
 
@@ -54,9 +69,11 @@ export class BaseKeeper {
   /** The base that is being taken, or that was interrupted. */
   unfinished: UnfinishedBase | undefined;
   copying: BackupProgress | undefined;
-  /** At the last check, the last restorable time, or else since when there has been none. */
+  /**
+   * The last restorable time as of the last check. If there is none, the time of the feed's start.
+   */
   protectedMs: number | undefined;
-  /** The failure of a base or a check that waiting cannot cure. */
+  /** A failure of a base or a check that is not retried, and so stops the follower. */
   fatal: Error | undefined;
   /** Why the last base failed, until one succeeds. */
   problem: string | undefined;
@@ -71,8 +88,9 @@ export class BaseKeeper {
   /** Why that base has to be replaced. */
   #damage: string | undefined;
   #failures = 0;
-  /** By the monotonic clock. */
+  /** The earliest time of the next attempt after a failure, by the monotonic clock. */
   #retryAtMs = -Infinity;
+  /** The earliest time of the next scheduled base, by the monotonic clock. */
   #cooldownEndMs = -Infinity;
 
   constructor(deps: BaseKeeperDeps) {
@@ -93,6 +111,7 @@ export class BaseKeeper {
     if (name !== undefined) this.unfinished = { name, stalls: 0, cutsToWait: CUTS_BEFORE_RESUMING };
   }
 
+  /** Whether a cut can be restored from the current base. */
   leadsTo({ run }: FeedCut): boolean {
     return this.#usableBase?.run === run;
   }
@@ -112,7 +131,9 @@ export class BaseKeeper {
       : 0;
   }
 
-  /** Damage makes a base due. It must not run at the same time as {@link take}. */
+  /**
+   * Checks the feed, and makes a base due if it is damaged. It must not overlap with {@link take}.
+   */
   async check(isBeforeBase = false): Promise<void> {
     const { options, warn } = this.#deps;
     try {
@@ -150,7 +171,7 @@ export class BaseKeeper {
     return cut.timeMs - base.readyMs >= baseIntervalMs && nowMs >= this.#cooldownEndMs;
   }
 
-  /** It reports a failure as a warning, and the base is due again a little later. */
+  /** Takes a base. A failure becomes a warning, and the base is due again a little later. */
   async take(): Promise<void> {
     const { calls, options, warn } = this.#deps;
     // After a failure, protecting the newest writes is more urgent than reading old ones again.
@@ -210,9 +231,9 @@ export class BaseKeeper {
         resume: !!kept,
       });
       const ready = await this.#firstReady(start, await nextCut(), manifest);
-      // A bucket may forbid deletes, and a marker beside an index entry means nothing.
+      // A bucket may forbid deletes. The marker is ignored once the base has an index entry.
       await store.storage.delete(pendingName(name)).catch(() => {});
-      // A second follower may have taken it for abandoned.
+      // This throws if a second follower has removed the base because it seemed abandoned.
       const size = await store.baseSize(name);
       const run = ready.run === start.cut.run ? ready.run : 0;
       const entry = { name, isFull, from, ready: ready.sequence, readyMs: ready.timeMs, run };
@@ -240,11 +261,12 @@ export class BaseKeeper {
       const manifest = await backup(calls.connection, storage, own, mayResume);
       if (!more.resume) return manifest;
     }
-    // The follower that began it may only have been paused, and have written to it since.
+    // A resumed base is verified, because the follower that began it may only have been suspended,
+    // and may have written to it since.
     return verifyBackup(storage, { encryptionKey, signal });
   }
 
-  /** @returns the cut at which the unfinished base began, if it is of use to continue that */
+  /** @returns the cut at which the unfinished base began, if that base is worth resuming */
   async #resumable({ cut, lineage }: CutRecord): Promise<CutRecord | undefined> {
     const { calls, store, options, fullIntervalMs, nextCut } = this.#deps;
     const base = this.unfinished;
@@ -302,7 +324,8 @@ export class BaseKeeper {
    */
   async #firstReady(start: CutRecord, end: CutRecord, manifest: BackupManifest): Promise<FeedCut> {
     const { store } = this.#deps;
-    // Quorum keys are read as they come, and a keyspace that was dropped meanwhile is missing.
+    // The shards' revisions describe the backup only if all of it came from their snapshots. Quorum
+    // keyspaces have no snapshots, and a keyspace that was dropped meanwhile is missing.
     const ids = new Set(manifest.keyspaces.map(({ id }) => id));
     const isFromSnapshots =
       // A pin that is replaced after a split does not have the revision of the new shard.

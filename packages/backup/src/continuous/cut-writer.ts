@@ -1,6 +1,17 @@
 /**
- * Adds cuts to a feed. A cut's object is created only if its number is free, and its delta starts
- * at the cut before it, whoever wrote that. So several writers cannot corrupt a feed.
+ * Adds cuts to a feed. The *head* is the number of the feed's newest cut.
+ *
+ * For example, the head is 41, and `advance` asks the cluster for a new cut:
+ * - If nothing has changed, it only updates the *idle record*, which says until when cut 41 was
+ *   current.
+ * - If keys have changed, it copies them into a delta, and creates the object of cut 42.
+ * - If the nodes no longer have all changes since cut 41, it creates cut 42 without a delta. That
+ *   is a gap, after which the feed needs a new base.
+ * - If another follower has created cut 42 first, it discards its delta, and the next call
+ *   continues from the other's cut.
+ *
+ * A cut's object is created only if its number is free, and its delta starts at the cut before it,
+ * whoever wrote that. So several writers cannot corrupt a feed.
  */
 
 import { randomHex } from "@titan/platform";
@@ -24,20 +35,28 @@ import type { FeedCatalog } from "./types.js";
 const BUSY_CHANGES = 100;
 /** After a pause of this length, another follower may have gone far ahead. */
 const STALE_MS = 30_000;
-/** A clock that goes back further starts a new run, and a smaller step is evened out. */
+/** A clock that goes back further causes a gap. After a smaller step, cut times keep rising. */
 const MAX_CLOCK_STEP_MS = 60_000;
 const MAX_SKEW_MS = 5_000;
 const RELEASE_MS = 2_000;
-/** One cut of an older follower may be the late write of one that has crashed. */
+/**
+ * A follower stops once it has seen this many cuts of an older follower. A single cut may be the
+ * delayed write of one that has crashed.
+ */
 const MAX_OLDER_WRITER_CUTS = 2;
-/** Object stores charge for each write, so an idle follower renews its note ever less often. */
+/** The longest time between updates of the idle record. Object stores charge for each write. */
 const MAX_IDLE_PAUSE_MS = 10_000;
 const ROLLED_BACK = "the cluster may have gone back to an earlier state";
 
-/** A cut for a base has the catalog, so that earlier ones may go. Only a regular one may be omitted. */
+/**
+ * Why a cut is taken.
+ * - `"regular"`: the interval has passed. The cut is skipped if nothing has changed.
+ * - `"base"`: a base begins or ends. The cut includes the catalog, so earlier cuts can be removed.
+ * - `"last"`: the follower is stopping.
+ */
 export type CutPurpose = "regular" | "base" | "last";
 
-/** What the target has. */
+/** The newest cut that has reached the target, and until when it was current. */
 interface StoredHead {
   readonly head: number;
   readonly last: CutRecord | undefined;
@@ -90,8 +109,9 @@ export class CutWriter {
   #cachedCatalog: { readonly epoch: number; readonly catalog: FeedCatalog } | undefined;
   /** The spool's count of drops when the head was read. Undefined if it must be read again. */
   #drops: number | undefined;
-  /** When the last changes were found, and when the idle note is due, by the monotonic clock. */
+  /** When changes were last found, by the monotonic clock. */
   #changedMs: number;
+  /** When the idle record is next updated, by the monotonic clock. */
   #idleDueMs = -Infinity;
   #olderWriterCuts = 0;
   #hasWarnedOfSkew = false;
@@ -113,7 +133,7 @@ export class CutWriter {
     this.#changedMs = this.savedMs;
   }
 
-  /** Set while a former site of the cluster answers. */
+  /** A warning that a copy of the cluster answers at its former addresses; see `site-guard.ts`. */
   get formerSiteWarning(): string | undefined {
     return this.#guard.formerSiteWarning;
   }
@@ -159,7 +179,7 @@ export class CutWriter {
       if (!isDone) this.#drops = undefined;
       return isDone;
     } catch (error) {
-      // A write that failed may have happened.
+      // A failed write may still have been applied, so the head must be read again.
       this.#headCheckedMs = -Infinity;
       throw error;
     } finally {
@@ -248,7 +268,7 @@ export class CutWriter {
     this.#headCheckedMs = this.#calls.clock.monotonicMs();
   }
 
-  /** Continues after a cut, which counts as saved only once the target has it. */
+  /** Makes `last` the newest cut. It counts as saved only once the target has it. */
   #add(last: CutRecord, startedMs: number): void {
     const { sequence: head, timeMs: throughMs, changes, bytes } = last.cut;
     this.last = last;
@@ -270,7 +290,7 @@ export class CutWriter {
     });
   }
 
-  /** Of two followers, the one that started later stops, unless the other is a copy's. */
+  /** Stops the later of two followers, unless its cluster is taking the feed back from a copy. */
   #checkWriter(other: Writer): void {
     const own = this.#writer;
     if (own === undefined || this.#guard.isReturning) return;
@@ -283,7 +303,7 @@ export class CutWriter {
     const store = this.#store;
     const throughMs = Math.max(this.throughMs, askedMs);
     this.throughMs = throughMs;
-    // Unless it is spooled or was dropped, the last cut is stored.
+    // The idle record may name only a cut that has reached the target.
     if (this.stored.last?.id !== id) return true;
     const answer = await this.#spool.tryRequest(async () => {
       if ((await store.readableCut(this.stored.head + 1)) !== undefined) return false;
@@ -337,7 +357,7 @@ export class CutWriter {
     return true;
   }
 
-  /** @returns why no delta can lead to the cut, if none can */
+  /** Copies the changes since the last cut. @returns the reason for a gap, if there is one */
   async #copy(delta: DeltaWriter, { answer, timeMs }: TakenCut, catalog: FeedCatalog) {
     const { last } = this;
     const keyspaces = catalog.keyspaces.flatMap(({ id, quorum }) => (quorum ? [] : { id }));
@@ -402,7 +422,11 @@ export class CutWriter {
     return endsPause(record) ? { ...record, gaps } : record;
   }
 
-  /** A cluster takes no writes while all its nodes restart, but it does while the follower is frozen. */
+  /**
+   * How late the next cut may be without counting as a pause, if that is not the default. The limit
+   * is lower after the follower was suspended, since the cluster kept taking writes. It is higher
+   * after all nodes have restarted, since the cluster took none meanwhile.
+   */
   #maxLagMs(site: CurrentSite): number | undefined {
     if (this.stalledMs > this.throughMs) return STALL_MS;
     if (site.uptimeMs > this.#intervalMs + MAX_LAG_MS) return undefined;
@@ -410,7 +434,7 @@ export class CutWriter {
     return earlier?.runs.length && !sharesRun(site, earlier) ? RESTART_MS : undefined;
   }
 
-  /** @returns the very object of the last cut, if nothing in it has changed */
+  /** @returns the same object as for the last cut if nothing has changed, so `===` compares them */
   async #catalogAt(
     { epoch, keyspaces: all }: TakeCutResponse,
     site: CurrentSite,
@@ -435,7 +459,7 @@ export class CutWriter {
     const calls = this.#calls;
     const renew = (): void => {
       cancel = calls.clock.schedule(leaseMs / 3, renew);
-      // A lease that has ended shows in the next read.
+      // If the lease has expired, the next read reports that.
       calls.read("renewSnapshot", { snapshotId }).catch(() => {});
     };
     let cancel = calls.clock.schedule(leaseMs / 3, renew);
@@ -456,7 +480,10 @@ export class CutWriter {
   }
 }
 
-/** The follower's own endpoints may be a load balancer, and the only ones that other sites reach. */
+/**
+ * The addresses to record for the cluster. They include the follower's own endpoints, which may be
+ * a load balancer and the only way in from other sites.
+ */
 function endpointsOf(calls: ClusterCalls, { addresses }: CurrentSite): string[] {
   const given = calls.connection.endpoints.slice(0, MAX_ENDPOINTS / 2);
   return [...new Set([...given, ...addresses])].slice(0, MAX_ENDPOINTS);

@@ -1,11 +1,14 @@
-/** The damage that only reading a whole file shows. It is saved for those who read less. */
+/**
+ * Saves *findings*: damage that shows only when a whole file is read. Listings and quick checks
+ * read no whole files, so they load the findings that a verification has saved.
+ */
 
 import { reasonOf } from "@titan/platform";
 import { BackupError, type BackupErrorCode, isBackupError } from "../model/errors.js";
 import { isAnswer } from "../storage/s3-client.js";
 import { type FeedStore, unlessDamaged } from "./feed-store.js";
 
-/** By the name of a base, or the sequence number of a delta. */
+/** The damage of each base by its name, and of each delta by its sequence number. */
 export type Findings = Map<string | number, BackupError>;
 
 interface DamageRecord {
@@ -33,7 +36,8 @@ export async function saveFindings(store: FeedStore, found: Findings): Promise<b
 }
 
 /**
- * Within a feed, a file with another format or key is damage too, and an archived one is missing.
+ * Converts the error of reading a feed's file into a finding. A file with another format or
+ * encryption key counts as corrupt, and one that S3 has archived counts as missing.
  * @throws the error itself if it says nothing about the file, as in an outage
  */
 export function toDamage(error: unknown): BackupError {

@@ -1,4 +1,9 @@
-/** Copies the changes up to a cut from the cluster into the objects of one delta. */
+/**
+ * Copies the changes between two cuts from the cluster into the objects of one delta.
+ *
+ * For example, 20 MiB have changed since cut 41. The first 16 MiB are written as two *parts* while
+ * they arrive. `close` then creates the object of cut 42, with its record and the last 4 MiB.
+ */
 
 import type { ListChangesRequest, ListChangesResponse, TakeCutResponse } from "@titan/proto";
 import { deltaName, partName } from "../format/feed-names.js";
@@ -19,9 +24,12 @@ export class DeltaWriter {
   changes = 0;
   bytes = 0;
   parts = 0;
-  /** The time of each shard's mark at the cut, by number. */
+  /**
+   * Each shard's *era*: the time of the log entry that marks this cut. It identifies the cut even
+   * if a rollback makes the shard repeat its revisions.
+   */
   readonly eras: number[] = [];
-  /** Whether a shard's past does not include the previous cut. */
+  /** Whether a shard's history lacks the previous cut, as after a rollback. */
   hasDiverged = false;
   /** Whether the cut may exist, so that its parts must stay. */
   isClosed = false;
@@ -112,7 +120,7 @@ export class DeltaWriter {
     await this.#spool.put(name, await this.#store.encode(name, {}, this.#takeFrames()), true);
   }
 
-  /** Encoded change sets that are joined are a change set again. */
+  /** Joins the buffered pages into frames. Concatenated protobuf messages decode as one. */
   #takeFrames(): Uint8Array[] {
     const frames: Uint8Array[][] = [];
     let bytes = Infinity;

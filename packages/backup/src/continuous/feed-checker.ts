@@ -1,4 +1,10 @@
-/** Checks, at a bounded rate, that the latest moment of a follower's feed can be restored. */
+/**
+ * Checks that the latest moment of a follower's feed can be restored.
+ *
+ * A quick check runs every minute, and reads only listings and a few records. A full check reads
+ * every byte, so its rate is limited. For example, after reading a base of 6 GB, the checker makes
+ * only quick checks for 100 minutes.
+ */
 
 import type { Timers } from "@titan/platform";
 import type { VerifyOptions } from "../model/options.js";
@@ -26,7 +32,7 @@ export class FeedChecker {
   readonly #store: FeedStore;
   readonly #clock: Timers;
   readonly #feed: Feed;
-  /** By the monotonic clock. */
+  /** When the next check is due, and when a full one is allowed, by the monotonic clock. */
   #nextCheckMs = -Infinity;
   #nextFullCheckMs = -Infinity;
 
@@ -40,7 +46,10 @@ export class FeedChecker {
     return this.#clock.monotonicMs() >= this.#nextCheckMs;
   }
 
-  /** If the rate allows it, it reads every byte before a base, and until that has once succeeded. */
+  /**
+   * Makes a full check before a base, or if none has succeeded yet, provided that the rate limit
+   * allows it. Otherwise it makes a quick check.
+   */
   async check(isBeforeBase: boolean): Promise<CheckResult> {
     const nowMs = this.#clock.monotonicMs();
     const shouldRead = (isBeforeBase || !this.hasReadAll) && nowMs >= this.#nextFullCheckMs;
@@ -63,7 +72,7 @@ export class FeedChecker {
     return this.assess(planner);
   }
 
-  /** It reads only listings and a few records. */
+  /** The quick check, which reads only listings and a few records. */
   async assess(given?: Planner): Promise<CheckResult> {
     const planner = given ?? (await this.#feed.planner());
     try {

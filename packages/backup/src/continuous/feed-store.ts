@@ -1,6 +1,8 @@
 /**
- * Reads and writes a feed's objects. Each is a chain of frames that starts at the feed's header: a
- * record that includes the object's name, then data. So no object can stand in for another.
+ * Reads and writes the objects of a feed. Each is a JSON record followed by frames of data.
+ *
+ * The record includes the object's own name, and the checksums continue from the feed's header. For
+ * example, if delta 7 is copied over delta 8, or comes from another feed, it reads as corrupt.
  */
 
 import {
@@ -39,7 +41,7 @@ export interface FormerSite {
   readonly isMixed?: true | undefined;
 }
 
-/** Closes a delta. The rest of its object is the delta's last data. */
+/** The record of a cut. Its object also holds the last data of the cut's delta. */
 export interface CutRecord {
   readonly cut: FeedCut;
   /** Random. The next record repeats it as `previous.id`. */
@@ -47,9 +49,14 @@ export interface CutRecord {
   /** The cut before, and until when it was current. Absent if there is none or it was unreadable. */
   readonly previous?: { readonly id: string; readonly throughMs: number } | undefined;
   readonly writer: Writer;
-  /** By shard. With the revisions, they let the cluster confirm that the cut is part of its past. */
+  /**
+   * The time of each shard's mark for this cut. With the revisions, it lets the cluster confirm
+   * that the cut is part of its history.
+   */
   readonly eras: readonly number[];
-  /** The first cut that is known to be in this one's past. Earlier backups cannot be built on. */
+  /**
+   * The first cut since the last rollback. An incremental base cannot build on an earlier backup.
+   */
   readonly lineage: number;
   /** The number of gaps so far, and when the last one ended. */
   readonly gaps: { readonly count: number; readonly lastMs?: number | undefined };
@@ -63,13 +70,13 @@ export interface CutRecord {
   readonly catalog?: FeedCatalog | undefined;
   /** Set if the follower took this cut in order to stop, so that no further one is due. */
   readonly isLast?: true | undefined;
-  /** Releases up to 0.3.0 omit this and the next two. */
+  /** Where the cluster was running. Releases up to 0.3.0 omit this field and the next two. */
   readonly site?: BackupSite | undefined;
-  /** It differs from the previous cut's if a keyspace was created or dropped. */
+  /** A value that changes whenever a keyspace is created or dropped. */
   readonly keyspaces?: string | undefined;
-  /** Set in that case. */
+  /** Set if `keyspaces` differs from that of the previous cut. */
   readonly hasOtherKeyspaces?: true | undefined;
-  /** Oldest first. Each outranks the later ones and `site`. */
+  /** Oldest first. A cluster at one of these may take the feed back from any later site. */
   readonly formerSites?: readonly FormerSite[] | undefined;
   /** How late this cut may be without ending a pause, if that is not the usual time. */
   readonly maxLagMs?: number | undefined;
@@ -245,7 +252,7 @@ export class FeedStore {
     return names.flatMap((name) => parseEntryName(name) ?? []);
   }
 
-  /** All that `bases/` has, finished or not, oldest first. */
+  /** The names of all bases, finished or not, oldest first. */
   async baseNames(): Promise<string[]> {
     const listed = await listNames(this.storage, { prefix: BASES, shallow: true });
     return [...new Set(listed.map((one) => one.slice(BASES.length).split(/[./]/)[0] ?? ""))];

@@ -61,7 +61,7 @@ export async function openStore(
   throw new BackupError("BACKUP_FORMAT", message);
 }
 
-/** It holds nothing open. All methods throw `BackupError`s. */
+/** A reader of a feed. It needs no closing, and all its methods throw `BackupError`s. */
 export class Feed {
   readonly location: string;
   readonly identity: FeedIdentity;
@@ -135,7 +135,7 @@ export class Feed {
     throw corrupt(this.#store.baseStorage(name).location, "it was replaced by another backup");
   }
 
-  /** The deltas after one cut up to another, in order. Each is checked whole before it is given. */
+  /** Yields the deltas after one cut up to another, in order. Each is verified first. */
   async *deltas(after: number, through: number): AsyncGenerator<Delta, void> {
     const ahead: Promise<Loaded | undefined>[] = [];
     let previous: CutRecord | undefined;
@@ -159,7 +159,7 @@ export class Feed {
     }
   }
 
-  /** Looks once for what follows a cut. A delta is checked whole before it is given. */
+  /** Returns what follows a cut, without waiting. A delta is verified before it is returned. */
   async next(after: FeedCut | number): Promise<FeedStep> {
     const sequence = typeof after === "number" ? after : after.sequence;
     let current = this.#current?.cut.sequence === sequence ? this.#current : undefined;

@@ -32,7 +32,7 @@ const TIMING = {
 };
 const { resume: _, ...SHARED_OPTIONS } = TRANSFER_OPTIONS;
 const OPTIONS = { ...SHARED_OPTIONS, ...TIMING, keep: true, spool: true, spoolBytes: true };
-/** Each cut holds the writes of the cluster, and older clusters take at most ten per second. */
+/** Each cut briefly blocks the cluster's writes, and older clusters allow only ten per second. */
 const MIN_INTERVAL_MS = 100;
 /** How long the last cut may take after the signal. Kubernetes kills a pod after 30 s. */
 const STOP_MS = 25_000;
@@ -61,7 +61,8 @@ export async function followBackup(
     const { root, maxBytes } = await openSpool(storage, options);
     const place = isUrl(storage.location) ? storage.location : resolve(storage.location);
     const hash = createHash("sha256").update(place).digest("hex");
-    // Copies of a backup share its id. That comes from the target, and must not lead out of the directory.
+    // Copies of a backup share its id, so the spool's name includes a hash of the location. The id
+    // is read from the target, and is sanitized so that the path stays inside the spool directory.
     const spoolOf = (target: FeedStore) => ({
       target,
       local: root.at(`${target.identity.id.replace(/\W/g, "_")}-${hash.slice(0, 16)}`),
@@ -79,7 +80,8 @@ export async function followBackup(
         `this backup may be going to the wrong disk: ${storage.location} had the backup ${replacedId} at the last run, and now has ${store.identity.id}. If you did not replace it, stop the follower and check that the right volume is mounted`,
       );
     }
-    // Without this copy, only a start during an outage fails.
+    // The local copy of the header is needed only to start during an outage, so a failure is
+    // ignored.
     await copy.write(FEED_FILE, await store.header()).catch(() => {});
     const target = guardTarget(store, calls.clock);
     follower = new BackupFollower(calls, target, options, timing, spoolOf(store));
@@ -96,7 +98,7 @@ export async function followBackup(
   }
 }
 
-/** Tries the directory at once, so that an outage is not the first to show that it is unusable. */
+/** Opens the spool and tests a write, so that an unusable directory is found before an outage. */
 async function openSpool(target: BackupStorage, options: FollowOptions) {
   const { spool, spoolBytes: maxBytes = SPOOL_BYTES } = options;
   if (!Number.isSafeInteger(maxBytes) || maxBytes < 0)
@@ -174,7 +176,11 @@ async function checkEmpty(storage: BackupStorage): Promise<void> {
   throw new BackupError("BACKUP_NOT_EMPTY", `${message}: specify a new directory`);
 }
 
-/** Takes a cut, so that a follower that cannot work leaves no feed behind. @returns the cluster's id */
+/**
+ * Takes a trial cut before the feed is created, so that a follower that cannot work leaves no files
+ * behind.
+ * @returns the cluster's id
+ */
 async function probeCluster(calls: ClusterCalls, selection: FeedIdentity["selection"]) {
   const { clusterId, snapshotId, keyspaces } = await calls.read("takeCut", { revisions: [] });
   await calls.read("releaseSnapshot", { snapshotId });

@@ -53,7 +53,7 @@ export async function verifyFeed(
   throw new BackupError(cause.code, message, { cause });
 }
 
-/** Files that retention removes during a reading look like damage, so that reading is repeated. */
+/** Repeats `read` if it found damage while retention removed a base, since that looks the same. */
 async function retryIfPruned<Result extends { cause: unknown }>(
   store: FeedStore,
   read: () => Promise<Result>,
@@ -76,14 +76,14 @@ async function readAll(store: FeedStore, options: VerifyOptions) {
     await verifyBase(store, base, options).catch((error: unknown) => {
       planner.findings.set(base.name, toDamage(error));
     });
-    // A parent that has lost its index entry has no turn of its own.
+    // This loop misses a parent whose index entry is lost, so it is verified with its child.
     if (planner.isOrphan(base)) await (await planner.readBase(base))?.close();
   }
   const deltas = await planner.readSpans(options);
   return { planner, deltas, ...(await summarize(store, planner)) };
 }
 
-/** @returns also the first damage, as `cause` */
+/** @returns the summary, and as `cause` the first damage that is known */
 async function summarize(store: FeedStore, planner: Planner) {
   const { id, clusterId, selection } = store.identity;
   const bases = planner.entries.map(({ name, isFull, readyMs }) => ({

@@ -1,4 +1,4 @@
-/** Tells a continuous backup from other things that a path may name. */
+/** Opens the location of a backup, and detects whether it holds a continuous one. */
 
 import { posixCode } from "@titan/platform";
 import { FEED_FILE } from "../format/feed-names.js";

@@ -6,7 +6,7 @@ import { isClientError } from "../model/connection.js";
 import { Denials } from "../model/denials.js";
 import { isBackupError, isWaiting, kindOf, mismatch } from "../model/errors.js";
 
-/** A reason that keeps changing is repeated no more often than this. */
+/** The minimum time between two warnings, even if the reason for the outage keeps changing. */
 const REWARN_MS = 5_000;
 /** A node that has lost its disk may serve another cluster for a few seconds. */
 const OTHER_CLUSTER_MS = 15_000;
@@ -17,9 +17,9 @@ const FATAL = new Set([
   "CLIENT_PERMISSION_DENIED",
 ]);
 
-/** It lasts from the first round that saves no cut until one does. */
+/** An outage lasts from the first round that fails to save a cut until a round succeeds. */
 export class Outage {
-  /** By the monotonic clock. */
+  /** When it began, by the monotonic clock. */
   readonly sinceMs: number;
   /** The reason that the user was last given. */
   reason: string | undefined;

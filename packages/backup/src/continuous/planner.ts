@@ -1,17 +1,20 @@
 /**
- * Decides which moments of a feed can be restored, and from which base. The list, verification,
- * the follower's reports, retention, the standby and the restore all ask it.
+ * Decides which moments of a feed can be restored, and from which base. Listings, verification, the
+ * follower, retention, the standby and restores all use it.
  *
- * A *span* is the cuts that one base leads to: from its cut `ready` until its run ends or a delta is
- * missing or damaged. A *finding* is damage that shows only when a file is read.
+ * For example, a feed has 90 cuts, and bases A and B are ready at cuts 2 and 50:
+ * - Cut 40 is restored from A, and cut 60 from B. If B is lost, A serves for both.
+ * - If delta 30 is lost, only cuts 2 to 29 and 50 to 90 can be restored.
+ * - If both B and delta 30 are lost, only cuts 2 to 29 are left.
  *
- * - A moment can be restored if a span has it, outside its pauses. The newest such base is used.
- * - Spans follow from listings, a few records, and the findings. Reading whole files decides
- *   nothing by itself: it adds findings. So equal findings give equal answers to every caller.
- * - The latest moment is the last cut. If no span has it, it is refused, not replaced by an older one.
+ * A *span* is the range of cuts that one base can restore: from its cut `ready` until a gap, or a
+ * missing or damaged delta. A *finding* is damage that shows only when a whole file is read.
  *
- * For example, bases A and B are ready at cuts 2 and 50 of 90. Without B, A leads to all cuts. Without
- * delta 30, the spans are 2 to 29 and 50 to 90. Without both, only 2 to 29 is left.
+ * - A moment can be restored if it is in a span and not in a pause. The newest such base is used.
+ * - Spans are computed from listings, a few records and the findings. Reading whole files only adds
+ *   findings, so all callers with the same findings get the same answers.
+ * - The latest moment is the last cut. If no span has it, it is refused, not replaced by an older
+ *   one.
  */
 
 import { type BaseEntry, DELTAS, deltaName, parseDeltaName } from "../format/feed-names.js";
@@ -130,7 +133,8 @@ export class Planner {
         skipped.push({ run: entry.run, error: span });
         continue;
       }
-      // A copy may have the index entry of a run, and none of its cuts yet.
+      // A newer run that was skipped counts as damage only if it has cuts. A feed that is being
+      // copied may have a run's index entry before any of them.
       const lost = skipped.find(({ run }) => run !== entry.run && run <= this.#head)?.error;
       const damage = span.damage ?? (lost && withLastMoment(lost, span.toMs));
       if (at === "latest" && damage !== undefined) throw damage;
@@ -138,7 +142,7 @@ export class Planner {
         return this.#planOf(span, [...new Set(skipped.map(({ error }) => error.message))]);
       }
       if (triedRun === 0) refusal = damage;
-      // An older base of the run ends no later. An older run may, if the clock has gone back.
+      // Older bases of this run reach no further. An older run might, if the clock has gone back.
       triedRun = entry.run;
     }
     if (triedRun === 0) refusal = skipped[0]?.error;
@@ -171,7 +175,7 @@ export class Planner {
     return count;
   }
 
-  /** @returns false after a finding */
+  /** Verifies a range of deltas. @returns false if one is damaged, which adds a finding */
   async #readDeltas(
     after: number,
     through: number,
@@ -197,12 +201,13 @@ export class Planner {
     return sequence === through;
   }
 
-  /** @returns undefined after a finding */
+  /** Verifies and opens a base. @returns undefined if it is damaged, which adds a finding */
   readBase(base: FeedBase): Promise<Chain | undefined> {
     return this.#reader.openBase(base).catch((error: unknown) => {
       const { name, parent = name } = base;
       const damage = toDamage(error);
-      // The message names the file. Blaming the parent spares reading it for each sibling.
+      // The message names the damaged file. If that is the parent's, the finding is recorded for
+      // the parent, so that it is not read again for each base that builds on it.
       const isParent = damage.message.includes(this.#store.baseStorage(parent).location);
       this.findings.set(isParent ? parent : name, damage);
       return undefined;
@@ -225,6 +230,7 @@ export class Planner {
     return base;
   }
 
+  /** Whether a base builds on a parent whose index entry is missing. */
   isOrphan({ parent }: FeedBase): boolean {
     return parent !== undefined && this.entries.every(({ name }) => name !== parent);
   }
@@ -287,7 +293,7 @@ export class Planner {
     const { sequence, timeMs, run } = last.cut;
     const endAt = (ms: number) => ({ throughMs: ms, toMs: ms, damage: undefined });
     if (sequence >= this.#head) {
-      // The follower may replace the record, and the end must not move back between two questions.
+      // The idle record is read only once, so that all answers of this planner agree.
       this.#idleMs ??= await this.#store.idleThrough(last);
       return endAt(this.#idleMs);
     }

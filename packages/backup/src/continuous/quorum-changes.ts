@@ -1,6 +1,10 @@
 /**
- * Copies the changed keys of quorum keyspaces into a delta. A key is read after a node's journal has
- * named it, and the journal's position is saved with the values, so an interruption skips no change.
+ * Copies the changed keys of quorum keyspaces into a delta. Each node lists the keys that it has
+ * written in a *journal*.
+ *
+ * For example, the last cut recorded position 70 of a node's journal, which now ends at 73. The
+ * three keys are read, their current values go into the delta, and the new cut records position 73.
+ * The position is saved together with the values, so an interruption skips no change.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -20,15 +24,21 @@ interface Round {
   readonly sequence: number;
   readonly selection: FeedIdentity["selection"];
   readonly intervalMs: number;
-  /** Whether it is a problem if any acknowledged write may be missing. */
+  /** Whether this is the last cut before a stop, which must have every acknowledged write. */
   readonly isLast: boolean;
 }
 
-/** Cuts wait meanwhile, and the nodes remember changes to Raft keyspaces only briefly. */
+/**
+ * The time limits of one round. They are short because the next cut waits for the round, and the
+ * nodes keep the changes of Raft keyspaces only briefly.
+ */
 const ROUND = { workMs: 2_000, timeoutMs: 5_000 };
 const KEYS_PER_CALL = 1024;
 
-/** A failed call only leaves the quorum keyspaces behind. @throws what `add` throws */
+/**
+ * A failed call to the cluster is returned as `problem`, and the next round catches up.
+ * @throws what `add` throws
+ */
 export async function copyQuorumChanges(
   calls: ClusterCalls,
   { before, throughMs, sequence, selection, intervalMs, isLast }: Round,
@@ -72,7 +82,8 @@ export async function copyQuorumChanges(
         ...(page.more && { behindSinceMs }),
       };
     } while (state.behindSinceMs !== undefined && clock.monotonicMs() < endMs);
-    // A page comes from a majority of each shard's replicas, which suffices for W = 0, a majority.
+    // A page comes from a majority of each shard's replicas, so it has every write that a majority
+    // acknowledged (`w` is 0). With a lower W, a write may exist only on the unread nodes.
     if (settings.some(({ w }) => w > 0 && w <= unread))
       problem = "a node that may have the only copy of a write is not responding";
     else if (unread > 0 && settings.length > 0)

@@ -1,6 +1,12 @@
 /**
- * Removes what a feed no longer needs. Index entries go first, so a reader never chooses a base
- * whose data is going, and a removal that was interrupted is completed by the next.
+ * Removes the bases and deltas that a feed no longer needs.
+ *
+ * For example, `keep` is 2, and the full bases A, B and C began at cuts 1, 500 and 900. Retention
+ * first verifies B and the latest moment. It then removes the index entries of A and its
+ * incremental bases, then their files, and last the deltas before 500.
+ *
+ * Index entries go first, so that a reader never chooses a base whose files are being removed. If a
+ * removal is interrupted, the next one completes it.
  */
 
 import { throwIfAborted } from "@titan/platform";
@@ -80,7 +86,7 @@ async function dropEntries(store: FeedStore, retention: Retention): Promise<read
   if (obsolete.length === 0) return entries;
   try {
     await (await planner.readBase(oldest))?.close();
-    // This throws what the reading has found.
+    // This throws if `readBase` has found damage.
     await planner.base(oldest);
     const { plan, chain } = await planner.open("latest");
     await chain.close();

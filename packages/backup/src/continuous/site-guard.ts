@@ -13,6 +13,11 @@
  * A cluster that is admitted at other addresses may still be a copy of one that is down. So its
  * cuts list the *former sites* for a week. If one of them returns, it takes the feed back as soon
  * as a client writes to it. A machine that was abandoned after a move has no clients.
+ *
+ * For example, an operator starts a staging cluster from snapshots of production's disks, and its
+ * follower still has production's target. Production answers at the addresses in the last cut, so
+ * that follower is refused. If production is down just then, the follower is admitted with a
+ * warning, and stops when production takes the feed back.
  */
 
 import { ChangeSet, type ListChangesResponse, type TakeCutResponse } from "@titan/proto";
@@ -301,6 +306,7 @@ async function hasPuts(
   return false;
 }
 
+/** Whether a cluster has most addresses of a former site, or any of them if the list is mixed. */
 function isAt(addresses: readonly string[], former: FormerSite): boolean {
   const { length: kept } = former.addresses.filter((address) => addresses.includes(address));
   return former.isMixed ? kept > 0 : 2 * kept > former.addresses.length;

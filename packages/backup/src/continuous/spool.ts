@@ -35,16 +35,19 @@ interface Entry extends StoredObject {
   onRemoved?: (id: string | undefined) => void;
 }
 
-/** Short, since the nodes remember changes only for seconds under heavy load. */
+/**
+ * A request that takes longer puts the target behind. The limit is short, because under heavy load
+ * the nodes keep their changes for only seconds.
+ */
 const SLOW_MS = 1_000;
 const BACKOFF = { baseMs: 100, maxMs: 2_000 };
-/** Each file counts this much beside its size, which also bounds their number. */
+/** Each file counts as this much more than its size, so the size limit also bounds their number. */
 const FILE_BYTES = 4_096;
 
 export class Spool {
   /** Why the target is behind, unless it is merely slow. */
   failure: { readonly error: unknown } | undefined;
-  /** The quickest upload since the target fell behind. */
+  /** The duration of the fastest upload since the target fell behind. */
   uploadMs: number | undefined;
   /** When the last upload ended, by the monotonic clock. */
   uploadedMs = -Infinity;
@@ -87,7 +90,10 @@ export class Spool {
     return record;
   }
 
-  /** Makes a request that can be omitted. @returns undefined if the target is or falls behind */
+  /**
+   * Sends an optional request to the target, and waits at most `SLOW_MS` for it.
+   * @returns undefined if the target is behind, or falls behind because of this request
+   */
   async tryRequest<Result>(
     request: () => Promise<Result>,
   ): Promise<{ result: Result } | undefined> {
@@ -229,14 +235,14 @@ export class Spool {
     return isPart(name) ? storage.write(name, bytes).then(() => true) : storage.create(name, bytes);
   }
 
-  /** @param entries adjacent ones */
+  /** @param entries must be adjacent in the spool */
   async #remove(entries: readonly Entry[], storedId?: string): Promise<void> {
     this.#entries.splice(this.#entries.indexOf(entries[0] as Entry), entries.length);
     for (const { size, onRemoved } of entries) {
       this.#bytes -= size + FILE_BYTES;
       onRemoved?.(storedId);
     }
-    // The next follower removes a file that stays.
+    // If a deletion fails, the next follower removes the file.
     for (const { name } of entries) await this.#deps.local.delete(name).catch(() => {});
   }
 }

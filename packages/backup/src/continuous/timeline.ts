@@ -1,4 +1,9 @@
-/** Finds the periods in which a follower took no cuts, and words the refusal of a moment. */
+/**
+ * Finds the *pauses* of a feed, and builds the errors for moments that cannot be restored.
+ *
+ * For example, a follower is stopped from 10:00 to 10:05 while keys change. Its next delta has all
+ * those changes, but not their times. So 10:00 and 10:05 can be restored, but no moment in between.
+ */
 
 import { BackupError, mismatch } from "../model/errors.js";
 import type { FeedInterval } from "../model/feed-options.js";
@@ -6,8 +11,9 @@ import type { CutRecord, FeedStore } from "./feed-store.js";
 
 /** A cut may be this much later than its interval without counting as a pause. */
 export const MAX_LAG_MS = 5_000;
-/** The same if the follower was frozen, and if it kept asking a cluster that was being restarted. */
+/** Replaces `MAX_LAG_MS` if the follower's process was suspended. */
 export const STALL_MS = 2_000;
+/** Replaces `MAX_LAG_MS` if the follower kept running while all nodes restarted. */
 export const RESTART_MS = 15_000;
 
 export const HALF_RESTORED =
@@ -18,8 +24,8 @@ export function isoOf(timeMs: number): string {
 }
 
 /**
- * Whether keys changed during a pause before this cut, at times that nobody recorded. A delta omits
- * the keys of a keyspace that was dropped.
+ * Whether this cut came late, and keys changed in the meantime. A change of the keyspaces counts
+ * too, because a delta omits the keys of a dropped keyspace.
  */
 export function endsPause(record: CutRecord): boolean {
   const { cut, previous, hasOtherKeyspaces, maxLagMs = MAX_LAG_MS } = record;

@@ -1,4 +1,15 @@
-/** What a continuous backup consists of. See docs/formats/backup-feed.md. */
+/**
+ * The parts of a continuous backup, or *feed*. See docs/formats/backup-feed.md.
+ *
+ * - A *cut* is a consistent moment of the cluster. Cuts are numbered from 1.
+ * - A *delta* has the changes from one cut to the next.
+ * - A *base* is an ordinary backup, to which deltas are applied.
+ * - A *gap* lies before a cut that has no delta. A *run* is the series of cuts between two gaps.
+ * - The *follower* is the process that writes the feed, and the *target* is its storage.
+ *
+ * For example, if a base began at cut 100, then cut 130 is restored from that base and the deltas
+ * 101 to 130.
+ */
 
 import type { KeyValue } from "@titan/proto";
 import type { BaseEntry } from "../format/feed-names.js";
@@ -99,5 +110,5 @@ export type FeedStep =
   | { readonly type: "delta"; readonly delta: Delta }
   /** Nothing yet. The cut was still the cluster's state at `throughMs`. */
   | { readonly type: "end"; readonly throughMs: number }
-  /** No delta leads on from the cut. A reader starts over with the latest plan, once that is newer. */
+  /** No delta follows the cut. A reader starts over with the latest plan, once that is newer. */
   | { readonly type: "gap" };

@@ -1,4 +1,7 @@
-/** Keeps a copy of a cluster from adding to the original's series, or building on its backups. */
+/**
+ * Detects a cluster that runs on copies of another's disks. Such a copy must not add backups to the
+ * original's series, or take incremental backups on top of the original's.
+ */
 
 import { resolve } from "node:path";
 import type { ShardPin } from "@titan/proto";
@@ -28,7 +31,10 @@ interface Related {
 interface Rival {
   readonly why: string;
   readonly isElsewhere: boolean;
-  /** Set if nothing shows that both ran at once. This cluster may have replaced it, from older disks. */
+  /**
+   * Set if there is no evidence that both clusters ran at the same time. This cluster may then have
+   * replaced the other one, starting from older disks.
+   */
   readonly mayBeGone?: true;
 }
 

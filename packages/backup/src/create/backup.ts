@@ -1,4 +1,7 @@
-/** Takes a backup: pins all shards at once, then copies them one after another. */
+/**
+ * Takes a backup. It first *pins* all shards, which makes the nodes hold a snapshot of each, and
+ * then copies the shards one after another.
+ */
 
 import { randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
@@ -273,10 +276,12 @@ function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceI
   if (base === undefined || !base.keyspaces.some(({ id }) => id === keyspaceId)) return 0;
   // The base has writes that were only prepared at its revision, in place of the older values.
   if (base.rescue?.completedParts) return 0;
-  // So may a base from a cut, and a stale replica may not have applied them yet.
+  // A base that was taken at a cut may have such prepared writes too, and a stale replica may not
+  // have applied them yet.
   const mayLackThem = pin.stale === true && pin.hasPrepared !== false;
   if (base.ordered === true && base.shards.length > 1 && mayLackThem) return 0;
-  // A stale node may not know of a split, and then this shard has keys of a later one of the base.
+  // A stale node may not know of a split. Its shard then has keys that the base has in another
+  // shard.
   if (base.shards.length + base.missingShards.length > (pin.shardCount ?? Infinity)) return 0;
   const revision = base.shards.find(({ shard }) => shard === pin.shard)?.revision ?? 0;
   return revision <= pin.revision ? revision : 0;

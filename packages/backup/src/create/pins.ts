@@ -11,7 +11,10 @@ import { selectKeyspaces } from "../model/options.js";
 
 const RENEW_MS = 10_000;
 const RELEASE_MS = 2_000;
-/** A call that failed may have pinned shards that this client has not heard of. */
+/**
+ * A shard number above all real ones. A failed call may have pinned shards that this client does
+ * not know of.
+ */
 const PAST_ALL_SHARDS = 2 ** 32 - 1;
 const ORDERED = { ordered: true };
 
@@ -26,7 +29,7 @@ interface PinsInit {
 export class Pins {
   /** The shard that is being read. Those below it are done. */
   current = 0;
-  /** The first pins settle it, and later splits do not change it. */
+  /** The number of shards when they were first pinned. Later splits do not change it. */
   shardCount: number;
   readonly #calls: ClusterCalls;
   readonly #init: PinsInit;
@@ -51,7 +54,7 @@ export class Pins {
     return this.#take({ avoidNode: 0, allShards: true, ...(!this.#init.stale && ORDERED) });
   }
 
-  /** In the order of their shards. */
+  /** All pins, in the order of their shards. */
   get all(): ShardPin[] {
     return [...this.#pins.values()].sort((a, b) => a.shard - b.shard);
   }
@@ -100,7 +103,7 @@ export class Pins {
     this.#pins.clear();
     const ids = (keyspaces: readonly BackupKeyspace[]) => keyspaces.map(({ id }) => id).join();
     const keyspaces = selectKeyspaces(await this.takeAll(), plan.selection, "cluster");
-    // The backup continues at the new cut if all that it has copied is the same there.
+    // The backup can switch to the new cut if the shards that it has copied are unchanged there.
     const isUnchanged = copied.slice(0, this.current).every(({ pin }, shard) => {
       const {
         latestChange = Infinity,

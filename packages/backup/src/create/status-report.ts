@@ -1,4 +1,4 @@
-/** Tells the cluster about its backups, for metrics and `doctor`. A failed report fails no backup. */
+/** Reports backups to the cluster, for metrics and `doctor`. A failure to report is ignored. */
 
 import { reasonOf, waitFor } from "@titan/platform";
 import type { ReportBackupRequest } from "@titan/proto";
@@ -50,7 +50,7 @@ export async function reportFeed(
     const nowMs = clock.monotonicMs();
     const state = read();
     const { id, lagMs, isRestorable, gaps, protectedMs, quorumLagMs, problem } = state;
-    // Deltas that no base leads to protect nothing yet.
+    // Deltas count as protection only once there is a base to apply them to.
     if (isRestorable) restorableMs = nowMs - lagMs - quorumLagMs;
     else if (protectedMs !== undefined) restorableMs = nowMs - ageOf(calls, protectedMs);
     const news = `${gaps} ${isRestorable} ${problem}`;
@@ -65,7 +65,7 @@ export async function reportFeed(
     };
     if (!(await send(calls, { feed }, signal))) continue;
     last = { dueMs: nowMs + INTERVAL_MS, news };
-    // The cluster remembers it until an operator has it forgotten.
+    // This is reported once. The cluster keeps it until an operator removes it.
     replacedId = undefined;
   }
 }
@@ -101,9 +101,11 @@ export async function reportFailedStart(
   // Another follower may be running, and its report must stay.
   if (before !== undefined && !before.silent && !before.failed) return;
   if (hasCode(error, "BACKUP_NOT_EMPTY") && !before?.silent) return;
-  // Below feature level 9, a record has no id and keeps no reason, so this would pass for a sign of life.
+  // Below feature level 9, the cluster stores neither an id nor a reason, so this report would look
+  // like one from a working follower.
   if (before !== undefined && before.id === undefined && !before.failed) return;
-  // The recorded lag grows only during a silence, which frequent restarts must not prevent.
+  // The cluster raises the lag only while no report arrives. A follower that keeps restarting must
+  // not prevent that by repeating its report.
   const isKnown =
     before?.failed && kindOf(reasonOf(error)).startsWith(kindOf(before.problem ?? ""));
   if (isKnown && !before.silent) return;

@@ -151,7 +151,8 @@ export class Frames {
 
   #encrypt(plain: Buffer): Buffer {
     if (this.#key === undefined) return plain;
-    // A counter would repeat when a resumed backup writes a torn frame again.
+    // The nonce is random, because a counter would repeat when a resumed backup rewrites a torn
+    // frame.
     const nonce = randomBytes(NONCE_BYTES);
     return Buffer.concat([nonce, seal(this.#key, nonce, this.checksum, plain)]);
   }
@@ -194,8 +195,9 @@ function checkHeader(header: Buffer, name: string, { oldest, current }: Versions
 }
 
 /**
- * The CLI trims a key file, and a program that reads the same file usually does not. Only forms that
- * lead to each other are tried, because a follower writes its bases with the form that it was given.
+ * Yields the forms of a secret to try, since the CLI trims a key file and a program that reads the
+ * same file usually does not. Each form must also yield the others, because a follower encrypts its
+ * bases with the form that it was given.
  */
 function* formsOf(secret: string | Uint8Array): Generator<string | Uint8Array> {
   yield secret;

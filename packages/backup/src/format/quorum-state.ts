@@ -21,7 +21,9 @@ interface Moment {
 /** Journals that were read this shortly before a cut count as read at the cut. */
 const MAX_LEAD_MS = 2_000;
 
-/** Whether changes since the base began are missing, which a new base would cure. */
+/**
+ * Whether the deltas lack quorum writes made since the base began, so that a new base is needed.
+ */
 export function needsQuorumBase(
   { quorum }: Pick<Moment["cut"], "quorum">,
   { from }: Pick<Moment["base"], "from">,

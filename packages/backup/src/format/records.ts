@@ -35,7 +35,9 @@ export interface PageRecord {
 
 export type BackupRecord = (
   | StartRecord
-  /** Begins a shard, and voids its earlier pages. Without a pin, the shard is missing. */
+  /**
+   * Begins a shard, and invalidates any earlier pages of it. Without a pin, the shard is missing.
+   */
   | { readonly type: "shard"; readonly shard: number; readonly pin: ShardPin | undefined }
   | PageRecord
   | { readonly type: "end"; readonly manifest: BackupManifest }
@@ -207,7 +209,7 @@ export class BackupWriter {
     const manifest = this.tally.manifest ?? this.#manifest(plan);
     if (this.tally.manifest === undefined) await this.append({ type: "end", manifest });
     const lines = this.tally.doubts.map((doubt) => `${JSON.stringify(doubt)}\n`).join("");
-    // An encrypted backup has them only inside its data.
+    // An encrypted backup lists its transactions in doubt only inside the encrypted data.
     const isListed = lines !== "" && !manifest.encrypted;
     await this.#sink.finish(manifest, isListed ? { [IN_DOUBT_FILE]: lines } : {});
     return manifest;

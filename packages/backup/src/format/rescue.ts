@@ -21,7 +21,7 @@ import { type RestoreOptions, toSelection } from "../model/options.js";
 
 /** Part of a stale backup's start record, where earlier releases ignore it. */
 export interface StoredRescue extends Pick<BackupRescue, "completedParts" | "unconfirmedEntries"> {
-  /** The rest holds only for these pins. */
+  /** The pins that were checked. The other fields are valid only for these. */
   readonly pins: readonly ShardPin[];
   /** If not empty, why other transactions may be partial as well. */
   readonly unproved: string;

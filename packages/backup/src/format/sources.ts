@@ -100,7 +100,10 @@ async function manifestIn(directory: BackupStorage): Promise<BackupManifest> {
   throw new BackupError("BACKUP_FORMAT", `${location} contains no backup: ${advice}`);
 }
 
-/** Leads to the backups below a directory that is not one itself. @param names its shallow listing */
+/**
+ * Advice for a directory that is not a backup itself, but has backups below it.
+ * @param names its shallow listing
+ */
 export function adviceFor(directory: BackupStorage, names: readonly string[]): string | undefined {
   if (names.includes(BASES) && names.includes(INDEX))
     return `it has lost its file ${FEED_FILE}. Put back a copy, or restore one of the backups in its directory \`bases\``;
@@ -139,7 +142,7 @@ function sourceOf(reader: ObjectReader, name: string): Source {
   };
 }
 
-/** For the decoder of frames. Public types do not name `Buffer`, which needs Node's types. */
+/** Adapts a reader to return `Buffer`s. Public types avoid `Buffer`, which needs Node's types. */
 export function bytesOf({ read }: Pick<ObjectReader, "read">): ReadBytes {
   return async (count) => {
     const bytes = await read(count);
@@ -196,7 +199,7 @@ async function openStream(
   };
 }
 
-/** The file has no name, so even a killed process leaves nothing behind. */
+/** Opens a temporary file that has no name, so that even a killed process leaves nothing behind. */
 export async function openSpool(): Promise<FileHandle> {
   const path = join(tmpdir(), `titan-restore-${randomUUID()}`);
   const file = await open(path, "ax+", 0o600);

@@ -1,4 +1,4 @@
-/** Decides when a storage that has worked, and now refuses access, is given up. */
+/** Decides how long to retry when a storage that used to work denies access. */
 
 import type { Timers } from "@titan/platform";
 import { isDenial, isPermanent } from "./errors.js";
@@ -15,7 +15,7 @@ export class Denials {
     this.#clock = clock;
   }
 
-  /** Notes a failure. @returns whether it is permanent, as a denial is after five minutes */
+  /** Records a failure. @returns whether to give up, which for a denial is after five minutes */
   isFinal(error: unknown): boolean {
     if (!isDenial(error)) return isPermanent(error);
     const nowMs = this.#clock.monotonicMs();

@@ -55,7 +55,7 @@ export function isDamage(error: unknown): error is BackupError {
   return hasCode(error, "BACKUP_CORRUPT", "BACKUP_INCOMPLETE");
 }
 
-/** Whether the storage has failed for a reason that may pass. */
+/** Whether the storage has failed for a reason that may be temporary. */
 export function isStorageOutage(error: unknown): boolean {
   return hasCode(error, "BACKUP_IO") && !isPermanent(error);
 }
@@ -71,7 +71,7 @@ export function isPermanent(error: unknown): boolean {
   return error.code === "BACKUP_KEY" || "isPermanent" in error || isPermanent(error.cause);
 }
 
-/** Marks a refusal of access, which may pass while a policy, a key or a file's mode is being changed. */
+/** Marks a denial of access, which may be temporary while a policy, key or file mode is changed. */
 export function denial<Failure extends BackupError>(error: Failure): Failure {
   return Object.assign(permanent(error), { isDenial: true });
 }
@@ -80,7 +80,7 @@ export function isDenial(error: unknown): boolean {
   return isBackupError(error) && ("isDenial" in error || isDenial(error.cause));
 }
 
-/** A mismatch that may pass, as with the cluster's next write, so that a follower keeps trying. */
+/** A mismatch that a follower retries, because it may end, for example with the next write. */
 export function waiting(message: string): BackupError {
   return Object.assign(mismatch(message), { isWaiting: true });
 }

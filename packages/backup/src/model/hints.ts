@@ -12,7 +12,7 @@ const POLL_MS = 250;
 /** @returns whether all hints from before the call have been delivered */
 export async function awaitHints(calls: ClusterCalls): Promise<boolean> {
   const endMs = calls.clock.monotonicMs() + MAX_WAIT_MS;
-  // A node that has been without hints once holds only later ones.
+  // Once a node has had no hints, any that it gets later are from after this call.
   const drained = new Set<string | undefined>();
   for (;;) {
     const nodes = (await calls.read("getStatus", {})).cluster?.nodes ?? [];
@@ -21,7 +21,7 @@ export async function awaitHints(calls: ClusterCalls): Promise<boolean> {
     }
     const pending = nodes.filter(({ node }) => !drained.has(node?.nodeId));
     if (pending.length === 0) return true;
-    // While a node is down, its hints and those for it stay.
+    // While a node is down, neither its own hints nor those addressed to it can be delivered.
     if (pending.some(({ reachable }) => !reachable) || calls.clock.monotonicMs() >= endMs)
       return false;
     await sleep(calls.clock, POLL_MS);

@@ -31,9 +31,9 @@ export interface BackupShard extends BackupCounts {
 
 /** Where a cluster was running. It tells the cluster from one that runs on copies of its disks. */
 export interface BackupSite {
-  /** Those of its first nodes. */
+  /** The addresses of its first few nodes. */
   readonly addresses: readonly string[];
-  /** Opaque. Each stands for one start of a node. */
+  /** Opaque IDs, each of which identifies one start of a node. */
   readonly runs: readonly string[];
   /** A node's clock at the time, in milliseconds since the Unix epoch. */
   readonly wallMs: number;

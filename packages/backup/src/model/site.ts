@@ -1,7 +1,10 @@
 /**
- * Tells a cluster from one that runs on copies of its disks, and so has its id and its past. A backup
- * records the *site* that it came from. A later backup compares its own, and looks for evidence that
- * both exist. Without any, the cluster has been restarted, moved or rolled back.
+ * Distinguishes a cluster from a *copy*, which runs on copies of its disks and so has the same id
+ * and history.
+ *
+ * A backup records its *site*: the addresses of the nodes, and IDs of their processes. A later
+ * backup compares that with its own site, and looks for evidence that both clusters exist. Without
+ * such evidence, the cluster counts as restarted, moved or rolled back.
  */
 
 import { onTimeoutOrAbort } from "@titan/platform";
@@ -13,10 +16,10 @@ export interface CurrentSite {
   readonly epoch: number;
   /** What a backup records. */
   readonly record: BackupSite;
-  /** These two are not cut short. */
+  /** The complete lists of addresses and runs, which `record` truncates. */
   readonly addresses: readonly string[];
   readonly runs: readonly string[];
-  /** That of the responding node; 0 for releases up to 0.3.0. */
+  /** The uptime of the responding node; 0 for releases up to 0.3.0. */
   readonly uptimeMs: number;
   /** It changes whenever a keyspace is created or dropped. */
   readonly keyspaces: string;
@@ -70,7 +73,8 @@ export async function findOriginal(
   earlier: readonly string[],
 ): Promise<string | undefined> {
   const others = earlier.filter((address) => !site.addresses.includes(address));
-  // A node of an earlier release would confirm that it is a member under another name of its own.
+  // Earlier releases report no runs. Their nodes are not probed, because a member that answers
+  // under a second address would be mistaken for the original.
   if (others.length === 0 || site.runs.length === 0) return undefined;
   const probe = calls.connection.openProbe(PROBE_MS);
   if (probe === undefined) return undefined;

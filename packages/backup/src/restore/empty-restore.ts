@@ -1,4 +1,4 @@
-/** Restores where there are no keys. It writes final values only, so any write may be repeated. */
+/** Restores into empty keyspaces. It writes only final values, so any write may be repeated. */
 
 import type { KeyValue, RestoreEntriesRequest } from "@titan/proto";
 import { type ClusterCalls, quotasOf, restoreQuotas } from "../model/cluster-calls.js";
@@ -162,7 +162,8 @@ function* omissions({ source, plan }: Job): Generator<string> {
 
 async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undefined) {
   const { calls, source, plan, target, resumed } = job;
-  // An open cluster is closed first. Otherwise users come last, which keeps applications out.
+  // If access control has to be turned on, that happens before any key is written. Otherwise users
+  // are restored last, which keeps applications out until then.
   let keptAccess = access.mode && (await restoreAccess(calls, access));
   await job.pipeline.raiseRevisions();
   // Without a recorded run, nothing shows whether another restore has written since.
@@ -170,7 +171,8 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undef
   // An attempt takes one step for its keys and one for its fence.
   const fence = writer && { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
   const progress = { ...(resumed ?? NO_PROGRESS), fence };
-  // Once a dropped keyspace exists again, nothing else shows that the checkpoint is void.
+  // The reset checkpoint is saved first. Once a dropped keyspace has been created again, nothing
+  // would show that the old checkpoint is invalid.
   if (resumed?.position === 0) await save(job, progress);
   await target.createKeyspaces();
   progress.newestKeyspace ??= await newestKeyspace(calls, plan.keyspaces);

@@ -10,7 +10,7 @@ interface Share {
   readonly residue: number;
 }
 
-/** Holds the keys whose hash is in its share, and halves that share whenever it is full. */
+/** Holds the keys in one partition of the hash space, and halves the partition when it is full. */
 export class KeyTable<Value> {
   readonly #values = new Map<string, Value>();
   readonly #maxBytes: number;

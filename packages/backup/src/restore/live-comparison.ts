@@ -16,7 +16,7 @@ export interface LiveTarget {
   readonly saved: BackupKeyspace;
   readonly name: string;
   readonly exists: boolean;
-  /** Whether a replica is down, so that a majority must do to list a quorum keyspace. */
+  /** Whether a replica is down, so that a quorum keyspace is listed from only a majority. */
   readonly isDegraded?: boolean;
 }
 
@@ -58,13 +58,16 @@ interface LiveKey {
   readonly lock?: Likeness;
 }
 
-/** Servers do not know locks. Those of earlier releases have no mark, so they look like tokens. */
+/**
+ * How much a key resembles a lock, which to a server is an ordinary key. Current locks are marked.
+ * Those of earlier releases are not, and look like any other token with a time to live.
+ */
 type Likeness = "marked" | "brief" | "lasting" | undefined;
 type Verdict = Pick<Difference, "action" | "mayBeLock" | "expiresAtMs">;
 
 type Values = RestoredKey["values"];
 
-/** A listing gives times to live, from which deadlines follow only roughly. */
+/** The tolerance for comparing expiry times, which are computed from a listing's times to live. */
 const EXPIRY_TOLERANCE_MS = 1_000;
 /** A replace waits at most this long for keys that may be locks to expire. */
 const BRIEF_MS = 60_000;
@@ -123,7 +126,8 @@ function verdictOn(
   const extraMs = live.expiresAtMs - (saved?.expiresAtMs ?? 0);
   const isSame = saved?.digest === live.digest;
   if (isSame && Math.abs(extraMs) <= EXPIRY_TOLERANCE_MS) return { action: "unchanged" };
-  // The change would only end the key sooner. Left alone, a held lock is renewed and others expire.
+  // The change would only remove the key sooner, so it is skipped. If the key is a held lock, its
+  // holder renews it; otherwise it expires soon.
   if (!isExact && live.lock === "brief" && (saved === undefined || (isSame && extraMs > 0)))
     return { action: "locks", expiresAtMs: live.expiresAtMs };
   return { action: saved === undefined ? "deleted" : "overwritten", mayBeLock };

@@ -113,7 +113,7 @@ export async function restoreLive(
   const open = () =>
     pipeline.openWriter(needed.targets.map(({ name, saved }) => ({ ...saved, name })));
   return pipeline.run(outcomeOf(planned), open, async (writer) => {
-    // Within one cluster, revisions are past those of its backups already.
+    // In the cluster that the backup came from, revisions are already higher than the backup's.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined)
       await pipeline.raiseRevisions();
     // A replace of whole collections leaves no stale entries, and would delete the marks again.
@@ -164,7 +164,7 @@ function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOpti
   );
 }
 
-/** A replace that only deletes is more likely a wrong prefix, time or backup than intended. */
+/** Refuses a replace that only deletes, which usually means a wrong prefix, time or backup. */
 function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts): void {
   for (const [keyspace, { isBackedUp, deletes }] of growths) {
     if (isBackedUp || deletes.keys === 0) continue;
@@ -207,7 +207,7 @@ function isNamed({ options: { keyspaces, into } }: Job): boolean {
   return keyspaces !== undefined || into !== undefined;
 }
 
-/** Where the backup may not be what the caller takes it for. */
+/** Warnings that the backup may not be the one that the caller intended. */
 function* originWarnings(job: Job, { cluster }: GetStatusResponse): Generator<string> {
   const { source, prefix, targets, options } = job;
   if (options.existing !== undefined && source.manifest.clusterId !== cluster?.clusterId) {
@@ -391,7 +391,7 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
     const quota = savedQuota(job, target);
     if (quota !== undefined && isRecreated(job, target)) await calls.write("setQuota", quota);
   }
-  // Of the keys that were left as possible locks, only those that are renewed outlast the restore.
+  // Waits for the keys that were skipped as possible locks to expire. Only renewed ones remain.
   const leftMs = expiredAtMs - calls.wallMs();
   if (leftMs > 0) {
     await waitFor(calls.clock, leftMs, options.signal, undefined, true);

@@ -41,7 +41,7 @@ interface Capacity {
   readonly status: GetStatusResponse;
   readonly quotas: readonly KeyspaceQuota[];
   readonly maxSiblingBytes?: number;
-  /** Without them, only the node that gave `status` is checked. */
+  /** The capacity of all nodes. If absent, only the node that gave `status` is checked. */
   readonly nodes?: readonly NodeCapacity[] | undefined;
   readonly spaceCheck?: boolean | undefined;
 }

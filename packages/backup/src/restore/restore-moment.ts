@@ -113,7 +113,10 @@ async function momentSource(
   };
 }
 
-/** Whoever has dropped a keyspace by mistake must not conclude that the backup lacks it. */
+/**
+ * Explains a chosen keyspace that is missing at this moment. A user who dropped it by mistake must
+ * not conclude that the whole backup lacks it.
+ */
 function checkKeyspaces(
   all: readonly BackupKeyspace[],
   options: RestoreOptions,
@@ -127,7 +130,7 @@ function checkKeyspaces(
   );
 }
 
-/** A recent moment may still be on its way to the backup. */
+/** Waits for a recent moment, which the follower may not have saved yet. */
 async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promise<void> {
   const waitMs = atMs + MAX_LAG_MS - calls.wallMs();
   if (waitMs > 2 * MAX_LAG_MS) return;
@@ -148,7 +151,10 @@ function lagWarnings({ throughMs }: FeedPlan, atMs: number, toleratedMs: number)
   ];
 }
 
-/** A follower whose clock is slow dates its cuts too early, so they may have the unwanted write. */
+/**
+ * Warns if the follower's clock was behind. Its cuts are then dated too early, and may include the
+ * write that the user wants to undo.
+ */
 function clockWarnings({ asOfMs }: FeedPlan, atMs: number): string[] {
   if (asOfMs - atMs <= MAX_SKEW_MS) return [];
   const [time, seconds] = [isoOf(asOfMs), Math.ceil((asOfMs - atMs) / 1000)];
@@ -174,7 +180,7 @@ export interface Parts {
   deltas(): AsyncIterable<DeltaPage>;
 }
 
-/** What leads to a cut. @param chain the opened base */
+/** The base and the deltas from which a cut is restored. @param chain the opened base */
 export function partsOf(
   feed: Feed,
   { base, cut }: Pick<FeedPlan, "base" | "cut">,

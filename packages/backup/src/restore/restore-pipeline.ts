@@ -1,15 +1,18 @@
 /**
- * The stages of a restore. A *source* yields each key of a verified backup once. *Checks* read it and
- * the cluster, and give a *plan*. A *fenced writer* carries that out under a *run*, a number above
- * those of all earlier restores of its keyspaces. A standby has the same source, comparison and
- * writer, with its term as the run.
+ * The stages that all restores share:
+ * 1. A *source* yields each key of a verified backup once.
+ * 2. *Checks* read the source and the cluster, and produce a *plan*.
+ * 3. A *fenced writer* carries out the plan. Its writes carry a *run*: a number above those of all
+ *    earlier restores of the same keyspaces.
+ *
+ * For example, restore A fills "shop" under run 1 and stalls. Restore B replaces "shop" under run
+ * 2. A's remaining writes are refused. So is resuming A, which would continue run 1.
  *
  * - Nothing changes before all checks have passed and their warnings are reported.
  * - Shards refuse the writes of a lower run, so no restore overwrites a later one.
  * - A restore ends with a fence, so its delayed writes cannot overwrite an application's.
  *
- * For example, A fills "shop" under run 1 and stalls. B replaces "shop" under run 2. A's remaining
- * writes are refused. So is resuming A, which would continue run 1.
+ * A standby has the same source, comparison and writer, with its term as the run.
  */
 
 import type { ClusterCapacity, GetStatusResponse, KeyspaceQuota } from "@titan/proto";
@@ -36,7 +39,7 @@ interface TargetCluster extends Support, Partial<Omit<ClusterCapacity, "exemptsP
   readonly aheadMs: { readonly node: number; readonly cluster: number };
 }
 
-/** One restore. Its kind supplies the checks and the writes. */
+/** Runs one restore. `empty-restore.ts` or `live-restore.ts` supplies the checks and the writes. */
 export class RestorePipeline {
   readonly warnings: string[] = [];
   readonly calls: ClusterCalls;
@@ -107,7 +110,7 @@ export async function inspectTarget(
 ): Promise<TargetCluster> {
   const aheadOf = (timeMs = calls.wallMs()): number =>
     Math.abs(timeMs - calls.wallMs()) < MIN_SKEW_MS ? 0 : timeMs - calls.wallMs();
-  // An empty write shows that the node can restore and that the caller may.
+  // An empty write checks that the node supports restores, and that the caller has permission.
   const probe = { keyspace: "", entries: [], withCapacity: true };
   const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
   const node = aheadOf(capacity?.wallMs);
@@ -126,7 +129,9 @@ export async function inspectTarget(
   };
 }
 
-/** No delayed copy of the writes so far may overwrite what applications write from now on. */
+/**
+ * Fences the writes so far, so that a delayed duplicate cannot overwrite an application's write.
+ */
 export async function endWrites(writer: SteppedWriter): Promise<void> {
   if (await writer.fence()) return;
   throw mismatch("a later restore of the same keyspace has taken over");

@@ -1,4 +1,6 @@
-/** Gives a restored cluster the access control of the original, and names what stays weaker. */
+/**
+ * Restores the original cluster's access control, and warns of any protection that stays weaker.
+ */
 
 import type { GetStatusResponse } from "@titan/proto";
 import { type ClusterCalls, type ClusterSettings, protectionOf } from "../model/cluster-calls.js";
@@ -52,7 +54,7 @@ export async function planAccess(
   } else if (original === "permissive") {
     if (withUsers && status.accessMode === "off") mode = "permissive";
   } else if (original === undefined && isOpen) {
-    // Whoever brings an administrator's credentials from the backup has been using them.
+    // A caller with the credentials of an administrator in the backup was using access control.
     if (obstacle === undefined) mode = "on";
     const effect = mode ? "it is enabled, because the caller is an administrator" : EXPOSED;
     warnings.push(`this backup does not record whether access control was on: ${effect}`);
@@ -150,7 +152,7 @@ const SAFEGUARDS = [
   ["requiresClientCertificates", "mandatory client certificates (--tls-client-auth)"],
 ] as const;
 
-/** These are settings of the nodes, which a restore cannot change. */
+/** Warns of weaker protection in the nodes' own settings, which a restore cannot change. */
 export function protectionWarnings(
   { protection }: ClusterSettings,
   status: GetStatusResponse,

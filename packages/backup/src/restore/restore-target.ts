@@ -17,7 +17,7 @@ export interface RestorePlan {
 }
 
 export interface Checkpoint {
-  /** Entries of the backup that are dealt with, whether they were selected or not. */
+  /** The number of the backup's entries that have been processed, whether selected or not. */
   position: number;
   keys: number;
   bytes: number;
@@ -95,7 +95,8 @@ export class RestoreTarget {
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
       if (!isResumed && this.#plan.prefix.length === 0) {
         if (name !== DEFAULT_KEYSPACE) throw mismatch(`${difference}: drop it`);
-        // It cannot be dropped, so `createKeyspaces` alters it, unless someone has chosen its TTL.
+        // The default keyspace cannot be dropped, so `createKeyspaces` alters it, unless it already
+        // has a TTL of its own.
         if (defaultTtlMs === 0) continue;
         throw mismatch(
           `${difference}: remove it with \`titan keyspace alter ${name} --default-ttl none\``,

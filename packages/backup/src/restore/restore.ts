@@ -132,7 +132,7 @@ async function refuseMoment(sources: readonly BackupInput[], { signal }: Restore
   );
 }
 
-/** The moment of the interrupted run. A relative time, or none, would name another one by now. */
+/** The moment that the interrupted run chose. "Latest" or a relative time would differ by now. */
 async function resumedMoment(
   calls: ClusterCalls,
   feed: Feed,

@@ -27,7 +27,10 @@ export class RestoredCollections {
     return [...this.#byKeyspace].flatMap(([name, live]) => live.warnings(` in keyspace "${name}"`));
   }
 
-  /** A refusal, as by a quota, does not stop the restore, since the warning remains. */
+  /**
+   * Marks the collections for a rebuild. If a write is refused, for example by a quota, the restore
+   * continues, and the user still gets the warning.
+   */
   async mark(): Promise<void> {
     for (const mark of this.#marks) {
       const request = { ...mark, value: Buffer.alloc(0), ttlMs: 0, writeId: undefined };

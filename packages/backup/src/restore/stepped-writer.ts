@@ -1,4 +1,11 @@
-/** Writes and deletes keys in steps, so that no delayed or repeated call undoes a later step. */
+/**
+ * Writes and deletes keys in numbered steps, so that no delayed or repeated call undoes a later
+ * step.
+ *
+ * For example, step 4 puts a key, and step 5 deletes it. If a duplicate of the put arrives
+ * afterwards, the shard refuses it, because it has seen a higher step. A *fence* raises that
+ * position without writing keys.
+ */
 
 import type { FenceStepsResponse, NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
@@ -49,7 +56,7 @@ export class SteppedWriter {
     this.#fenced = fenced;
   }
 
-  /** Fails where {@link open} would, and takes over from nobody. */
+  /** Makes the same checks as {@link open}, without taking over from another writer. */
   static async check(calls: ClusterCalls): Promise<FenceStepsResponse> {
     return fence(calls, [{ restoreId: restoreIdOf(""), isQuorum: false }], UNSTARTED);
   }
@@ -171,7 +178,7 @@ function restoreIdOf(keyspace: string): string {
   return checksumOf([keyspace]).slice(0, 16);
 }
 
-/** What every node accepts, since any may receive a batch. */
+/** The batch limits that all nodes accept, since any node may receive a batch. */
 async function limitsOf(calls: ClusterCalls, nodes: Nodes): Promise<BatchLimits> {
   const statuses = [await calls.read("getStatus", {}), ...nodes.map(({ status }) => status)];
   const all = [BATCH, ...statuses.flatMap((status) => status?.limits ?? [])];

@@ -58,16 +58,16 @@ const OPTIONS = { ...STANDBY_OPTIONS, pollMs: true, onProgress: true } as const;
 const DEFAULT_POLL_MS = 200;
 const MAX_POLL_MS = 60_000;
 const BACKOFF = { baseMs: 250, maxMs: 10_000 };
-/** It pauses for a share of the time that it has worked, so that consistent reads get a turn. */
+/** The restorer pauses for a share of the time that it has worked, so consistent reads can run. */
 const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
 /** How often it updates the quorum keyspaces. */
 const UPKEEP_MS = { busy: 3_000, idle: 20_000 };
-/** After some looks that find no delta, it looks less often. */
+/** After this many polls without a new delta, the restorer polls less often. */
 const IDLE = { polls: 10, factor: 5, maxMs: 1_000 };
-/** After so many looks without news, it opens the backup again. */
+/** After this many polls without any change, the restorer reopens the backup. */
 const STALLED_POLLS = 15;
 const APPEAR_MS = 3_000;
-/** At the start, an outage looks like a wrong address, so it is waited out only this long. */
+/** How long an outage is retried at the start, when it may just as well be a wrong address. */
 const START_MS = 60_000;
 const CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
@@ -186,7 +186,7 @@ class Restorer {
     const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
     for (let blocked = 0; ; ) {
       const result = await this.#persist(async (failures) => {
-        // A backup that was lost, or started anew, looks like one without news.
+        // A backup that was deleted or recreated looks like an idle one until it is reopened.
         if (failures + blocked > 0 || stalledPolls >= STALLED_POLLS) {
           stalledPolls = 0;
           // A promotion must also end the waiting for a storage that is lost.
@@ -209,7 +209,7 @@ class Restorer {
       if (blocked > 0 && this.#momentMs > 0)
         await this.#warn("the backup has a gap after the standby's moment: waiting for a new base");
       if (clock.monotonicMs() >= checkedMs + CHECK_MS) {
-        // With nothing to write, it would never learn that it has been replaced.
+        // An idle restorer has no write that could be refused, so it asks whether it was replaced.
         if (await this.#persist(isReplaced)) return;
         checkedMs = clock.monotonicMs();
       }
@@ -228,7 +228,7 @@ class Restorer {
     }
   }
 
-  /** Repeats `work` while it fails for a reason that may pass. */
+  /** Retries `work` after transient failures. */
   async #persist<Result>(
     work: (failures: number) => Promise<Result>,
     mayPass = isTransient,
@@ -247,7 +247,10 @@ class Restorer {
     }
   }
 
-  /** Its follower may have been started at the same time. A wrong location still fails soon. */
+  /**
+   * Waits briefly for the feed to appear, since its follower may have been started at the same
+   * time.
+   */
   async #awaitFeed(): Promise<Feed> {
     const { clock, options } = this.#calls;
     const endMs = clock.monotonicMs() + APPEAR_MS;
@@ -281,7 +284,7 @@ class Restorer {
     await this.#options.onWarning?.(message);
   }
 
-  /** After a failure that may pass, the next upkeep tries again. */
+  /** Updates the quorum keyspaces. After a transient failure, the next update tries again. */
   async #copy(loader: StandbyLoader): Promise<void> {
     try {
       await loader.copyQuorumKeyspaces();
@@ -298,7 +301,7 @@ function isOutage(error: unknown): boolean {
   return isClientError(error) ? TRANSIENT.includes(error.code) : isStorageOutage(error);
 }
 
-/** A backup that has vanished may be on a volume that is not mounted. */
+/** Whether to retry. A missing backup counts, since its volume may only be unmounted. */
 function isTransient(error: unknown): boolean {
   const hasVanished = hasCode(error, "BACKUP_FORMAT");
   if (isDenial(error)) return true;

@@ -22,8 +22,9 @@ interface Primary {
 }
 
 /**
- * A backup also stops growing when only its follower has stopped.
- * @returns a warning, since silence proves nothing
+ * Checks that no node of the primary answers. An idle backup is not enough evidence, since only its
+ * follower may have stopped.
+ * @returns a warning, since a primary that does not answer may still be running
  * @throws BackupError `BACKUP_MISMATCH` if a node of the primary answers
  */
 export async function checkSilent(calls: ClusterCalls, primary: Primary): Promise<string> {
@@ -66,8 +67,8 @@ async function askNode(
 }
 
 /**
- * Watches the backup, since the clocks of two sites may differ. Only a follower's interval that is too
- * long to wait for is judged by the clock.
+ * Checks that the backup has stopped growing. It watches for new cuts, since the clocks of two
+ * sites may differ, and compares times only if the follower's interval is too long to wait for.
  * @returns the primary's addresses, if the backup has a cut, and the last cut of a clean stop
  * @throws BackupError `BACKUP_MISMATCH` if the primary may be running
  */

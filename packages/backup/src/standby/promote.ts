@@ -121,7 +121,7 @@ async function run(
   }
 }
 
-/** An operator in a hurry may name a backup that the standby has left. */
+/** Opens the backup that the standby last followed, in case the operator has named another one. */
 async function openRecorded(
   { calls, options, warn }: Job,
   progress: StandbyProgress | undefined,
@@ -166,7 +166,7 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
       try {
         await drain(loader, recorded.feed, job);
       } catch (error) {
-        // The caller may have named another because it is damaged.
+        // The recorded backup may be damaged, which may be why the caller named another.
         if (!isBackupError(error)) throw error;
         await warn(`${recorded.feed.location} was not applied to its end: ${error.message}`);
       }

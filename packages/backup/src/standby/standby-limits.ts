@@ -8,7 +8,7 @@ import type { KeyChanges } from "../restore/stepped-writer.js";
 
 export class StandbyLimits {
   readonly #calls: ClusterCalls;
-  /** The largest sizes that have passed. Only larger ones cost a call. */
+  /** The largest sizes that have passed the check. Only larger ones need a call to the cluster. */
   #passed = { keyBytes: 0, valueBytes: 0, batchBytes: 0 };
 
   constructor(calls: ClusterCalls) {

@@ -49,7 +49,7 @@ export interface Position {
   readonly location?: string | undefined;
 }
 
-/** `blocked`: no delta leads on, and the backup has no newer base yet. */
+/** `blocked` means that the next delta is missing, and the backup has no newer base yet. */
 type Advance = "behind" | "current" | "blocked";
 
 interface LoaderOptions {
@@ -248,7 +248,7 @@ export class StandbyLoader {
     await this.#save({ ...before, applied: cut.sequence, revision }, catalog);
   }
 
-  /** A whole standby keeps serving until a later state is verified. */
+  /** Loads a base. A consistent standby keeps serving reads until the new state is verified. */
   async #reload(): Promise<Advance> {
     const feed = this.#feed;
     const { calls } = this.#term;
@@ -316,7 +316,7 @@ export class StandbyLoader {
   async #gainsFrom({ base, cut, throughMs }: FeedPlan): Promise<boolean> {
     const position = this.#position;
     if (position === undefined) return true;
-    // Even a partial standby does not go back behind its last whole moment.
+    // Even a partly updated standby never goes back before its last consistent moment.
     if (isPartial(position)) return throughMs >= this.#momentMs;
     if (cut.sequence < position.ready || (await this.#hasDiverged(position)))
       return cut.timeMs > this.#momentMs;
@@ -327,7 +327,7 @@ export class StandbyLoader {
   async #save(position: Position, catalog: FeedCatalog & { readonly at: number }): Promise<void> {
     const { calls } = this.#term;
     const isNew = catalog !== this.#catalog;
-    // A refusal must leave the standby whole.
+    // This check comes first, so that a refusal leaves the standby consistent.
     if (isNew && catalog.settings.protection?.accessMode === "on")
       await checkProtection(calls, catalog, this.#options.access);
     this.#position = position;
@@ -346,7 +346,8 @@ export class StandbyLoader {
     };
     if (!isNew && isDeepStrictEqual(progress, this.#saved)) return;
     if (isNew) {
-      // A copy addresses keyspaces by name, which may be about to mean another one.
+      // The update of the quorum keyspaces uses their names, which the new catalog may give to
+      // others.
       const isSame = isDeepStrictEqual(quorumOf(catalog), quorumOf(this.#catalog));
       if (!isSame) await this.stopCopying();
       this.#catalog = undefined;
@@ -367,7 +368,7 @@ const RELOADING =
   "the backup has no changes that lead on from the standby's moment, because of a gap, damage or " +
   "retention: the standby compares its keys with a newer base, and writes the differences";
 
-/** A caller's own storage cannot be opened again by its name. */
+/** The location to record. A storage object has none, since it cannot be reopened by name. */
 export function toRecorded(location: LoaderOptions["location"]): string | undefined {
   if (typeof location !== "string") return undefined;
   const absolute = isUrl(location) ? location : resolve(location);

@@ -43,7 +43,7 @@ export function selectionWarning({ selection }: FeedIdentity): string | undefine
 export class StandbyTerm {
   readonly calls: ClusterCalls;
   readonly number: number;
-  /** What earlier terms have left. */
+  /** The progress that earlier terms have recorded. */
   readonly inherited: StandbyProgress | undefined;
   #writer: SteppedWriter | undefined;
   #sequence = 0;

@@ -50,7 +50,7 @@ const NO_HARD_LINKS = new Set([
 interface Hooks {
   /** Runs before each change, after each write, and before something is reported as missing. It may throw. */
   readonly check?: () => Promise<void>;
-  /** What root creates gets the owner of this file in the top directory. */
+  /** If the process runs as root, new files get the owner of this file in the top directory. */
   readonly ownedLike?: string;
 }
 
@@ -185,7 +185,7 @@ export class DirectoryStorage implements BackupStorage {
     });
   }
 
-  /** Files are private, so one that root has created would lock the backup's own user out. */
+  /** Gives files that root has created to the backup's owner, who could not read them otherwise. */
   async #handOver(paths: readonly string[]): Promise<void> {
     const { ownedLike } = this.#hooks;
     if (ownedLike === undefined || process.geteuid?.() !== 0) return;
@@ -197,9 +197,11 @@ export class DirectoryStorage implements BackupStorage {
 }
 
 /**
- * Names a file unless the name is taken, on FAT and some shares. A file may be renamed only from the
- * name's claim directory, which holds one file at most, since a rename never replaces a directory that
- * has entries. Any writer completes a claim that it finds, so a crash blocks nobody.
+ * Renames a file unless the name is taken, on file systems without hard links, such as FAT.
+ *
+ * The file first moves into the name's *claim directory*, and gets its name from there. That
+ * directory holds at most one file, since a rename never replaces a directory that has entries. Any
+ * writer completes a claim that it finds, so a crash blocks nobody.
  */
 async function nameWithoutLink(temporary: string, path: string): Promise<boolean> {
   const claim = join(dirname(path), `.titan-${basename(path)}.claim`);
@@ -270,7 +272,8 @@ class FileWriter implements ObjectWriter {
     return io(`write to ${directory}`, async () => {
       const file = await this.#ownFile();
       await file.sync().catch(async (error: unknown) => {
-        // A resumed run would read from the cache what the disk may have lost.
+        // The file is removed, or a resumed run would read cached bytes that the disk may have
+        // lost.
         await rm(this.#path, { force: true });
         throw error;
       });

@@ -1,4 +1,4 @@
-/** Signs the requests to one bucket, and repeats those that fail for a passing reason. */
+/** Signs the requests to one bucket, and retries transient failures. */
 
 import { createHash, getFips } from "node:crypto";
 import { readFile } from "node:fs/promises";
@@ -277,7 +277,7 @@ function adviceFor({ status, code, isUntrusted }: RequestFailure): string | unde
   );
 }
 
-/** The store checks both. Buckets with Object Lock require the MD5. */
+/** The digest headers of a body, which the store verifies. Object Lock requires the MD5. */
 async function digestsOf(body: readonly Uint8Array[]): Promise<Record<string, string>> {
   const sha256 = createHash("sha256");
   const md5 = body.length === 0 || getFips() ? undefined : createHash("md5");

@@ -19,9 +19,9 @@ const TRANSIENT_CODES = new Set([
   "ServiceUnavailable",
   "XAmzContentSHA256Mismatch",
 ]);
-/** Stores send these with various statuses. */
+/** Error codes that mean throttling, whatever their HTTP status. */
 const THROTTLING = /SlowDown|Throttl|TooManyRequests|(Request|Bandwidth)LimitExceeded/;
-/** The other server errors pass, including those of gateways, such as 524. */
+/** Server errors that are not retried. All others are, including a gateway's, such as 524. */
 const LASTING_STATUSES = new Set([501, 505, 507]);
 const UNTRUSTED = /CERT|UNABLE_TO/;
 

@@ -171,7 +171,7 @@ function ambientIdentityOf(get: Get): Identity {
   if (agent.awsContainerCredentialsRelativeUri || agent.awsContainerCredentialsFullUri)
     return { kind: "container", ...agent };
   if (get("AWS_EC2_METADATA_DISABLED")?.toLowerCase() === "false") {
-    // This provider takes its address from the process, and must not ask another than was given.
+    // This provider reads its endpoint from `process.env`, which must match the given variables.
     const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
     if ([undefined, process.env[name]?.trim()].includes(get(name))) return { kind: "instance" };
     throw unusable(`${name} must be set for the process, not only in the option env`);

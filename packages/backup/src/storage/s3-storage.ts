@@ -96,8 +96,8 @@ export class S3Storage implements BackupStorage {
   }
 
   /**
-   * Some stores ignore the condition. So the first object is looked up beforehand and created
-   * twice, and the second time must fail.
+   * Creates an object with a conditional write. Some stores ignore the condition, so the first call
+   * tests it: it looks the object up, creates it twice, and expects the second write to fail.
    */
   async create(name: string, bytes: Uint8Array): Promise<boolean> {
     const client = this.#client;

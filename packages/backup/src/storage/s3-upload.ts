@@ -120,7 +120,7 @@ class Upload implements ObjectWriter {
       // A slow store may still be joining the parts. If not, the next writer finds them.
       if (signal.aborted) return;
     }
-    // The parts would be invisible, and still be charged for.
+    // The upload is aborted, because its parts would be invisible but still be charged for.
     if (this.#uploadId !== undefined) await this.#abort(this.#uploadId, soon()).catch(() => {});
   }
 

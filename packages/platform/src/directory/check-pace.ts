@@ -1,19 +1,22 @@
 /**
- * Decides which writes check their file. A check costs half of a fast disk's sync, so a caller
- * that writes without a pause gets one per `CHECK_MS`, after a burst in which every write does.
- * Changing a file takes longer than preparing the next write, so a caller that does it pauses.
+ * Limits how often writes check that their file has not been removed, replaced or truncated. A
+ * check costs about half as much as a sync on a fast disk.
+ *
+ * For example, a program writes in a tight loop. Its first 64 writes are all checked, and then one
+ * every 5 ms. If it stops to replace the file, that takes longer than its usual gap between writes,
+ * and the write after such a pause is always checked.
  */
 
 const CHECK_MS = 5;
-/** Beside a pause or a sync of this length, a check costs little. */
+/** Compared with a pause or a sync of this length, a check costs little. */
 const LONG_MS = 1;
 const BURST_CHECKS = 64;
 /** A gap is a pause if it is this long, or twice as long as usual. */
 const PAUSE_MS = 0.1;
-/** The weight of the latest gap in the usual one. */
+/** The weight of the latest gap in the moving average of gaps. */
 const GAP_WEIGHT = 1 / 8;
 
-/** A brief check leaves out what the next full one finds in time. */
+/** A brief check skips the tests that can wait for the next full check. */
 export type CheckDepth = "full" | "brief";
 
 export class CheckPace {

@@ -1,17 +1,17 @@
 /**
- * A lock on a directory that the operating system keeps, and ends with the process or the worker thread
- * that has it: kills, frozen holders, new host names and used process numbers need no thought. Node offers
- * no such call, but each system has something that amounts to it:
+ * Locks a directory through the operating system, which releases the lock when its process or
+ * worker thread ends. So killed or suspended holders, changed host names and reused pids need no
+ * special handling. Node has no call for this, but each system has an equivalent:
  *
- * | where | what | who notices it |
- * |---|---|---|
- * | Linux | a socket with an abstract name, made of the directory's device and inode | the network namespace |
- * | Linux, in a container | that, and flock(2) by way of flock(1), which ends and leaves us the lock | the machine |
- * | macOS | flock(2), by a flag of open(2) | the machine |
- * | Windows | a named pipe, made of the volume's and the directory's number | the machine |
- * | Windows | also a file in the directory that is open without sharing | all who reach the directory |
+ * - Linux: an abstract socket named after the directory's device and inode. It is visible within
+ *   one network namespace.
+ * - Linux, in a container: also flock(2), which is visible on the whole machine. The program
+ *   flock(1) takes the lock on a descriptor of this process, and exits.
+ * - macOS: flock(2), through a flag of open(2).
+ * - Windows: a named pipe, named after the volume and the directory's number. In addition, a file
+ *   in the directory is opened without sharing, which other machines see too.
  *
- * The directory itself is locked, not a name in it: it may be moved, and a copy is another one.
+ * The lock is on the directory itself, so it follows a move, and a copy is not locked.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
@@ -28,8 +28,8 @@ import {
 import { connects, listen } from "./local-socket.js";
 
 /**
- * An abstract name is as long as a socket's name can be, less the leading zero: releases of Node differ in
- * whether they fill a shorter one up, and would not see each other's.
+ * Abstract names are padded to the maximum length, without the leading zero byte. Only some
+ * releases of Node pad a shorter name themselves, so they would not see each other's locks.
  */
 const ABSTRACT_NAME_BYTES = 107;
 /** `O_EXLOCK` of macOS: open(2) fails with EAGAIN when somebody else has the lock. */
@@ -39,7 +39,7 @@ const OPEN_UNSHARED_TEMPORARY = 0x1000_0000 | 0x40;
 /** Earlier releases take a file of this name for a leftover of their own lock. */
 export const UNSHARED_FILE = "lock.0000000000000000.new";
 
-/** Identifies a guard's directory and machine. Parts that the system does not tell are empty. */
+/** Identifies a guard's directory and machine. Fields that the system does not report are empty. */
 interface Place {
   /** Device and inode: within one boot, no other directory has both. */
   readonly directory: string;
@@ -50,6 +50,7 @@ interface Place {
   readonly namespace: string;
 }
 
+/** The description of a guard that is stored in the lock record. */
 interface Mark extends Place {
   /** Whether the directory is locked by flock(2) too. */
   readonly isLocked: boolean;
@@ -187,7 +188,9 @@ function readMark(text: string | undefined): Mark | undefined {
   };
 }
 
-/** `undefined` when the directory is not on a disk of this machine, as in tests, or nothing tells where we are. */
+/**
+ * Returns `undefined` if the directory is not on a real disk, or the machine cannot be identified.
+ */
 function placeOf(directory: string): Place | undefined {
   try {
     const { dev, ino } = fs.statSync(directory, { bigint: true });
@@ -245,7 +248,9 @@ function lockFile(path: string, flags: number, codeIfTaken: string): Held {
   }
 }
 
-/** A lock of flock(2) belongs to the open file, which flock(1) shares with us and leaves to us. */
+/**
+ * Runs flock(1) on `descriptor`. The lock belongs to the open file, so it outlasts that program.
+ */
 async function flock(descriptor: number): Promise<"ours" | "taken" | undefined> {
   let child: ChildProcess;
   try {

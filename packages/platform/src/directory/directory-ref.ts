@@ -1,4 +1,7 @@
-/** Holds a directory of this machine's disk. Nothing here depends on a directory's link count alone. */
+/**
+ * Holds a directory open, and detects when it is deleted. Link counts alone do not show that on
+ * every file system.
+ */
 
 import * as fs from "node:fs";
 import { posixCode } from "../any-realm.js";
@@ -68,7 +71,7 @@ function refByPath(directory: string): DirectoryRef {
   };
 }
 
-/** A check that cannot be made, as for lack of a permission or a descriptor, finds nothing. */
+/** Runs `check`, and returns `undefined` if it fails, as without a permission or a descriptor. */
 export function unlessRefused<T>(check: () => T): T | undefined {
   try {
     return check();
@@ -81,7 +84,7 @@ function isEmpty(directory: string): boolean {
   return unlessRefused(() => fs.readdirSync(directory).length === 0) === true;
 }
 
-/** What leads to an open directory by its descriptor, or its inode, where the system has such paths. */
+/** A path to an open directory through its descriptor or inode, if the system has such paths. */
 function pathOf(descriptor: number, { dev, ino }: fs.BigIntStats): string | undefined {
   if (process.platform === "linux") return `/proc/self/fd/${descriptor}`;
   return process.platform === "darwin" ? `/.vol/${dev}/${ino}` : undefined;

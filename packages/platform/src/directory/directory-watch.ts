@@ -1,6 +1,10 @@
 /**
- * Checks that the next opening of a held directory will find what is being written there. Usually
- * one `stat` of the directory shows that no name has changed, so the names are rarely looked up.
+ * Detects changes by other programs that would hide this process's writes from the next opening of
+ * a directory. For example, if someone deletes the active data file, writes to its descriptor still
+ * succeed but are lost. This check makes them fail.
+ *
+ * Usually one `stat` of the directory shows that no name has changed, so single files are rarely
+ * looked up.
  */
 
 import { readFileSync } from "node:fs";
@@ -74,7 +78,7 @@ export class DirectoryWatch implements FileWatcher {
     if (identity.isManifest) this.#manifest = { path, bytes: contentOf(path) };
   }
 
-  /** Paths, here and below, are the operating system's. */
+  /** This method and the following ones take system paths; see `HeldDirectory.systemPath`. */
   requireNames(directory: string, pattern: RegExp): void {
     if (this.#ref.stamp !== undefined) this.#required.push(new RequiredNames(directory, pattern));
   }
@@ -94,7 +98,7 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   add(file: BasicFileHandle, path: string): void {
-    // Rivals remove the temporary files of the lock, which is no loss.
+    // Competing processes may remove the lock's temporary files, which is harmless.
     if (DirectoryLock.owns(basename(path))) return;
     this.#files.add(new WatchedFile(file, path, this));
     this.#sizes?.learn(path, this.#files);
@@ -218,7 +222,7 @@ export class DirectoryWatch implements FileWatcher {
   }
 }
 
-/** Only its content counts, so that `touch`, `chmod` or an identical copy stop nothing. */
+/** Compares the manifest's content, so that `touch`, `chmod` or an identical copy is no change. */
 function findChange(manifest: Manifest): string | undefined {
   if (manifest.isBeingReplaced === true) return undefined;
   const found = statusOf(manifest.path);

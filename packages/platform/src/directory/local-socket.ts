@@ -1,8 +1,8 @@
 /**
- * Sockets as signs of life: the operating system closes them with their process.
+ * Local sockets that show whether a process is alive, since they close when it ends.
  *
- * Node tells some events by `process.nextTick`, which stands still under the fake timers of test runners. What
- * is known at once is therefore not waited for.
+ * Node emits some events through `process.nextTick`, which the fake timers of test runners stop. So
+ * this file does not wait for an event if the result is already known.
  */
 import { existsSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -48,7 +48,7 @@ export async function connects(path: string): Promise<Liveness> {
     });
     socket.on("error", ({ code }: NodeJS.ErrnoException) => {
       if (code === "ECONNREFUSED") resolve("dead");
-      // Its queue is full: nobody takes connections, but somebody listens.
+      // EAGAIN means that the backlog is full, so a process is listening but not accepting.
       else resolve(code === "EAGAIN" ? "alive" : "unknown");
     });
   });

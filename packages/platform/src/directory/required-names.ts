@@ -9,7 +9,10 @@ import { stampOf, statusOf, unlessRefused } from "./directory-ref.js";
  * when it is this old.
  */
 export const TRUST_MS = 25;
-/** A larger directory is listed when its stamp changes and when that is trusted, not in between. */
+/**
+ * A directory with more names is listed only twice for each change: when its timestamp changes, and
+ * when that timestamp is old enough to be trusted.
+ */
 const MAX_CHEAP_NAMES = 32;
 
 /** The names in one directory that match a pattern. They are learned whenever it has changed. */

@@ -5,7 +5,7 @@ import { basename, dirname, sep } from "node:path";
 import { statusOf, unlessRefused } from "./directory-ref.js";
 import type { WatchedFile } from "./watched-file.js";
 
-/** Writes look at a few files in turn, and only this often. */
+/** The minimum time between two checks. Each covers the next few files, in rotation. */
 const TURN_MS = 50;
 const FILES_PER_YIELD = 8;
 

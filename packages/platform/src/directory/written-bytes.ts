@@ -1,7 +1,9 @@
 /**
- * Notices that another program has truncated a file, or copied an older one over it, by reading
- * back a little of what was written. The size alone does not tell: logs are preallocated, and a
- * write behind a cut restores the size. And on Linux, a `stat` makes the next write update the inode.
+ * Detects that another program has truncated a file, or copied an older one over it, by reading
+ * back samples of what was written.
+ *
+ * Checking the size would not be enough, because logs are preallocated, and the next write after a
+ * truncation restores the size. Also, on Linux a `stat` makes the next write update the inode.
  */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
@@ -24,7 +26,10 @@ class Sample {
   /** Where the write ended. */
   end = 0;
 
-  /** A single wrong byte is damage to one record, which the reader of that record reports. */
+  /**
+   * Whether `found` has this sample. One wrong byte is tolerated: that is damage to a single
+   * record, which its reader reports.
+   */
   isIn(found: Uint8Array, at: number): boolean {
     let wrong = 0;
     for (let index = 0; index < SAMPLE_BYTES; index++) {
@@ -39,7 +44,9 @@ export class WrittenBytes {
   /** The file is at least this long. */
   #size: number;
   readonly #latest = new Sample();
-  /** The latest sample at the last check. It finds a change that later writes have followed. */
+  /**
+   * The sample that was newest at the last check. It reveals a change even after further writes.
+   */
   readonly #checked = new Sample();
 
   constructor(file: Pick<BasicFileHandle, "readSync">, size: number) {

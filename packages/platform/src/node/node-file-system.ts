@@ -3,7 +3,8 @@
  * errors pass through unchanged, with their POSIX code.
  */
 import * as fs from "node:fs";
-// By name: looking it up in the module takes a reader as long as looking up its key.
+// This is imported by name, because a lookup in the module on each read costs as much as finding
+// the key.
 import { readSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -286,7 +287,7 @@ class NodeFileHandle implements FileHandle {
 
   async truncate(size: number): Promise<void> {
     this.#assertOpen();
-    // Files are cut when they are sealed, and need no second descriptor after that.
+    // A file is truncated when it is sealed, and needs no second descriptor after that.
     this.#closeDurable();
     await ftruncateAsync(this.#descriptor, size);
     this.#state = "dirty";

@@ -36,13 +36,13 @@ export class NodeProcessTable implements ProcessTable {
     const isAlone = bootAndNamespace()?.namespace === INITIAL_NAMESPACE;
     if (isAlone || process.platform !== "linux") return () => undefined;
     const server = await listen(path);
-    // Where no socket can be made, those who ask get "unknown".
+    // If the socket cannot be created, other processes see this one's state as "unknown".
     return typeof server === "string" ? () => undefined : server;
   }
 
   async answers(holder: ProcessIdentity, path: string): Promise<Liveness> {
     const [boot] = holder.startToken.split("/");
-    // On another machine nobody listens here, whether the holder runs or not.
+    // The socket of a holder on another machine never answers here, even while that holder runs.
     const isHere = boot !== "" && boot === bootAndNamespace()?.boot;
     return isHere ? connects(path) : "unknown";
   }

@@ -38,7 +38,7 @@ export class SystemRandom implements Random {
       throw new RangeError(`the bound must be in [1, 2^32]: ${bound}`);
     }
     firstWords ??= readKernelWords();
-    // Words from here on would make the low results likelier.
+    // Words at or above this limit are rejected, because they would favour low results.
     const unbiased = 2 ** 32 - (2 ** 32 % bound);
     for (let word = firstWords.pop(); word !== undefined; word = firstWords.pop()) {
       if (word < unbiased) return word % bound;
@@ -47,7 +47,7 @@ export class SystemRandom implements Random {
   }
 }
 
-/** A short program needs no more than these, and so saves the time to load `node:crypto`. */
+/** The first random words come from the kernel, so a short program need not load `node:crypto`. */
 let firstWords: number[] | undefined;
 
 /** Unlike `/dev/urandom`, `/dev/random` gives nothing before the kernel's generator is seeded. */

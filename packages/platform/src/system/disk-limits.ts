@@ -81,8 +81,8 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
 const MACOS_DISK_DRIVER = 1;
 
 /**
- * Whether a directory is on a disk that only one machine has at a time, so that its users of other
- * boots have ended. Network shares and FUSE mounts may have users elsewhere.
+ * Whether a directory is on a disk that only one machine mounts at a time. If so, any process that
+ * used it during another boot has ended. Network shares and FUSE mounts may have users elsewhere.
  */
 export function isLocalDisk(directory: string): boolean {
   const { platform } = process;

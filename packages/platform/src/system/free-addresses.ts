@@ -37,7 +37,7 @@ export class AddressPool {
   }
 
   async *#freePorts(): AsyncGenerator<number, undefined> {
-    // By chance, so that the clients of a test that is over seldom meet the servers of the next.
+    // The start is random, so that clients of a finished test seldom reach the servers of the next.
     const start = randomInt(BLOCKS.count);
     for (let block = 0; block < BLOCKS.count; block += 1) {
       const first = BLOCKS.firstPort + ((start + block) % BLOCKS.count) * BLOCKS.ports;

@@ -45,8 +45,8 @@ export async function createSyncedFile(
 }
 
 /**
- * Puts a file with `bytes` in the place of `name`, by way of `<name>.new`: after a crash there is the old one
- * or the new one, and the new one once the promise has resolved.
+ * Replaces the file `name` atomically, through `<name>.new`. A crash leaves either the old or the
+ * new contents, and the new ones are durable once the promise has resolved.
  */
 export async function replaceFile(
   fileSystem: BasicFileSystem,

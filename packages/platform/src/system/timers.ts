@@ -11,7 +11,7 @@ export const nextTick: (run: () => void) => void = process.nextTick.bind(process
 /** A Node timer with a longer delay fires at once. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-/** Lets timers and I/O run, as work in slices does between two of them. */
+/** Yields to the event loop, so that timers and I/O can run. */
 export function yieldToEventLoop(): Promise<void> {
   // `node:test` and Sinon replace even the `setImmediate` of `node:timers`, perhaps before we load.
   return scheduler.yield();

@@ -1,13 +1,16 @@
 /**
- * Which crashes to try. A power cut leaves a number of independent questions open: for each unsynced
- * change of a name whether it survives, for each dirty file which size, for each dirty sector which
- * content. A choice answers all of them; this file picks the choices worth trying.
+ * Chooses the outcomes of a power cut that a test tries.
+ *
+ * A power cut involves independent *decisions*: whether each unsynced change of a name survives,
+ * which size each dirty file has, and which content each dirty sector has. A *choice* has an answer
+ * for each. For example, with an unsynced rename and one dirty sector, `[1, 0]` keeps the rename
+ * and loses the write.
  */
 import type { Random } from "../ports.js";
 
 /** One question that a power cut leaves open. */
 export interface CrashDecision {
-  /** Says what is at stake, for failure messages. */
+  /** Describes the decision, for failure messages. */
   readonly label: string;
   /** Number of answers, from 0 (the unsynced effect is lost) to `options - 1` (all of it is kept). */
   readonly options: number;

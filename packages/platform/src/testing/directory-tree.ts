@@ -193,7 +193,7 @@ export class DirectoryTree<File extends { readonly size: number }> {
     this.#cached = new Map(this.#durable);
   }
 
-  /** An independent twin, without the files that nothing refers to. */
+  /** An independent copy, without the files that nothing refers to. */
   clone(cloneFile: (file: File) => File): DirectoryTree<File> {
     const twin = new DirectoryTree(this.#parts);
     twin.#cached = new Map(this.#cached);

@@ -5,13 +5,13 @@ import type { MemoryFile } from "./memory-file.js";
 
 /** What a handle needs of the file system that opened it. */
 export interface HandleOwner {
-  /** Numbers the call, lets faults strike, then runs `effect`. */
+  /** Numbers the call, applies any injected fault, and then runs `effect`. */
   run<T>(request: OperationRequest, effect: Effect<T>): Promise<T>;
   /** As {@link HandleOwner.run}, blocking. */
   runSync<T>(request: OperationRequest, effect: Effect<T>): T;
-  /** Bytes that files may still grow by together. */
+  /** The free space of the disk, in bytes. */
   room(): number;
-  /** What a write fails with that finds no room. */
+  /** The error code of a write to a full disk. */
   readonly fullCode: string;
   /** Bytes that one file may have. */
   readonly maxFileBytes: number;
@@ -19,7 +19,7 @@ export interface HandleOwner {
   closed?(): void;
 }
 
-/** A call's work. An effect that gets a fault applies what the fault leaves of it, and throws. */
+/** Performs a call. Given a fault, it applies only the part that the fault allows, and throws. */
 export type Effect<T> = (fault: Fault | undefined) => T;
 
 export class MemoryFileHandle implements FileHandle {

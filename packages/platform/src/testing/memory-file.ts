@@ -33,7 +33,7 @@ export interface FileSurvival {
   readonly sectors: readonly number[];
 }
 
-/** Returns one of `0` to `count - 1`. It answers a question that only chance decides. */
+/** Chooses an integer from `0` to `count - 1`, usually at random. */
 export type Choose = (count: number) => number;
 
 export class MemoryFile {
@@ -104,7 +104,9 @@ export class MemoryFile {
     this.#sizes = this.#sizes.filter((version) => version.ordinal > upTo);
   }
 
-  /** A sync that answers with an error; the unsynced changes are gone whatever became of the bytes. */
+  /**
+   * Simulates a failed sync. Afterwards no change is pending, and `pages` decides what was kept.
+   */
   failSync(pages: FailedSyncPages): void {
     if (pages === "written") this.sync();
     this.#dirty.clear();

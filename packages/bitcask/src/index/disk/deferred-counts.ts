@@ -18,7 +18,7 @@ import { findSorted, SoughtKey } from "./runs/sorted-lookup.js";
 
 const KEYS_PER_STEP = 256;
 const ENTRIES_PER_STEP = 4096;
-/** Keys wait this long for others, because neighbours share their reads. */
+/** Lookups are delayed this long, so that neighbouring keys can share block reads. */
 const DELAY_MS = 500;
 /**
  * The number of pending lookups for which `stats()` may block, if the disk is slow or the program

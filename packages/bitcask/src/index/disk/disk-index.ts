@@ -1,10 +1,15 @@
 /**
- * The index on disk: an active memtable, at most one that is being flushed, and the sorted runs. The
- * newest layer that has a key wins; sequence numbers cannot decide, because merges preserve them.
+ * The disk index, an LSM tree. Its layers are the active memtable, at most one *frozen* memtable
+ * that is being flushed, and the sorted runs. The newest layer that has a key wins. Sequence
+ * numbers cannot decide that, because merges of data files preserve them.
  *
- * A change first copies the key's old entry into the active memtable. Only that step reads the disk
- * and can fail, so writes take it (`preload`) before their records are appended. A put may skip it,
- * and leave the old entry to `DeferredCounts`.
+ * For example, a key that is in a run is deleted:
+ * 1. `preload` copies its entry into the active memtable. Only this step reads the disk and can
+ *    fail, so it comes before the deletion is appended to the data file.
+ * 2. `delete` turns that entry into a tombstone, which hides the entry in the run.
+ * 3. A flush writes the tombstone to a new run, and compaction later drops both entries.
+ *
+ * A put may skip step 1, and leave the old entry to `DeferredCounts`.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { FileSet } from "../../files/file-set.js";
@@ -112,7 +117,10 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return this.#frozen;
   }
 
-  /** A put whose lookup met damage counts as an overwrite: few new keys get past the filters. */
+  /**
+   * The number of keys. A put whose lookup hit a damaged block counts as an overwrite, because the
+   * filters let few new keys reach a block.
+   */
   get size(): number {
     return Math.max(0, this.#size - this.counts.uncertainKeys);
   }
@@ -335,7 +343,10 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     if (pins > 0) this.#addPinned(bytes);
   }
 
-  /** For when memtables cannot be spilled. One snapshot stays: it may serve to free the disk. */
+  /**
+   * Ends snapshots whose memtables exceed the budget and cannot be spilled to disk. One snapshot is
+   * kept, since the program may be using it to delete keys and free space.
+   */
   endSnapshotsBeyondBudget(): void {
     while (this.#pinnedBytes > 0 && !this.pool.mayPin(0) && this.#snapshots.giveUpOldestInMemory());
   }

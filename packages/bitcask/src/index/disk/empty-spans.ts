@@ -9,7 +9,10 @@ import type { MemoryPool } from "./memory-pool.js";
 const MIN_SPANS = 4;
 /** The heap that a span takes besides the bytes of its keys. */
 const SPAN_BYTES = 512;
-/** A prime. Evicting the oldest span would keep none of use when too many queues are read in turn. */
+/**
+ * A prime stride, which scatters evictions. Evicting the oldest span would always miss when more
+ * queues are read in rotation than there are spans.
+ */
 const EVICTION_STRIDE = 7919;
 
 /** No key lies strictly between `low` and `high`. */

@@ -26,7 +26,7 @@ import { RunWriter } from "./runs/run-writer.js";
 
 /** The most data that one memtable covers. Opening replays at most two. */
 const MAX_COVERED_BYTES = 64 * 1024 * 1024;
-/** Closing leaves a memtable that is filled less than this to be replayed, which is faster. */
+/** Closing does not flush a memtable that is less full than this, since replaying it is faster. */
 const MIN_CLOSING_FILL = 1 / 256;
 const MOSTLY_SURPLUS = 3 / 4;
 const ENTRIES_PER_STEP = 1024;
@@ -97,7 +97,8 @@ export class IndexFlusher implements Flusher {
   }
 
   /**
-   * Flushes after the group at hand if that overfills the memtable: no other may follow.
+   * Requests a flush if the current group of writes overfills the memtable, since there may be no
+   * later write to trigger one.
    * @param comingBytes what the group has yet to add
    */
   flushIfOversized(comingBytes = 0): void {
@@ -244,7 +245,7 @@ export class IndexFlusher implements Flusher {
     }
   }
 
-  /** Writes are paused meanwhile, or they would take the space. */
+  /** Runs `work` with the reserved disk space. Writes are paused, or they would take that space. */
   #withSpareSpace(work: () => Promise<void>, neededBytes?: number): Promise<void> {
     const { manifest, log } = this.#parts;
     return this.#queue.exclusively(async () => {
@@ -292,7 +293,9 @@ export class IndexFlusher implements Flusher {
     }
   }
 
-  /** Without space or descriptors, the snapshots stay in memory. */
+  /**
+   * Moves the memtables of snapshots to disk. Without space or descriptors, they stay in memory.
+   */
   async #spillSnapshots(inUse: readonly Memtable[]): Promise<void> {
     try {
       await this.#index.pinned.spill(inUse);

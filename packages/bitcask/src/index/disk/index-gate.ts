@@ -10,9 +10,12 @@ import type { IndexFlusher } from "./index-flusher.js";
 import { ENTRY_BYTES } from "./memtable.js";
 import { KEYS_PER_PREFETCH } from "./runs/run-set.js";
 
-/** A group is applied in one turn, so the rest of a larger batch is inserted beforehand, in steps. */
+/**
+ * The most keys of a group whose lookups are deferred. A group is applied without yielding to the
+ * event loop, so the other keys of a larger batch are inserted beforehand, in steps.
+ */
 const MAX_DEFERRED_KEYS = 8192;
-/** Slices of time that compaction gains for each of the writers', just before they are stopped. */
+/** The extra event loop iterations that writers yield to compaction at the highest pressure. */
 const MAX_EXTRA_TURNS = 4;
 
 export class IndexGate implements WriteGate {
@@ -90,7 +93,10 @@ export class IndexGate implements WriteGate {
     this.#flusher.flushIfOversized(deferredBytes);
   }
 
-  /** A watcher is told when a put replaces a value that has expired. */
+  /**
+   * Whether puts may skip their lookups. They may not if a watcher has to be notified that the
+   * replaced value had expired.
+   */
   #mayDefer(): boolean {
     const index = this.#index;
     // The frozen memtable may have become runs by the time that the group is applied.
@@ -99,7 +105,10 @@ export class IndexGate implements WriteGate {
     return !(mayExpire && index.isWatched()) && index.counts.defer();
   }
 
-  /** Idle time counts towards a slice, so checking it for every write would delay each lone one. */
+  /**
+   * Yields if the time slice is used up. It checks only every few keys, because idle time counts
+   * towards the slice, and each isolated write would otherwise be delayed.
+   */
   #pause(count: number): Promise<void> | undefined {
     this.#keysSinceCheck += count;
     if (this.#keysSinceCheck < KEYS_PER_PREFETCH) return undefined;

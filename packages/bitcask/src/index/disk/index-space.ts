@@ -11,7 +11,10 @@ export function surplusBytes({ tree, size }: DiskIndex): number {
   return Math.floor(sumOf(runs, "bytes") * Math.max(0, share));
 }
 
-/** Room to flush, to rewrite all runs, and to keep old ones for the scan of the keys to delete. */
+/**
+ * The space to reserve for a flush, for rewriting all runs, and for the old runs that a scan keeps
+ * while the program deletes keys from a full disk.
+ */
 export function reservedBytes(index: DiskIndex): number {
   const { tieredLevels, runBytes } = index.tree.sizes;
   const { levels, runs } = index.tree.current;

@@ -45,7 +45,9 @@ export class MemoryPool {
   readonly #scans = new Map<Scan, number>();
   #scanBytes = 0;
   #spanBytes = 0;
-  /** The most that scans and spans have taken. Following them would resize the cache too often. */
+  /**
+   * The peak memory of scans and spans. Using the current value would resize the cache too often.
+   */
   #peakReaderBytes = 0;
 
   static of(memory: IndexMemory): MemoryPool {

@@ -8,7 +8,7 @@ import { RunKey } from "./run-key.js";
 /** Builds one block after another from entries in ascending order. */
 export class BlockBuilder {
   readonly lastKey: RunKey = new RunKey();
-  /** Of the current block; Infinity for none. */
+  /** The earliest expiry in the current block; Infinity for none. */
   earliestExpiry = Infinity;
   readonly #targetBytes: number;
   readonly #restartInterval: number;

@@ -82,7 +82,7 @@ export function findValue(view: DataView, base: number, key: KeyWords, isExact: 
     const shared = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);
     const origin = at + (isShort ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
     const valueAt = origin + length;
-    // An entry that shares the word in which its predecessor was less is less too.
+    // The previous entry was less than `key`. If this one shares the deciding word, it is less too.
     if (shared <= matched) matched = match(view, origin, length, shared, key);
     if (matched < 0) return isExact && matched !== -1 ? -1 : valueAt;
     at = valueAt + (view.getUint8(valueAt) & Tag.SizeMask);

@@ -53,11 +53,14 @@ interface Descriptor extends Reopenable {
 const SLOW_READ_MS = 0.05;
 /** A large read from the page cache takes longer by at most this. */
 const COPY_MS_PER_BYTE = 1e-6;
-/** A fast read takes one point off the score, and a slow one adds more, the longer it took. */
+/**
+ * The score at which the disk counts as slow. A fast read subtracts one point, and a slow read adds
+ * points according to its duration.
+ */
 const SLOW_SCORE = 3;
 const MAX_POINTS_PER_READ = 16;
 const MAX_SCORE = 48;
-/** While reads are slow, one blocks to be timed after this many asynchronous ones, at first. */
+/** While the disk is slow, a blocking read is timed after at least this many asynchronous ones. */
 const MIN_READS_PER_SAMPLE = 64;
 const MAX_READS_PER_SAMPLE = 1024;
 

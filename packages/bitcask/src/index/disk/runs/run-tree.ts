@@ -1,6 +1,15 @@
 /**
- * The current runs of a store, and their compaction in the background. Changes are committed one at
- * a time. Compactions of different levels run concurrently, so a long one does not hold up flushes.
+ * The current runs of a store, and their compaction in the background.
+ *
+ * A *run* is a file of sorted entries, and a *tier* is a series of runs with disjoint keys. A
+ * *tiered* level collects several tiers, while a *levelled* level has only one.
+ *
+ * For example, each flush adds a tier to level 0, and four of them are merged into one tier of
+ * level 1. The last tiered level merges its tiers into the single tier of the level below. When
+ * that level is full, it passes one run at a time to the next.
+ *
+ * Changes are committed one at a time. Compactions of different levels run concurrently, so a long
+ * one does not hold up flushes.
  */
 
 import type { RunInfo, RunLayout } from "../../../files/format/run-format.js";

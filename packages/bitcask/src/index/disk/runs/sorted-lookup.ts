@@ -18,7 +18,7 @@ const MAX_GAP_BYTES = 12 * 1024;
 const MAX_READ_BYTES = 64 * 1024;
 
 export class SoughtKey extends RunKey {
-  /** For the caller. */
+  /** A number by which the caller identifies the key. */
   id = 0;
   hash = 0;
   isAnswered = false;
