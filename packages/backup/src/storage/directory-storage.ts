@@ -45,6 +45,7 @@ const NO_HARD_LINKS = new Set([
   "EACCES",
   "EMLINK",
   "EXDEV",
+  "EIO", // This is the answer of an rclone mount.
 ]);
 
 interface Hooks {

@@ -9,11 +9,13 @@ import { DirectoryStorage } from "../../src/storage/directory-storage.js";
 /** The writer that reaches this rename stops forever, as if it had crashed. */
 const crash = vi.hoisted(() => ({ atRename: 0, onCrash: (): void => {} }));
 
+const refusal = vi.hoisted(() => ({ code: "EPERM" }));
+
 vi.mock("node:fs/promises", async (original) => {
   const real = await original<typeof fs>();
   return {
     ...real,
-    link: () => Promise.reject(Object.assign(new Error("no hard links"), { code: "EPERM" })),
+    link: () => Promise.reject(Object.assign(new Error("no hard links"), { code: refusal.code })),
     rename: (from: string, to: string) => {
       crash.atRename -= 1;
       return crash.atRename === 0 ? new Promise(() => crash.onCrash()) : real.rename(from, to);
@@ -50,4 +52,13 @@ test("one of several writers creates the object", async () => {
   const results = await Promise.all(texts.map((one) => storage.create("k", Buffer.from(one))));
   expect(texts.filter((_, at) => results[at])).toEqual([await read()]);
   expect(readdirSync(directory)).toEqual(["k"]);
+});
+
+test("an object is created once on an rclone mount, which refuses a link with EIO", async () => {
+  refusal.code = "EIO";
+  onTestFinished(() => void (refusal.code = "EPERM"));
+  const { storage, read } = newStorage();
+  expect(await storage.create("k", Buffer.from("first"))).toBe(true);
+  expect(await storage.create("k", Buffer.from("second"))).toBe(false);
+  expect(await read()).toBe("first");
 });
