@@ -16,7 +16,6 @@ const SETTINGS: Record<string, BitcaskOptions> = {
   },
   "`levelled`": { indexCompactionStrategy: "levelled" },
   "`levelled`, growth 4": { indexCompactionStrategy: "levelled", indexLevelGrowth: 4 },
-  "`levelled`, 3 levels": { indexCompactionStrategy: "levelled", indexMaxLevels: 3 },
 };
 /** The smallest memtable gives the index as many levels as 40 times the keys have by default. */
 const STORE = {

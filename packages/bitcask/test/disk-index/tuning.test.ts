@@ -72,5 +72,5 @@ test.each<[object, string]>([
   [{ indexFalsePositiveRate: Number.NaN }, "must be from 0.001 to 0.5"],
   [{ indexFalsePositiveRate: 0.01, indexFilterBits: 11 }, "cannot be combined"],
 ])("%o is refused with the reason", async (options, reason) => {
-  await expect(new Bench().open(options)).rejects.toThrow(reason);
+  await expect(new StoreFixture().open(options)).rejects.toThrow(reason);
 });

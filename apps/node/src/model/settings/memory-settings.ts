@@ -39,7 +39,7 @@ export const MEMORY_SETTINGS = {
   indexCompactionStrategy: setting(
     choice("mixed", "levelled", "size-tiered").optional(),
     "STRATEGY",
-    "How the index is compacted with --index disk: levelled favours lookups and space, size-tiered writes least, and mixed is size-tiered in the upper levels only. [default: mixed]",
+    "How the index is compacted with --index disk: levelled favours lookups, size-tiered writes least, and mixed is size-tiered in the upper levels only. [default: mixed]",
   ),
   indexLevelGrowth: setting(
     wholeNumber(2, 100).optional(),
