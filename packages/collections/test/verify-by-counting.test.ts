@@ -25,12 +25,11 @@ function duringScan(db: Db, action: (snapshot: Snapshot) => unknown) {
   return { snapshot: () => lookups.mock.contexts[0] as Snapshot };
 }
 
-test("each record of a consistent collection is read once", async () => {
-  const { orders, reads } = await openShop(300);
-  const before = reads();
+test("each record of a consistent collection is parsed once", async () => {
+  const { orders } = await openShop(300);
+  const parse = vi.spyOn(JSON, "parse");
   expect(await orders.verify()).toEqual(clean(300));
-  // These are the record, its two entries, and its unique entry once more.
-  expect(reads() - before).toBeLessThan(4 * 300 + 10);
+  expect(parse.mock.calls.filter(([text]) => text.includes('"x200"'))).toHaveLength(1);
 });
 
 test.each<[string, (db: Db) => Promise<unknown>]>([

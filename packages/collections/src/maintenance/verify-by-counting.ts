@@ -59,14 +59,12 @@ async function count(
   const counts = { records: 0, entries: 0 };
   let expectedEntries = 0;
   let sinceYield = { keys: 0, bytes: 0 };
-  for await (const { key, value, ttlMs } of snapshot.entries({
-    ...options,
-    prefix: layout.name + SEPARATOR,
-  })) {
+  const range = { ...options, prefix: layout.name + SEPARATOR };
+  for (const { key, value, ttlMs } of snapshot.uncachedEntries(range)) {
     if (ttlMs !== undefined) return undefined;
     if (key.startsWith(entryStart)) {
-      const endsWithValue = key.slice(key.lastIndexOf(SEPARATOR)) === value;
-      if (!endsWithValue && !uniqueStarts.some((start) => key.startsWith(start))) return undefined;
+      if (!isLastPart(value, key) && !uniqueStarts.some((start) => key.startsWith(start)))
+        return undefined;
       counts.entries += 1;
     } else if (key.startsWith(recordStart)) {
       const { problems, expected, outdated } = inspectRecords(check, indexes, [key], [value]);
@@ -81,4 +79,10 @@ async function count(
     await yieldToEventLoop();
   }
   return counts.entries === expectedEntries ? counts : undefined;
+}
+
+function isLastPart(value: string, key: string): boolean {
+  return (
+    value[0] === SEPARATOR && !value.includes(SEPARATOR, 1) && key.slice(-value.length) === value
+  );
 }

@@ -1,7 +1,7 @@
 /** Reads the stored keys of a range: within a step, or ahead of it if the disk is slow. */
 import { AFTER_ALL_KEYS, type TextSpan } from "@titan/kv-common";
 import { ScanProgress } from "../../engine/read/read-ahead.js";
-import { toRange } from "../../engine/read/scan.js";
+import { toRange } from "../../engine/read/scan-range.js";
 import type { Store } from "../../engine/store.js";
 import { createLocation, type IndexCursor } from "../../index/key-index.js";
 import { fromKeyText, type LatestState } from "./latest-state.js";

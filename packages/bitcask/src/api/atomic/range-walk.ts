@@ -4,7 +4,7 @@ import { AFTER_ALL_KEYS, BOUNDS, prefixEnd, type TextSpan } from "@titan/kv-comm
 import type { OptionNames } from "@titan/platform";
 import { toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { limitWrites } from "../../engine/call-deadline.js";
-import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
+import { BOUND_NAMES, toRange } from "../../engine/read/scan-range.js";
 import { deleteInBatches } from "../../engine/write/range-deletion.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";

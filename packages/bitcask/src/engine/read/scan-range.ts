@@ -1,0 +1,58 @@
+/** Checks the bounds of a scan, and converts them for a cursor. */
+
+import type { CursorOptions } from "../../index/key-index.js";
+import { MAX_KEY_BYTES } from "../../index/keys/key-probe.js";
+import { checkText, toBytes } from "../../model/bytes.js";
+import type { ScanOptions } from "../../model/options.js";
+
+export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
+type BoundName = (typeof BOUND_NAMES)[number];
+type Bound = Uint8Array | string | undefined;
+
+/** @returns `undefined` for a range that no key can be in */
+export function toRange(options: ScanOptions): CursorOptions | undefined {
+  const { reverse } = options;
+  if (reverse !== undefined && typeof reverse !== "boolean") {
+    throw new TypeError("reverse must be a boolean");
+  }
+  const gt = toBound(options.gt, "gt");
+  const gte = toBound(options.gte, "gte");
+  const lt = toBound(options.lt, "lt");
+  const lte = toBound(options.lte, "lte");
+  const prefix = toBound(options.prefix, "prefix");
+  if (isTooLong(prefix)) return undefined;
+  // A bound longer than any key is cut, which selects the same keys if it becomes `gt` or `lte`.
+  return {
+    gt: tighter(gt, isTooLong(gte) ? gte : undefined, 1),
+    gte: isTooLong(gte) ? undefined : gte,
+    lt: isTooLong(lt) ? undefined : lt,
+    lte: tighter(lte, isTooLong(lt) ? lt : undefined, -1),
+    prefix,
+    reverse: reverse ?? false,
+  };
+}
+
+/** The caller's bytes are copied, because they may change before the first step. */
+function toBound(given: Bound, name: BoundName): Bound {
+  if (given === undefined) return undefined;
+  // A string stays as it is if it cannot be too long. A UTF-16 unit takes three bytes at most.
+  if (typeof given === "string" && 3 * given.length <= MAX_KEY_BYTES) {
+    checkText(given, name);
+    return given;
+  }
+  const bytes = toBytes(given, name);
+  return bytes === given ? new Uint8Array(bytes) : bytes;
+}
+
+function isTooLong(bound: Bound): boolean {
+  return bound !== undefined && bound.length > MAX_KEY_BYTES;
+}
+
+/** The narrower bound, cut to the length of a key; `direction` is 1 for lower bounds. */
+function tighter(a: Bound, b: Bound, direction: 1 | -1): Bound {
+  const isNarrower =
+    a === undefined ||
+    (b !== undefined && Buffer.compare(Buffer.from(b), Buffer.from(a)) * direction > 0);
+  const bound = isNarrower ? b : a;
+  return isTooLong(bound) ? bound?.slice(0, MAX_KEY_BYTES) : bound;
+}
