@@ -19,7 +19,7 @@ import {
 } from "../model/options.js";
 import type { StoreTime } from "../model/time/store-time.js";
 import type { StoreParts } from "./store-parts.js";
-import { mostBytes, plainBytes } from "./write/record-buffer.js";
+import { maxEncodedBytes, plainBytes } from "./write/record-buffer.js";
 import type { QueuedRecord } from "./write/write-backlog.js";
 
 export { CALL_OPTIONS };
@@ -114,7 +114,7 @@ export function batchRecords(
       throw new TypeError(`a batch operation must be a "put" or a "delete"`);
     }
     records.push(record);
-    bytes += mostBytes(record.key) + mostBytes(record.value);
+    bytes += maxEncodedBytes(record.key) + maxEncodedBytes(record.value);
   }
   // The estimate allows three bytes per UTF-16 unit. Bytes are counted exactly only near the limit.
   const overhead = records.length * (RECORD_HEADER_BYTES + EXPIRY_BYTES);

@@ -115,7 +115,7 @@ export class Store {
       isActive: !file.isSealed,
       encryptionKeyId: file.keyId === 0 ? undefined : file.keyId,
     }));
-    const { recordCount, groupCount, writtenBytes } = this.queue.written;
+    const { recordCount, roundCount, writtenBytes } = this.queue.written;
     return {
       keys: this.keydir.size,
       keydirBytes: this.keydir.allocatedBytes,
@@ -126,7 +126,7 @@ export class Store {
       files,
       writes: {
         records: recordCount,
-        groups: groupCount,
+        groups: roundCount,
         syncs: this.parts.log.syncCount,
         bytes: writtenBytes,
         queuedWrites: this.queue.queuedWrites,
@@ -152,7 +152,7 @@ export class Store {
     void this.parts.image.stop();
     try {
       await this.#stopWriting();
-      // No group is in progress or comes later: what is recorded of the files stays true.
+      // No round of writes is in progress or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.#endCleanly());
     } finally {
       this.feed.close(storeClosed());

@@ -69,10 +69,10 @@ export interface Flusher {
   close(): Promise<void>;
 }
 
-/** What the index does before records are appended. A rejection refuses the group. */
+/** What the index does before records are appended. A rejection refuses the round of writes. */
 export interface WriteGate {
   isFull(): boolean;
-  /** Called with no group in flight. */
+  /** Called with no round of writes in progress. */
   makeRoom(): Promise<void>;
   /** Loads the old entries that the records in `[from, to)` need, so that applying them cannot fail. */
   prepare(records: GatedRecords, from: number, to: number): Promise<void> | undefined;
@@ -93,6 +93,6 @@ export interface FlushHost extends LogParts {
 }
 
 export interface FlushQueue {
-  /** Runs `work` between two groups of writes. */
+  /** Runs `work` between two rounds of writes. */
   exclusively(work: () => Promise<void>): Promise<void>;
 }

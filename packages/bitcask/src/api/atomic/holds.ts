@@ -3,15 +3,15 @@
  * ends its hold. Holds live in memory only, because their takers end with the process.
  */
 import { HoldIndex } from "@titan/kv-common";
-import type { WriteCohort } from "../../engine/write/write-backlog.js";
+import type { CommitGroup } from "../../engine/write/write-backlog.js";
 import { notApplied } from "../../model/errors.js";
 import { type LatestState, toKeyText, type Version, type WriteObserver } from "./latest-state.js";
 
 export class Holds implements WriteObserver {
   readonly #state: LatestState;
   readonly #index = new HoldIndex();
-  /** The holds as they were before each unanswered cohort, in case it is refused. */
-  readonly #undo = new Map<WriteCohort, Map<string, number | undefined>>();
+  /** The holds as they were before each unanswered commit group, in case it is refused. */
+  readonly #undo = new Map<CommitGroup, Map<string, number | undefined>>();
   #claimMs = 0;
   /** Called for a key whose hold has ended without a write. */
   onFree: ((keyText: string) => void) | undefined;
@@ -47,41 +47,41 @@ export class Holds implements WriteObserver {
   /** Holds the versions for the take that has just been queued. */
   add(versions: readonly Version[], holdMs: number): void {
     const { queue, options, time } = this.#state.store;
-    const cohort = queue.backlog.lastCohort;
+    const group = queue.backlog.lastGroup;
     for (const { key, expiresAt } of versions) {
       const keyText = toKeyText(key);
       const lifeMs = expiresAt === 0 ? holdMs : expiresAt + 1 - time.certainNow();
       this.#index.hold(keyText, options.clock.monotonicMs() + Math.min(holdMs, lifeMs));
-      if (cohort !== undefined) this.#remember(cohort, keyText, undefined);
+      if (group !== undefined) this.#remember(group, keyText, undefined);
     }
   }
 
-  onWrite(keyText: string, cohort: WriteCohort): void {
+  onWrite(keyText: string, group: CommitGroup): void {
     const untilMs = this.isActive ? this.#index.release(keyText) : undefined;
-    if (untilMs !== undefined) this.#remember(cohort, keyText, untilMs);
+    if (untilMs !== undefined) this.#remember(group, keyText, untilMs);
   }
 
-  onLeft(cohort: WriteCohort, isApplied: boolean): void {
-    if (isApplied) this.#undo.delete(cohort);
-    else this.#rollBack(cohort);
+  onLeft(group: CommitGroup, isApplied: boolean): void {
+    if (isApplied) this.#undo.delete(group);
+    else this.#rollBack(group);
     // Without holds the runs are of little use, and plain writes would pay for keeping them.
     if (this.isActive && this.current().size === 0) this.#index.dropRuns();
   }
 
-  #remember(cohort: WriteCohort, keyText: string, untilMs: number | undefined): void {
-    const before = this.#undo.get(cohort) ?? new Map<string, number | undefined>();
-    if (!before.has(keyText)) this.#undo.set(cohort, before.set(keyText, untilMs));
+  #remember(group: CommitGroup, keyText: string, untilMs: number | undefined): void {
+    const before = this.#undo.get(group) ?? new Map<string, number | undefined>();
+    if (!before.has(keyText)) this.#undo.set(group, before.set(keyText, untilMs));
   }
 
-  /** Undoes a cohort and all later ones, which are refused with it. */
-  #rollBack(refused: WriteCohort): void {
+  /** Undoes a commit group and all later ones, which are refused with it. */
+  #rollBack(refused: CommitGroup): void {
     this.#index.dropRuns();
     if (!this.#undo.has(refused)) return;
-    for (const [cohort, before] of [...this.#undo].reverse()) {
+    for (const [group, before] of [...this.#undo].reverse()) {
       // A hold that never began is ended like one whose time is over.
       for (const [key, untilMs] of before) this.#index.hold(key, untilMs ?? -Infinity);
-      this.#undo.delete(cohort);
-      if (cohort === refused) return;
+      this.#undo.delete(group);
+      if (group === refused) return;
     }
   }
 }

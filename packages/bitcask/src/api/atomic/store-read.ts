@@ -8,8 +8,8 @@ export interface StoreRead extends KeyRead {
   readonly keyText: string | undefined;
   readonly expiresAt: number;
   readonly identity?: unknown;
-  /** How many groups had been applied at the time of the read, or -1 if that says nothing. */
-  readonly groupCount: number;
+  /** How many rounds of writes had been applied at the time of the read, or -1 if that says nothing. */
+  readonly roundCount: number;
 }
 
 /** A key that was absent from the index, or whose stored value is text and does not expire. */
@@ -17,12 +17,12 @@ export class TextRead extends TextEntry implements StoreRead {
   readonly expiresAt = 0;
   /** The sequence number of the stored version. */
   readonly identity: number | undefined;
-  readonly groupCount: number;
+  readonly roundCount: number;
 
-  constructor(key: string, text: string | undefined, groupCount: number, identity?: number) {
+  constructor(key: string, text: string | undefined, roundCount: number, identity?: number) {
     super(key, text);
     this.identity = identity;
-    this.groupCount = groupCount;
+    this.roundCount = roundCount;
   }
 }
 

@@ -89,7 +89,7 @@ export class Update<V, W> {
     const scope = [{ key }];
     const read = () => ({
       old: state.find(key, this.#keyText)?.read(),
-      stored: state.queued.newest.get(this.#keyText)?.cohort.promise,
+      stored: state.queued.newest.get(this.#keyText)?.group.promise,
     });
     const reading = state.inTurn(0, read, scope);
     const { old, stored } = isThenable(reading) ? await deadline.race(reading) : reading;

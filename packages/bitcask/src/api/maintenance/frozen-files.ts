@@ -35,7 +35,7 @@ interface FreezeOptions {
   readonly onFrozen?: () => void;
 }
 
-/** Freezes the store between two groups of writes. */
+/** Freezes the store between two rounds of writes. */
 export function freezeFiles(store: Store, options: FreezeOptions = {}): Promise<FrozenFiles> {
   const { files, manifest, log, time, keydir } = store.parts;
   if (store.isReadOnly) {

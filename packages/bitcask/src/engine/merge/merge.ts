@@ -91,7 +91,7 @@ export class Merger {
     this.#options = options;
     const load = {
       pressure: () => this.#pressure(),
-      foregroundWrites: () => queue.written.groupCount,
+      foregroundWrites: () => queue.written.roundCount,
       waitingWrites: () => queue.queuedWrites,
       owedBytes: () => this.#throttle.owedBytes,
       isCrowded: () => parts.log.disk.isCrowded,

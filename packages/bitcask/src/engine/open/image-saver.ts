@@ -1,7 +1,7 @@
 /**
  * Saves the index while the store is in use, so that opening after a crash replays only a tail.
  *
- * 1. Between two groups of writes, the tables are frozen and a sync of the active file begins.
+ * 1. Between two rounds of writes, the tables are frozen and a sync of the active file begins.
  * 2. The frozen tables are written to a temporary file.
  * 3. After the sync, a manifest names both the old and the new image.
  * 4. The new image replaces the old one.
@@ -125,7 +125,7 @@ export class ImageSaver {
 
   /**
    * Runs a checkpoint in place of the store's own saves, since the index has only one frozen view.
-   * @param use may call `freeze` once, between two groups of writes, when the log is synced
+   * @param use may call `freeze` once, between two rounds of writes, when the log is synced
    */
   async lend<Result>(
     use: (freeze: () => ImageCopy | undefined) => Promise<Result>,

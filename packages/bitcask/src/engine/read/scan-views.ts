@@ -8,14 +8,14 @@ const UNSHARED_VIEWS = 64;
 const SETTLED = Promise.resolve();
 
 type Source = ScannedStore & {
-  readonly queue: { readonly written: { readonly groupCount: number } };
+  readonly queue: { readonly written: { readonly roundCount: number } };
 };
 
 export class ScanViews {
   readonly #store: Source;
   /** The scans that have begun since the program last yielded. */
   #begun = 0;
-  #shared: { readonly view: FrozenView; readonly groupCount: number } | undefined;
+  #shared: { readonly view: FrozenView; readonly roundCount: number } | undefined;
 
   constructor(store: Source) {
     this.#store = store;
@@ -24,13 +24,13 @@ export class ScanViews {
   take(hasValues: boolean): FrozenView {
     if (++this.#begun === 1) void SETTLED.then(this.#endBurst);
     const shared = this.#shared;
-    const { groupCount } = this.#store.queue.written;
+    const { roundCount } = this.#store.queue.written;
     const isSame =
-      shared?.groupCount === groupCount && shared.view.now() === this.#store.time.now();
+      shared?.roundCount === roundCount && shared.view.now() === this.#store.time.now();
     if (isSame && shared.view.snapshot.isOpen) return shared.view.share();
     const view = new FrozenView(this.#store);
     view.snapshot.markAsScan();
-    if (this.#begun > UNSHARED_VIEWS) this.#shared = { view, groupCount };
+    if (this.#begun > UNSHARED_VIEWS) this.#shared = { view, roundCount };
     else if (!hasValues) view.releaseFiles();
     return view;
   }

@@ -189,19 +189,19 @@ export class ActiveLog {
    * @throws BitcaskError when that fails too; the store is then poisoned
    */
   async undoAppend(): Promise<void> {
-    await this.#cut();
+    await this.#truncate();
     this.onFull?.();
   }
 
   /** Cuts off the preallocated zeros, and syncs. */
   async trim(): Promise<void> {
     const { file } = this;
-    if (file.reservedSize > file.size) await this.#cut();
+    if (file.reservedSize > file.size) await this.#truncate();
     else await this.sync();
   }
 
   /** @throws BitcaskError the poisoning error */
-  async #cut(): Promise<void> {
+  async #truncate(): Promise<void> {
     if (this.#backgroundSync !== undefined) await this.#backgroundSync;
     const { file } = this;
     try {
@@ -325,11 +325,11 @@ export class ActiveLog {
   }
 }
 
-/** Larger groups sync no faster with preallocation. */
-const MAX_GROUP_BYTES = 96 * 1024;
+/** Larger rounds sync no faster with preallocation. */
+const MAX_ROUND_BYTES = 96 * 1024;
 /** A reserve is as large as the file, within these bounds: a small store stays small. */
-const LEAST_BYTES = 16 * 1024;
-const MOST_BYTES = 512 * 1024;
+const MIN_RESERVE_BYTES = 16 * 1024;
+const MAX_RESERVE_BYTES = 512 * 1024;
 /** After the disk was full, so many bytes are written before the next attempt. */
 const BYTES_AFTER_SHORTAGE = 1024 * 1024;
 
@@ -348,25 +348,25 @@ class FileReserve {
     this.#dataFileMaxBytes = dataFileMaxBytes;
   }
 
-  /** Whether a group that ends at `end` and is synced at once should write zeros behind itself. */
-  isWanted(file: DataFile, groupBytes: number, end: number): boolean {
-    if (groupBytes > MAX_GROUP_BYTES || end <= file.reservedSize) return false;
+  /** Whether a round that ends at `end` and is synced at once should write zeros behind itself. */
+  isWanted(file: DataFile, roundBytes: number, end: number): boolean {
+    if (roundBytes > MAX_ROUND_BYTES || end <= file.reservedSize) return false;
     const shortOfSpace = this.#shortOfSpace;
     if (shortOfSpace?.file !== file) return true;
     return end >= shortOfSpace.size + BYTES_AFTER_SHORTAGE;
   }
 
   /**
-   * Writes zeros from `end` on. A full disk is no failure, since the group itself was written.
+   * Writes zeros from `end` on. A full disk is no failure, since the round itself was written.
    * @throws the operating system's error, for any other reason
    */
   extend(file: DataFile, handle: FileHandle, end: number): void {
     const bytes = Math.min(
-      Math.max(LEAST_BYTES, Math.min(end, MOST_BYTES)),
+      Math.max(MIN_RESERVE_BYTES, Math.min(end, MAX_RESERVE_BYTES)),
       this.#dataFileMaxBytes - end,
     );
     if (bytes <= 0) return;
-    zeros ??= new Uint8Array(MOST_BYTES);
+    zeros ??= new Uint8Array(MAX_RESERVE_BYTES);
     // The size is set first, because a write that fails may have written some zeros.
     file.reservedSize = end + bytes;
     try {

@@ -1,5 +1,5 @@
 /**
- * Commits groups: takes cohorts that fit the active file, numbers and writes them in one go, syncs
+ * Commits rounds: takes commit groups that fit the active file, numbers and writes them in one go, syncs
  * if one of them asks for it, makes them visible, and answers them.
  */
 
@@ -12,22 +12,22 @@ import { isFileTooLarge, isOutOfSpace } from "../../model/system/io-errors.js";
 import type { StoreParts } from "../store-parts.js";
 import type { ActiveLog, NextSync } from "./active-log.js";
 import type { WriteApplier } from "./write-applier.js";
-import type { WriteCohort, WriteSegment } from "./write-backlog.js";
+import type { CommitGroup, WriteSegment } from "./write-backlog.js";
 import { WritePace } from "./write-pace.js";
 
 /** Larger writes go through the thread pool. Smaller ones block, even if their sync does not. */
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
-/** With a disk index, a larger group would overfill the memtable and take too long to apply. */
-const MAX_GATED_RECORDS = 4096;
+/** With a disk index, a larger round would overfill the memtable and take too long to apply. */
+const MAX_DISK_INDEX_RECORDS = 4096;
 /** A long key counts as one record for each so many bytes. */
 const KEY_BYTES_PER_RECORD = 64;
 
 /** Claimed space is kept from puts until this many data files fit into it. */
 const CLAIMED_FILES = 4;
 
-interface Group {
+interface Round {
   readonly segment: WriteSegment;
-  readonly cohorts: readonly WriteCohort[];
+  readonly groups: readonly CommitGroup[];
   readonly from: number;
   readonly to: number;
   readonly calls: number;
@@ -46,11 +46,11 @@ export class GroupCommitter {
   /** Range deletions in progress that have found the disk full. */
   spaceClaims = 0;
   recordCount = 0;
-  groupCount = 0;
+  roundCount = 0;
   writtenBytes = 0;
-  /** Called for every cohort that is answered or refused. */
-  onAnswered: ((cohort: WriteCohort) => void) | undefined;
-  /** Called when a group was refused while the store goes on; later writes must be refused too. */
+  /** Called for every commit group that is answered or refused. */
+  onAnswered: ((group: CommitGroup) => void) | undefined;
+  /** Called when a round was refused while the store goes on; later writes must be refused too. */
   onRefused: ((error: unknown) => void) | undefined;
   /** Returns the segment to write next, if writing may go on now. */
   nextSegment: (() => WriteSegment | undefined) | undefined;
@@ -67,15 +67,15 @@ export class GroupCommitter {
   }
 
   /**
-   * Commits the next cohorts of `segment`, and perhaps more; all that it takes are answered, with
+   * Commits the next commit groups of `segment`, and perhaps more; all that it takes are answered, with
    * success or an error. It takes none while the event loop is owed a turn.
    * @returns a promise only when something had to be waited for
    */
   commit(segment: WriteSegment): Promise<void> | undefined {
-    const next = segment.cohorts[segment.taken];
+    const next = segment.groups[segment.taken];
     if (next === undefined) return undefined;
     if (this.#isSpaceClaimed && next.keys > 0) return this.#refusePuts(segment);
-    if (this.gate?.isFull() === true && segment.cohorts.at(-1)?.end !== next.start) {
+    if (this.gate?.isFull() === true && segment.groups.at(-1)?.end !== next.start) {
       return this.gate.makeRoom().catch((error: unknown) => this.#fail(this.#take(segment), error));
     }
     if (this.#log.isTooFullFor(next.bytes) || this.#log.hasMuchGarbage()) {
@@ -83,27 +83,27 @@ export class GroupCommitter {
     }
     if (this.pace.isTurnDue(this.isMerging()))
       return yieldToEventLoop().then(() => this.pace.yielded());
-    const group = this.#take(segment);
-    const mustWait = group.mustSync && this.#log.isSyncing;
-    if (mustWait || !this.pace.mayBlock(group.calls, group.to - group.from, group.mustSync)) {
-      return this.#commitPooled(this.#halfOf(group));
+    const round = this.#take(segment);
+    const mustWait = round.mustSync && this.#log.isSyncing;
+    if (mustWait || !this.pace.mayBlock(round.calls, round.to - round.from, round.mustSync)) {
+      return this.#commitPooled(this.#takeFirstHalf(round));
     }
-    const preparing = this.#prepare(group);
+    const preparing = this.#prepare(round);
     if (preparing !== undefined) {
       return preparing.then(
-        () => this.#commitPooled(group),
-        (error: unknown) => this.#fail(group, error),
+        () => this.#commitPooled(round),
+        (error: unknown) => this.#fail(round, error),
       );
     }
     try {
       const startedAt = this.pace.started();
-      this.#writeSync(group, "blocking");
-      if (group.mustSync) this.#log.syncSync(group.position);
+      this.#writeSync(round, "blocking");
+      if (round.mustSync) this.#log.syncSync(round.position);
       this.pace.ended(startedAt);
     } catch (error) {
-      return this.#fail(group, error);
+      return this.#fail(round, error);
     }
-    this.#finish(group);
+    this.#finish(round);
     return undefined;
   }
 
@@ -122,17 +122,17 @@ export class GroupCommitter {
     this.#reject(this.#take(segment), this.#errorForCallers(refusal, "not-applied"));
   }
 
-  #prepare(group: Group): Promise<void> | undefined {
-    if (this.gate === undefined || group.isPrepared) return undefined;
-    group.isPrepared = true;
-    return this.gate.prepare(group.segment.records, group.from, group.to);
+  #prepare(round: Round): Promise<void> | undefined {
+    if (this.gate === undefined || round.isPrepared) return undefined;
+    round.isPrepared = true;
+    return this.gate.prepare(round.segment.records, round.from, round.to);
   }
 
   async #commitAfterRotation(segment: WriteSegment, bytes: number): Promise<void> {
     try {
       await this.#log.rotate();
     } catch (error) {
-      // If the rotation failed for lack of space, a file that still has room takes the group.
+      // If the rotation failed for lack of space, a file that still has room takes the round.
       if (!this.#health.isPoisoned && !this.#log.isTooFullFor(bytes)) {
         return this.#commitPooled(this.#take(segment));
       }
@@ -143,219 +143,219 @@ export class GroupCommitter {
   }
 
   /**
-   * Commits a group by way of the thread pool, and more after it as long as that pays: each is
+   * Commits a round by way of the thread pool, and more after it as long as that pays: each is
    * written, and its sync begun, before the one ahead of it is applied and answered. So the disk is
    * busy with one half of the callers while the processor is with the other.
    *
-   * Invariant: whenever something is waited for, one group at most is neither answered nor refused.
+   * Invariant: whenever something is waited for, one round at most is neither answered nor refused.
    */
-  async #commitPooled(first: Group): Promise<void> {
-    let group: Group | undefined = first;
+  async #commitPooled(first: Round): Promise<void> {
+    let round: Round | undefined = first;
     let stored = this.#store(first);
-    while (group !== undefined) {
+    while (round !== undefined) {
       try {
         await stored;
       } catch (error) {
-        await this.#fail(group, error);
+        await this.#fail(round, error);
         return;
       } finally {
         this.pace.yielded();
       }
-      const next = this.#takeBeside(group);
+      const next = this.#takeOverlapping(round);
       if (next !== undefined) stored = this.#store(next);
-      this.#finish(group);
-      group = next;
+      this.#finish(round);
+      round = next;
     }
   }
 
-  /** Writes a group, and syncs it if asked to. It runs synchronously up to its first wait. */
-  async #store(group: Group): Promise<void> {
-    const preparing = this.#prepare(group);
+  /** Writes a round, and syncs it if asked to. It runs synchronously up to its first wait. */
+  async #store(round: Round): Promise<void> {
+    const preparing = this.#prepare(round);
     if (preparing !== undefined) await preparing;
-    const bytes = group.to - group.from;
+    const bytes = round.to - round.from;
     const isPooled = bytes > MAX_BLOCKING_WRITE_BYTES;
-    const isSynced = group.mustSync && (bytes > 0 || this.#log.hasUnsynced);
+    const isSynced = round.mustSync && (bytes > 0 || this.#log.hasUnsynced);
     // Without this turn, a caller that never pauses would starve timers and I/O.
     if (!isPooled && !isSynced) await yieldToEventLoop();
     // A merge may have stopped the store in that turn, or during a rotation.
     if (this.#health.isPoisoned) throw this.#health.refusal("not-applied");
     // Into the page cache, a small write takes less time than its way through the thread pool.
-    if (isPooled) await this.#write(group);
-    else this.#writeSync(group, "pooled");
-    this.#assertStillSound();
+    if (isPooled) await this.#write(round);
+    else this.#writeSync(round, "pooled");
+    this.#assertNotPoisoned();
     if (!isSynced) return;
     const startedAt = this.pace.started();
-    await this.#log.sync(group.position);
+    await this.#log.sync(round.position);
     this.pace.synced(startedAt);
-    this.#assertStillSound();
+    this.#assertNotPoisoned();
   }
 
-  async #write(group: Group): Promise<void> {
-    const { segment, from, to } = group;
-    group.position = this.#log.file.size;
+  async #write(round: Round): Promise<void> {
+    const { segment, from, to } = round;
+    round.position = this.#log.file.size;
     const count = this.#log.seal(segment.records, from, to);
     await this.#log.append(segment.records.sealed(from, to), count);
     this.recordCount += count;
   }
 
-  #writeSync(group: Group, sync: NextSync): void {
-    const { segment, from, to, mustSync } = group;
+  #writeSync(round: Round, sync: NextSync): void {
+    const { segment, from, to, mustSync } = round;
     if (to === from) return;
-    group.position = this.#log.file.size;
+    round.position = this.#log.file.size;
     const count = this.#log.seal(segment.records, from, to);
     this.#log.appendSync(segment.records.sealed(from, to), count, mustSync ? sync : "none");
     this.recordCount += count;
   }
 
-  /** Takes the cohorts that fit the active file, and at least one, however large it is. */
-  #take(segment: WriteSegment): Group {
-    const { cohorts, taken } = segment;
-    const limit = (cohorts[taken] as WriteCohort).start + this.#log.room;
+  /** Takes the commit groups that fit the active file, and at least one, however large it is. */
+  #take(segment: WriteSegment): Round {
+    const { groups, taken } = segment;
+    const limit = (groups[taken] as CommitGroup).start + this.#log.room;
     let end = taken + 1;
-    const gated = this.gate === undefined ? cohorts.length : gatedEnd(segment);
-    const most = this.#isSpaceClaimed ? end : gated;
-    while (end < most && (cohorts[end] as WriteCohort).end <= limit) end++;
+    const indexLimit = this.gate === undefined ? groups.length : endForDiskIndex(segment);
+    const maxEnd = this.#isSpaceClaimed ? end : indexLimit;
+    while (end < maxEnd && (groups[end] as CommitGroup).end <= limit) end++;
     segment.taken = end;
-    const isAll = taken === 0 && end === cohorts.length;
-    return groupOf(segment, isAll ? cohorts : cohorts.slice(taken, end));
+    const isAll = taken === 0 && end === groups.length;
+    return roundOf(segment, isAll ? groups : groups.slice(taken, end));
   }
 
-  /** Takes the first half of a group, if the second should be written while that is synced. */
-  #halfOf(group: Group): Group {
-    const { segment, cohorts, calls } = group;
-    if (!group.mustSync || !this.pace.mayOverlap(calls)) return group;
+  /** Takes the first half of a round, if the second should be written while that is synced. */
+  #takeFirstHalf(round: Round): Round {
+    const { segment, groups, calls } = round;
+    if (!round.mustSync || !this.pace.mayOverlap(calls)) return round;
     let end = 0;
     let half = 0;
-    while (half * 2 < calls) half += (cohorts[end++] as WriteCohort).calls;
+    while (half * 2 < calls) half += (groups[end++] as CommitGroup).calls;
     // The second half would be too small to be worth a sync of its own.
-    if (!this.pace.mayOverlap(2 * (calls - half))) return group;
-    segment.taken -= cohorts.length - end;
-    return groupOf(segment, cohorts.slice(0, end));
+    if (!this.pace.mayOverlap(2 * (calls - half))) return round;
+    segment.taken -= groups.length - end;
+    return roundOf(segment, groups.slice(0, end));
   }
 
-  /** The group to write and sync while `ahead` is answered, if that pays. */
-  #takeBeside(ahead: Group): Group | undefined {
+  /** The round to write and sync while `ahead` is answered, if that pays. */
+  #takeOverlapping(ahead: Round): Round | undefined {
     if (!ahead.mustSync || !this.pace.mayOverlap(2 * ahead.calls)) return undefined;
     if (this.#isSpaceClaimed) return undefined;
     const segment = this.nextSegment?.();
-    const cohort = segment?.cohorts[segment.taken];
-    if (segment === undefined || cohort === undefined) return undefined;
-    if (this.#log.isTooFullFor(cohort.bytes) || this.gate?.isFull() === true) return undefined;
+    const group = segment?.groups[segment.taken];
+    if (segment === undefined || group === undefined) return undefined;
+    if (this.#log.isTooFullFor(group.bytes) || this.gate?.isFull() === true) return undefined;
     const isOpen = segment.taken === 0;
     const next = this.#take(segment);
     if (!isOpen || this.pace.mayOverlap(2 * next.calls)) return next;
-    // The group is small, so it waits for the next writes of the callers about to be answered.
-    segment.taken -= next.cohorts.length;
+    // The round is small, so it waits for the next writes of the callers about to be answered.
+    segment.taken -= next.groups.length;
     return undefined;
   }
 
-  #takeAll(segment: WriteSegment): Group {
-    const cohorts = segment.cohorts.slice(segment.taken);
-    segment.taken = segment.cohorts.length;
-    return groupOf(segment, cohorts);
+  #takeAll(segment: WriteSegment): Round {
+    const groups = segment.groups.slice(segment.taken);
+    segment.taken = segment.groups.length;
+    return roundOf(segment, groups);
   }
 
-  /** Makes a stored group visible and answers it. */
-  #finish(group: Group): void {
+  /** Makes a stored round visible and answers it. */
+  #finish(round: Round): void {
     try {
-      this.#apply(group);
+      this.#apply(round);
     } catch (error) {
-      // The group is on disk, but not wholly in the keydir.
+      // The round is on disk, but not wholly in the keydir.
       this.#health.poisonUnexpected(error);
-      this.#reject(group, this.#health.refusal("unknown"));
+      this.#reject(round, this.#health.refusal("unknown"));
       return;
     }
-    this.#answer(group);
+    this.#answer(round);
   }
 
-  /** Applies the whole group before any answer, so that a woken caller sees all of its writes. */
-  #apply({ segment, cohorts, from, to, position = 0 }: Group): void {
+  /** Applies the whole round before any answer, so that a woken caller sees all of its writes. */
+  #apply({ segment, groups, from, to, position = 0 }: Round): void {
     const { file } = this.#log;
-    for (const cohort of cohorts) {
-      const { start, end } = cohort;
+    for (const group of groups) {
+      const { start, end } = group;
       const at = position + start - from;
-      cohort.existed = this.#applier.apply(segment.records, start, end, file, at);
+      group.existed = this.#applier.apply(segment.records, start, end, file, at);
     }
-    this.groupCount += 1;
+    this.roundCount += 1;
     this.writtenBytes += to - from;
   }
 
-  #answer({ cohorts }: Group): void {
-    let hasTimed = false;
+  #answer({ groups }: Round): void {
+    let needsTimedSync = false;
     this.pace.noteAnswer();
-    for (const cohort of cohorts) {
-      hasTimed ||= cohort.sync === "interval";
-      this.onAnswered?.(cohort);
-      cohort.answer();
+    for (const group of groups) {
+      needsTimedSync ||= group.sync === "interval";
+      this.onAnswered?.(group);
+      group.answer();
     }
-    if (hasTimed && this.#log.hasUnsynced) this.onTimedWrite?.();
+    if (needsTimedSync && this.#log.hasUnsynced) this.onTimedWrite?.();
   }
 
-  async #fail(group: Group, error: unknown): Promise<void> {
+  async #fail(round: Round, error: unknown): Promise<void> {
     if (!isBitcaskError(error)) {
-      this.#reject(group, this.#health.poisonUnexpected(error));
+      this.#reject(round, this.#health.poisonUnexpected(error));
       return;
     }
     if (this.#health.isPoisoned) {
-      const isBegun = group.position !== undefined;
-      this.#reject(group, this.#errorForCallers(error, isBegun ? "unknown" : "not-applied"));
+      const hasBegun = round.position !== undefined;
+      this.#reject(round, this.#errorForCallers(error, hasBegun ? "unknown" : "not-applied"));
       return;
     }
-    if (group.position === undefined && !isOutOfSpace(error)) {
-      this.#reject(group, error);
+    if (round.position === undefined && !isOutOfSpace(error)) {
+      this.#reject(round, error);
       return;
     }
-    // The disk is full: the whole group is undone, and the file is cut back.
+    // The disk is full: the whole round is undone, and the file is cut back.
     try {
       await this.#log.undoAppend();
-    } catch (second) {
-      this.#reject(group, second);
+    } catch (laterError) {
+      this.#reject(round, laterError);
       return;
     }
-    let stored: Group | undefined;
+    let stored: Round | undefined;
     try {
-      stored = await this.#retryWithRoom(group, error);
-    } catch (second) {
-      this.#reject(group, this.#errorForCallers(second, "not-applied"));
+      stored = await this.#retryWithRoom(round, error);
+    } catch (laterError) {
+      this.#reject(round, this.#errorForCallers(laterError, "not-applied"));
       return;
     }
     if (stored !== undefined) this.#finish(stored);
-    const rest = group.cohorts.slice(stored?.cohorts.length ?? 0);
-    const told = this.#errorForCallers(error, "not-applied");
-    if (rest.length > 0) this.#reject(groupOf(group.segment, rest), told);
+    const rest = round.groups.slice(stored?.groups.length ?? 0);
+    const reported = this.#errorForCallers(error, "not-applied");
+    if (rest.length > 0) this.#reject(roundOf(round.segment, rest), reported);
   }
 
   /** Retries in a new file, or the leading deletions with spare space. @returns what was stored */
-  async #retryWithRoom(group: Group, error: unknown): Promise<Group | undefined> {
+  async #retryWithRoom(round: Round, error: unknown): Promise<Round | undefined> {
     if (isFileTooLarge(error) && this.#log.hasRecords) {
       await this.#log.rotate();
-      await this.#storeOrUndo(group);
-      return group;
+      await this.#storeOrUndo(round);
+      return round;
     }
-    const urgent = isOutOfSpace(error) ? this.#deletionsAhead(group) : undefined;
-    if (urgent !== undefined)
-      await this.#log.disk.spendOnDeletions(() => this.#storeOrUndo(urgent));
-    return urgent;
+    const deletions = isOutOfSpace(error) ? this.#leadingDeletions(round) : undefined;
+    if (deletions !== undefined)
+      await this.#log.disk.spendOnDeletions(() => this.#storeOrUndo(deletions));
+    return deletions;
   }
 
-  /** The leading cohorts that only delete. They make room, so they may use the spare space. */
-  #deletionsAhead({ segment, cohorts }: Group): Group | undefined {
+  /** The leading commit groups that only delete. They make room, so they may use the spare space. */
+  #leadingDeletions({ segment, groups }: Round): Round | undefined {
     const header = createRecordHeader();
-    const isUrgent = ({ start, end }: WriteCohort): boolean => {
+    const onlyDeletes = ({ start, end }: CommitGroup): boolean => {
       for (let at = start; at < end; at += header.recordSize) {
         segment.records.readHeader(at, header);
         if (!(header.flags & (TOMBSTONE | CONTROL))) return false;
       }
       return true;
     };
-    const other = cohorts.findIndex((cohort) => !isUrgent(cohort));
+    const other = groups.findIndex((group) => !onlyDeletes(group));
     if (other === 0) return undefined;
-    return groupOf(segment, other < 0 ? cohorts : cohorts.slice(0, other));
+    return roundOf(segment, other < 0 ? groups : groups.slice(0, other));
   }
 
-  async #storeOrUndo(group: Group): Promise<void> {
+  async #storeOrUndo(round: Round): Promise<void> {
     try {
-      await this.#store(group);
+      await this.#store(round);
     } catch (error) {
       if (!this.#health.isPoisoned) await this.#log.undoAppend();
       throw error;
@@ -363,44 +363,44 @@ export class GroupCommitter {
   }
 
   /** @throws BitcaskError if the store was poisoned while records were on their way to disk */
-  #assertStillSound(): void {
+  #assertNotPoisoned(): void {
     if (this.#health.isPoisoned) throw this.#health.refusal("unknown");
   }
 
   /** In a poisoned store, callers get that error with `outcome` instead of a passing shortage. */
   #errorForCallers(error: unknown, outcome: WriteOutcome): unknown {
-    const isPassing = isBitcaskError(error) && error.outcome === "not-applied";
-    return this.#health.isPoisoned && isPassing ? this.#health.refusal(outcome) : error;
+    const isTransient = isBitcaskError(error) && error.outcome === "not-applied";
+    return this.#health.isPoisoned && isTransient ? this.#health.refusal(outcome) : error;
   }
 
-  #reject(group: Group, error: unknown): void {
-    for (const cohort of group.cohorts) {
+  #reject(round: Round, error: unknown): void {
+    for (const group of round.groups) {
       // Rejected first, so that the listener sees `isRefused`.
-      cohort.reject(error);
-      this.onAnswered?.(cohort);
+      group.reject(error);
+      this.onAnswered?.(group);
     }
     if (!this.#health.isPoisoned) this.onRefused?.(error);
   }
 }
 
-function gatedEnd({ cohorts, taken }: WriteSegment): number {
+function endForDiskIndex({ groups, taken }: WriteSegment): number {
   let end = taken;
-  for (let records = 0; end < cohorts.length && records < MAX_GATED_RECORDS; end++) {
-    const { keys, calls, keyBytes, bytes } = cohorts[end] as WriteCohort;
+  for (let records = 0; end < groups.length && records < MAX_DISK_INDEX_RECORDS; end++) {
+    const { keys, calls, keyBytes, bytes } = groups[end] as CommitGroup;
     // `keys` and `keyBytes` leave out deletions, whose records are little more than their keys.
     records += Math.max(keys, calls, (keys === 0 ? bytes : keyBytes) / KEY_BYTES_PER_RECORD);
   }
   return end;
 }
 
-function groupOf(segment: WriteSegment, cohorts: readonly WriteCohort[]): Group {
+function roundOf(segment: WriteSegment, groups: readonly CommitGroup[]): Round {
   let calls = 0;
   let mustSync = false;
-  for (const cohort of cohorts) {
-    calls += cohort.calls;
-    mustSync ||= cohort.sync === "always";
+  for (const group of groups) {
+    calls += group.calls;
+    mustSync ||= group.sync === "always";
   }
-  const from = cohorts[0]?.start ?? 0;
-  const to = cohorts.at(-1)?.end ?? from;
-  return { segment, cohorts, from, to, calls, mustSync, isPrepared: false, position: undefined };
+  const from = groups[0]?.start ?? 0;
+  const to = groups.at(-1)?.end ?? from;
+  return { segment, groups, from, to, calls, mustSync, isPrepared: false, position: undefined };
 }

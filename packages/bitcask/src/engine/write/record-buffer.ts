@@ -1,5 +1,5 @@
 /**
- * Encoded records one behind the other, in memory that grows: a group of writes on its way to disk.
+ * Encoded records one behind the other, in memory that grows: a round of writes on its way to disk.
  * Encoding, numbering and reading back make no object per record. The bytes are described in
  * `record-format.ts`.
  */
@@ -72,7 +72,11 @@ export class RecordBuffer {
     const packed = bytes && packer?.pack(bytes);
     const stored = packed ?? bytes ?? value;
     this.#reserve(
-      RECORD_HEADER_BYTES + EXPIRY_BYTES + SEAL_BYTES + mostBytes(key) + mostBytes(stored),
+      RECORD_HEADER_BYTES +
+        EXPIRY_BYTES +
+        SEAL_BYTES +
+        maxEncodedBytes(key) +
+        maxEncodedBytes(stored),
     );
     const { view } = this.#memory;
     const at = this.length;
@@ -191,7 +195,7 @@ export class RecordBuffer {
       if (seen < 0x80) return at + input.length;
     }
     checkText(input, what);
-    return at + bytes.write(input, at, mostBytes(input), "utf8");
+    return at + bytes.write(input, at, maxEncodedBytes(input), "utf8");
   }
 
   #reserve(bytes: number): void {
@@ -209,7 +213,7 @@ export class RecordBuffer {
 export type SealedFor = Pick<DataFile, "salt" | "size" | "durableSize" | "cipher">;
 
 /** Most bytes that the input can take up: a UTF-16 unit becomes three bytes at most. */
-export function mostBytes(input: Uint8Array | string | undefined): number {
+export function maxEncodedBytes(input: Uint8Array | string | undefined): number {
   if (input === undefined) return 0;
   return typeof input === "string" ? input.length * 3 : input.length;
 }

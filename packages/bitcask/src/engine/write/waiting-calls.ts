@@ -15,8 +15,8 @@ import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
 import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { AFTER_HELD_CALLS, type Fences, type Scope } from "./fences.js";
-import { mostBytes } from "./record-buffer.js";
-import type { CohortKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
+import { maxEncodedBytes } from "./record-buffer.js";
+import type { GroupKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
 
 /** Upper bounds of a call's bytes, of the fresh keys that it may add, and of their bytes. */
 export interface WriteSize {
@@ -37,7 +37,7 @@ export interface StepNeeds {
 
 /** A call that waits outside, its strings encoded. */
 export interface WaitingCall {
-  readonly kind: CohortKind;
+  readonly kind: GroupKind;
   readonly sync: SyncMode;
   readonly records: readonly QueuedRecord[];
   readonly size: WriteSize;
@@ -148,7 +148,7 @@ export class WaitingCalls {
    * @throws BitcaskError `BITCASK_INVALID_STRING`, `BITCASK_OVERLOADED`; nothing has changed
    */
   add(
-    kind: CohortKind,
+    kind: GroupKind,
     records: readonly QueuedRecord[],
     size: WriteSize,
     sync: SyncMode,
@@ -228,15 +228,15 @@ export class WaitingCalls {
   }
 }
 
-export function scopeOf(kind: CohortKind, records: readonly QueuedRecord[]): Scope {
+export function scopeOf(kind: GroupKind, records: readonly QueuedRecord[]): Scope {
   return kind === "sync" ? AFTER_HELD_CALLS : records;
 }
 
 export function sizeOf(records: readonly QueuedRecord[]): WriteSize {
   const size = { bytes: 0, keys: 0, keyBytes: 0 };
   for (const { key, value, hasAsciiKey } of records) {
-    const keyBytes = hasAsciiKey ? key.length : mostBytes(key);
-    size.bytes += mostRecordBytes(keyBytes, value);
+    const keyBytes = hasAsciiKey ? key.length : maxEncodedBytes(key);
+    size.bytes += maxRecordBytes(keyBytes, value);
     if (value === undefined) continue;
     size.keys += 1;
     size.keyBytes += keyBytes;
@@ -245,8 +245,8 @@ export function sizeOf(records: readonly QueuedRecord[]): WriteSize {
 }
 
 /** What a record may take up at most, with a key of so many bytes. */
-export function mostRecordBytes(keyBytes: number, value: Uint8Array | string | undefined): number {
-  return RECORD_HEADER_BYTES + EXPIRY_BYTES + keyBytes + mostBytes(value);
+export function maxRecordBytes(keyBytes: number, value: Uint8Array | string | undefined): number {
+  return RECORD_HEADER_BYTES + EXPIRY_BYTES + keyBytes + maxEncodedBytes(value);
 }
 
 /** Encodes strings at the call, so that a bad one is refused at once although the write waits. */

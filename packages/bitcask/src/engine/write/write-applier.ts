@@ -25,7 +25,7 @@ import { expiryChange, type WatchFeed } from "../watch-feed.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** Prefetching fewer keys than this does not pay. */
-const MIN_AHEAD = 8;
+const MIN_PREFETCHED_KEYS = 8;
 
 export class WriteApplier {
   readonly #keydir: KeyIndex;
@@ -39,10 +39,10 @@ export class WriteApplier {
   readonly #location = createLocation();
   readonly #displaced = createLocation();
   /** The keys of the next records. */
-  readonly #ahead = Array.from({ length: PREFETCH_KEYS }, () => new KeySlice());
+  readonly #nextKeys = Array.from({ length: PREFETCH_KEYS }, () => new KeySlice());
 
   /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
-  #hasAskedCache = false;
+  #hasUsedCache = false;
   /** Corrections made since the opening, for records that were still queued at the time. */
   #corrections: readonly ExpiryCorrection[] = [];
 
@@ -88,7 +88,7 @@ export class WriteApplier {
     for (let at = from, index = 0; at < to; at += header.recordSize, index++) {
       if (at === fetchedUpTo) fetchedUpTo = this.#prefetch(records, at, to);
       records.readHeader(at, header);
-      const key = this.#ahead[index % PREFETCH_KEYS] as KeySlice;
+      const key = this.#nextKeys[index % PREFETCH_KEYS] as KeySlice;
       if (header.flags & CONTROL) {
         this.#time.markRecorded(readUint64(records.bytes, key.start + 1));
         continue;
@@ -107,13 +107,13 @@ export class WriteApplier {
       location.position = position + (at - from);
       location.size = header.recordSize;
       location.sequence = header.sequence;
-      const was = this.#keydir.set(key, location, this.#displaced);
-      const isOverwrite = was === "location";
-      if (isOverwrite) this.#discount();
-      else if (was === "unknown") this.onDisplaced?.();
+      const previous = this.#keydir.set(key, location, this.#displaced);
+      const isOverwrite = previous === "location";
+      if (isOverwrite) this.#markDisplacedAsDead();
+      else if (previous === "unknown") this.onDisplaced?.();
       if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
       file.liveBytes += header.recordSize;
-      if (cache !== undefined && (was !== "none" || cache.hasExpiries)) {
+      if (cache !== undefined && (previous !== "none" || cache.hasExpiries)) {
         this.#refresh(cache, records, at);
         lookups += 1;
       }
@@ -130,22 +130,23 @@ export class WriteApplier {
    */
   #prefetch(records: RecordBuffer, from: number, to: number): number {
     const header = this.#header;
-    const ahead = this.#ahead;
+    const nextKeys = this.#nextKeys;
     let count = 0;
     let at = from;
-    while (at < to && count < ahead.length) {
+    while (at < to && count < nextKeys.length) {
       records.readHeader(at, header);
-      const key = ahead[count] as KeySlice;
+      const key = nextKeys[count] as KeySlice;
       key.set(records.bytes, at + header.keyStart, header.keySize);
       key.hash = undefined;
       count += 1;
       at += header.recordSize;
     }
-    if (count >= MIN_AHEAD && this.#keydir.prefetcher !== undefined) {
-      const hashes = this.#keydir.prefetcher.fetch(ahead, 0, count);
-      for (let index = 0; index < count; index++) (ahead[index] as KeySlice).hash = hashes[index];
-      if (this.#hasAskedCache) this.#cache?.touch(hashes, count);
-      this.#hasAskedCache = false;
+    if (count >= MIN_PREFETCHED_KEYS && this.#keydir.prefetcher !== undefined) {
+      const hashes = this.#keydir.prefetcher.fetch(nextKeys, 0, count);
+      for (let index = 0; index < count; index++)
+        (nextKeys[index] as KeySlice).hash = hashes[index];
+      if (this.#hasUsedCache) this.#cache?.touch(hashes, count);
+      this.#hasUsedCache = false;
     }
     return at;
   }
@@ -153,7 +154,7 @@ export class WriteApplier {
   /** Updates the cached value of the key that was just set, so that a hot key stays cached. */
   #refresh(cache: ValueCache, records: RecordBuffer, at: number): void {
     const { probe } = this.#keydir;
-    this.#hasAskedCache = true;
+    this.#hasUsedCache = true;
     const address = cache.find(probe);
     if (address === 0) return;
     const { flags, keyStart, keySize, valueSize, expiresAt } = this.#header;
@@ -163,11 +164,11 @@ export class WriteApplier {
   }
 
   #remove(key: KeySlice, sequence: number): boolean {
-    const was = this.#keydir.delete(key, sequence, this.#displaced);
-    this.#hasAskedCache = true;
+    const previous = this.#keydir.delete(key, sequence, this.#displaced);
+    this.#hasUsedCache = true;
     this.#cache?.drop(this.#keydir.probe);
-    if (was === "none") return false;
-    this.#discount();
+    if (previous === "none") return false;
+    this.#markDisplacedAsDead();
     const existed = !this.#time.hasExpired(this.#displaced.expiresAt);
     if (this.#feed.isWatched) {
       const keyText = textOf(key);
@@ -192,7 +193,7 @@ export class WriteApplier {
     this.#feed.publish({ type: "put", keyText, revision, expiresAt, value, isCompressed });
   }
 
-  #discount(): void {
+  #markDisplacedAsDead(): void {
     this.#files.get(this.#displaced.fileId).liveBytes -= this.#displaced.size;
     this.onDisplaced?.();
   }

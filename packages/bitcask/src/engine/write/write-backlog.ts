@@ -1,4 +1,4 @@
-/** The encoded writes that wait for the log, in the order of the calls, as segments of cohorts. */
+/** The encoded writes that wait for the log, in the order of the calls, as segments of commit groups. */
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import {
   BATCH_END,
@@ -17,12 +17,12 @@ const MAX_SPARES = 2;
 /** Size at which a segment takes no further write. Some megabytes keep writes large. */
 const SEGMENT_BYTES = 4 * 1024 * 1024;
 const FIRST_BUFFER_BYTES = 16 * 1024;
-/** Most calls in a cohort, so that one promise does not wake too many at once. */
-const MAX_COHORT_CALLS = 256;
-/** A cohort is never divided, and its keys must fit into the memtable of a disk index. */
-const MAX_COHORT_KEY_BYTES = 64 * 1024;
-/** Deletions share a cohort only up to a size that the spare space of a full disk can take. */
-const MAX_COHORT_DELETION_BYTES = 2048;
+/** Most calls in a commit group, so that one promise does not wake too many at once. */
+const MAX_GROUP_CALLS = 256;
+/** A commit group is never divided, and its keys must fit into the memtable of a disk index. */
+const MAX_GROUP_KEY_BYTES = 64 * 1024;
+/** Deletions share a commit group only up to a size that the spare space of a full disk can take. */
+const MAX_GROUP_DELETION_BYTES = 2048;
 
 /** Learns a call's result, or its error, when the call has its place in the order of writes. */
 export type OnDecided = (result?: unknown, error?: unknown) => void;
@@ -32,16 +32,16 @@ export class WriteBacklog {
   readonly #maxBytes: number;
   readonly #dataFileMaxBytes: number;
   readonly #encoding: RecordEncoding;
-  /** The segments in order. The last one takes new writes until a group has taken some of it. */
+  /** The segments in order. The last one takes new writes until a round has taken some of it. */
   #segments: WriteSegment[] = [];
   readonly #spares: WriteSegment[] = [];
   /** The size that the active file will have once the whole backlog is written. */
   #plannedFileSize = 0;
-  /** The unanswered calls and the bytes of their records, including the group under way. */
+  /** The unanswered calls and the bytes of their records, including the round under way. */
   calls = 0;
   bytes = 0;
-  /** Called for each cohort that leaves, with its records if they were applied. */
-  onLeaving: ((cohort: WriteCohort, applied: RecordBuffer | undefined) => void) | undefined;
+  /** Called for each commit group that leaves, with its records if they were applied. */
+  onLeaving: ((group: CommitGroup, applied: RecordBuffer | undefined) => void) | undefined;
   /** Called when the queued writes have been refused. */
   onDrained: (() => void) | undefined;
   /** Belongs to the call that is being queued; see {@link WriteBacklog.observed}. */
@@ -78,9 +78,9 @@ export class WriteBacklog {
     return this.#segments.find(({ isTaken }) => !isTaken);
   }
 
-  /** The cohort of the latest call, unless all calls have been answered. */
-  get lastCohort(): WriteCohort | undefined {
-    return this.newestFirst().next().value?.cohort;
+  /** The commit group of the latest call, unless all calls have been answered. */
+  get lastGroup(): CommitGroup | undefined {
+    return this.newestFirst().next().value?.group;
   }
 
   /** The segment that the latest call went to, unless that call was refused. */
@@ -88,11 +88,11 @@ export class WriteBacklog {
     return this.#segments.at(-1);
   }
 
-  /** The unanswered cohorts, each with the buffer that holds its records. */
-  *newestFirst(): Generator<{ cohort: WriteCohort; records: RecordBuffer }, undefined> {
-    for (const { cohorts, answered, records } of this.#segments.toReversed()) {
-      for (let index = cohorts.length - 1; index >= answered; index--) {
-        yield { cohort: cohorts[index] as WriteCohort, records };
+  /** The unanswered commit groups, each with the buffer that holds its records. */
+  *newestFirst(): Generator<{ group: CommitGroup; records: RecordBuffer }, undefined> {
+    for (const { groups, answered, records } of this.#segments.toReversed()) {
+      for (let index = groups.length - 1; index >= answered; index--) {
+        yield { group: groups[index] as CommitGroup, records };
       }
     }
     return undefined;
@@ -100,25 +100,25 @@ export class WriteBacklog {
 
   /**
    * Takes a call's records.
-   * @returns the answer, shared by the calls of a cohort
+   * @returns the answer, shared by the calls of a commit group
    * @throws BitcaskError `BITCASK_INVALID_STRING`; nothing has changed
    */
   add(
-    kind: CohortKind,
+    kind: GroupKind,
     sync: SyncMode,
     records: readonly QueuedRecord[],
     size: WriteSize,
   ): Promise<unknown> {
     const segment = this.#openSegment();
-    // Adjacent syncs share one cohort, so that any number of them takes one place.
-    if (kind === "sync" && segment.lastCohort?.kind === "sync") return segment.lastCohort.promise;
+    // Adjacent syncs share one commit group, so that any number of them takes one place.
+    if (kind === "sync" && segment.lastGroup?.kind === "sync") return segment.lastGroup.promise;
     const start = segment.records.length;
     segment.write(records);
-    const cohort = this.#cohortOf(segment, start, kind, sync, size.keys);
-    cohort.add(segment.records.length, size.keys, size.keyBytes);
+    const group = this.#groupOf(segment, start, kind, sync, size.keys);
+    group.add(segment.records.length, size.keys, size.keyBytes);
     this.end += records.length;
     this.onDecided?.();
-    return cohort.promise;
+    return group.promise;
   }
 
   /** As {@link WriteBacklog.add}, for a single put. */
@@ -132,25 +132,25 @@ export class WriteBacklog {
     const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(key, value, expiresAt, 0);
-    const cohort = this.#cohortOf(segment, start, "write", sync, 1);
-    cohort.add(segment.records.length, 1, keyBytes);
+    const group = this.#groupOf(segment, start, "write", sync, 1);
+    group.add(segment.records.length, 1, keyBytes);
     this.end += 1;
     this.onDecided?.();
-    return cohort.promise;
+    return group.promise;
   }
 
-  /** The cohort for a call whose records lie in the segment from `start` on. */
-  #cohortOf(segment: WriteSegment, start: number, kind: CohortKind, sync: SyncMode, keys: number) {
+  /** The commit group for a call whose records lie in the segment from `start` on. */
+  #groupOf(segment: WriteSegment, start: number, kind: GroupKind, sync: SyncMode, keys: number) {
     const bytes = segment.records.length - start;
-    const isFileFull = this.#plan(bytes);
-    let cohort = segment.lastCohort;
-    if (cohort === undefined || isFileFull || !cohort.takes(kind, sync, keys, bytes)) {
-      cohort = new WriteCohort(kind, sync, start);
-      segment.cohorts.push(cohort);
+    const isFileFull = this.#planFilePosition(bytes);
+    let group = segment.lastGroup;
+    if (group === undefined || isFileFull || !group.accepts(kind, sync, keys, bytes)) {
+      group = new CommitGroup(kind, sync, start);
+      segment.groups.push(group);
     }
     this.calls += 1;
     this.bytes += bytes;
-    return cohort;
+    return group;
   }
 
   /** Takes a control record with the time floor. @returns its answer */
@@ -158,57 +158,57 @@ export class WriteBacklog {
     const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(NO_KEY, encodeTimeFloor(floor), 0, CONTROL);
-    const cohort = this.#cohortOf(segment, start, "control", sync, 0);
-    cohort.add(segment.records.length, 0, 0);
+    const group = this.#groupOf(segment, start, "control", sync, 0);
+    group.add(segment.records.length, 0, 0);
     this.end += 1;
-    return cohort.promise;
+    return group.promise;
   }
 
-  /** Queues a cohort of syncs again that {@link WriteBacklog.drain} returned. */
-  addAgain(sync: WriteCohort): void {
+  /** Queues a commit group of syncs again that {@link WriteBacklog.drain} returned. */
+  addAgain(sync: CommitGroup): void {
     const segment = this.#openSegment();
     sync.start = segment.records.length;
     sync.end = sync.start;
-    segment.cohorts.push(sync);
+    segment.groups.push(sync);
     this.calls += sync.calls;
   }
 
-  /** Removes the first cohort, which is being answered, and its segment if that is then empty. */
-  answered(cohort: WriteCohort): void {
-    this.#discount(cohort);
+  /** Removes the first commit group, which is being answered, and its segment if that is then empty. */
+  answered(group: CommitGroup): void {
+    this.#subtract(group);
     const segment = this.#segments[0] as WriteSegment;
-    this.onLeaving?.(cohort, cohort.isRefused ? undefined : segment.records);
+    this.onLeaving?.(group, group.isRefused ? undefined : segment.records);
     segment.answered += 1;
-    if (segment.answered < segment.cohorts.length) return;
+    if (segment.answered < segment.groups.length) return;
     this.#segments.shift();
     segment.reset();
     if (this.#spares.length < MAX_SPARES) this.#spares.push(segment);
   }
 
-  /** Removes and returns all cohorts that no group has taken. */
-  drain(): WriteCohort[] {
-    const left = this.#segments.flatMap(({ cohorts, taken }) => cohorts.slice(taken));
+  /** Removes and returns all commit groups that no round has taken. */
+  drain(): CommitGroup[] {
+    const left = this.#segments.flatMap(({ groups, taken }) => groups.slice(taken));
     this.#segments = [];
-    for (const cohort of left) {
-      this.#discount(cohort);
-      this.onLeaving?.(cohort, undefined);
+    for (const group of left) {
+      this.#subtract(group);
+      this.onLeaving?.(group, undefined);
     }
     this.end = this.#log.upcomingSequence;
     this.onDrained?.();
     return left;
   }
 
-  #discount({ calls, bytes }: WriteCohort): void {
+  #subtract({ calls, bytes }: CommitGroup): void {
     this.calls -= calls;
     this.bytes -= bytes;
   }
 
   /**
-   * Plans the records' place in the active file. A cohort must not span two files, or its first
+   * Plans the records' place in the active file. A commit group must not span two files, or its first
    * part would be stored even if the second were refused.
    * @returns whether the records begin a new file
    */
-  #plan(bytes: number): boolean {
+  #planFilePosition(bytes: number): boolean {
     if (this.calls === 0) this.#plannedFileSize = this.#log.file.size;
     const end = this.#plannedFileSize + bytes;
     const isFull = this.#plannedFileSize > DATA_HEADER_BYTES && end > this.#dataFileMaxBytes;
@@ -237,15 +237,15 @@ export interface QueuedRecord {
 
 /**
  * Encoded records waiting to be written, in one contiguous buffer, with the calls that wait for
- * them. A group commit writes a run of cohorts of one segment in one go.
+ * them. A group commit writes a run of commit groups of one segment in one go.
  */
 export class WriteSegment {
   readonly records: RecordBuffer;
   /** In the order of the calls. Invariant: each begins where the one before ends. */
-  cohorts: WriteCohort[] = [];
-  /** Index of the first cohort that has not been taken by a group. */
+  groups: CommitGroup[] = [];
+  /** Index of the first commit group that has not been taken by a round. */
   taken = 0;
-  /** How many cohorts have been answered. Invariant: answered <= taken. */
+  /** How many commit groups have been answered. Invariant: answered <= taken. */
   answered = 0;
 
   constructor(encoding: RecordEncoding) {
@@ -256,14 +256,14 @@ export class WriteSegment {
     return this.records.length >= SEGMENT_BYTES;
   }
 
-  /** Whether groups have taken all cohorts. */
+  /** Whether rounds have taken all commit groups. */
   get isTaken(): boolean {
-    return this.taken === this.cohorts.length;
+    return this.taken === this.groups.length;
   }
 
-  /** The cohort that the next call may join. */
-  get lastCohort(): WriteCohort | undefined {
-    return this.cohorts.at(-1);
+  /** The commit group that the next call may join. */
+  get lastGroup(): CommitGroup | undefined {
+    return this.groups.at(-1);
   }
 
   /**
@@ -288,21 +288,21 @@ export class WriteSegment {
   /** Empties the segment for reuse. It keeps a buffer of moderate size. */
   reset(): void {
     this.records.clear(2 * SEGMENT_BYTES);
-    this.cohorts = [];
+    this.groups = [];
     this.taken = 0;
     this.answered = 0;
   }
 }
 
-export type CohortKind = "write" | "delete" | "sync" | "control";
+export type GroupKind = "write" | "delete" | "sync" | "control";
 
 /**
  * Adjacent writes that are answered together. Puts and batches with the same durability share a
- * cohort and its one promise, which spares each of them a promise and an object of its own. A
- * delete has its own answer, so it is a cohort by itself.
+ * commit group and its one promise, which spares each of them a promise and an object of its own. A
+ * delete has its own answer, so it is a commit group by itself.
  */
-export class WriteCohort {
-  readonly kind: CohortKind;
+export class CommitGroup {
+  readonly kind: GroupKind;
   readonly sync: SyncMode;
   /** The records lie in `[start, end)` of the segment's buffer. */
   start: number;
@@ -319,7 +319,7 @@ export class WriteCohort {
   #resolve!: (answer: boolean | undefined) => void;
   #refuse!: (error: unknown) => void;
 
-  constructor(kind: CohortKind, sync: SyncMode, start: number) {
+  constructor(kind: GroupKind, sync: SyncMode, start: number) {
     this.kind = kind;
     this.sync = sync;
     this.start = start;
@@ -331,15 +331,15 @@ export class WriteCohort {
   }
 
   /** Whether a call of this kind may be answered with those that are in already. */
-  takes(kind: CohortKind, sync: SyncMode, keys: number, bytes: number): boolean {
+  accepts(kind: GroupKind, sync: SyncMode, keys: number, bytes: number): boolean {
     const isShared = kind === "write" && kind === this.kind && sync === this.sync;
     // Deletions that are refused along with a later put could not use the spare space.
     const onlyDeletes = this.keys === 0 && this.end > this.start;
     return (
       isShared &&
-      (!onlyDeletes || (keys === 0 && this.bytes + bytes <= MAX_COHORT_DELETION_BYTES)) &&
-      this.calls < MAX_COHORT_CALLS &&
-      this.keyBytes < MAX_COHORT_KEY_BYTES
+      (!onlyDeletes || (keys === 0 && this.bytes + bytes <= MAX_GROUP_DELETION_BYTES)) &&
+      this.calls < MAX_GROUP_CALLS &&
+      this.keyBytes < MAX_GROUP_KEY_BYTES
     );
   }
 

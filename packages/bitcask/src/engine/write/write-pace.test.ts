@@ -2,17 +2,17 @@ import { expect, test } from "vitest";
 import { ManualClock } from "../../testing/index.js";
 import { WritePace } from "./write-pace.js";
 
-test("small groups may block, large ones and crowds may not", () => {
+test("small rounds may block, large ones and crowds may not", () => {
   const pace = new WritePace(new ManualClock());
   expect(pace.mayBlock(1, 100)).toBe(true);
   expect(pace.mayBlock(1000, 100)).toBe(false);
   expect(pace.mayBlock(1, 10_000_000)).toBe(false);
 });
 
-test("the event loop gets a turn after some milliseconds, and after some groups", () => {
+test("the event loop gets a turn after some milliseconds, and after some rounds", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
-  for (let group = 0; group < 3; group++) {
+  for (let round = 0; round < 3; round++) {
     const started = pace.started();
     clock.advance(2);
     pace.ended(started);
@@ -20,7 +20,7 @@ test("the event loop gets a turn after some milliseconds, and after some groups"
   expect(pace.isTurnDue(false)).toBe(true);
   pace.yielded();
   expect(pace.isTurnDue(false)).toBe(false);
-  for (let group = 0; group < 1000; group++) pace.ended(pace.started());
+  for (let round = 0; round < 1000; round++) pace.ended(pace.started());
   expect(pace.isTurnDue(false)).toBe(true);
 });
 
@@ -46,7 +46,7 @@ test("a slow disk is left to the thread pool for a while", () => {
   expect(waited).toBeLessThan(1000);
 });
 
-test("many calls are two groups when a sync takes less time than the calls do", () => {
+test("many calls are two rounds when a sync takes less time than the calls do", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
   const syncFor = (ms: number) => {

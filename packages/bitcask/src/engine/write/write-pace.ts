@@ -1,65 +1,65 @@
 /**
- * Decides whether the next group may block the event loop, and whether many calls are committed in
+ * Decides whether the next round may block the event loop, and whether many calls are committed in
  * two halves, one synced while the other is answered. Blocking saves the 40–60 µs of the thread
  * pool, a third of a durable write, but holds up everything else. So syncs stop blocking once
  * writes keep coming from timers or requests, and not from callers that were just answered.
  */
 import { type Clock, nextTick } from "@titan/platform";
 
-/** Larger groups lose little by waiting for the thread pool. */
+/** Larger rounds lose little by waiting for the thread pool. */
 const MAX_BLOCKING_WRITES = 512;
 const MAX_BLOCKING_BYTES = 128 * 1024;
-/** Most blocked time, and most blocking groups, in a row before the event loop gets a turn. */
+/** Most blocked time, and most blocking rounds, in a row before the event loop gets a turn. */
 const MAX_BLOCKED_MS = 5;
-const MAX_BLOCKED_GROUPS = 256;
+const MAX_BLOCKED_ROUNDS = 256;
 /** A merge works one slice per turn. With more turns, its slices can be shorter. */
 const MAX_BLOCKED_WHILE_MERGING_MS = 2.5;
-/** After a slower group, the next GROUPS_AFTER_SLOW groups go through the thread pool. */
-const SLOW_GROUP_MS = 3;
-const GROUPS_AFTER_SLOW = 64;
-/** A request may make a few writes in a row. So many groups are taken for a loop. */
-const GROUPS_OF_LOOP = 4;
+/** After a slower round, the next ROUNDS_AFTER_SLOW rounds go through the thread pool. */
+const SLOW_ROUND_MS = 3;
+const ROUNDS_AFTER_SLOW = 64;
+/** A request may make a few writes in a row. So many rounds are taken for a loop. */
+const MIN_LOOP_ROUNDS = 4;
 /** After so many independent calls with no loop between them, syncs use the thread pool. */
-const ARRIVALS_OF_SERVER = 4;
+const MAX_INDEPENDENT_CALLS = 4;
 /** A lower bound of the processor time per call, including the caller's own work. */
 const CALL_MS = 0.001;
 /** Fewer calls are answered before the thread pool has even begun a sync. */
-const LEAST_OVERLAPPED_CALLS = 512;
+const MIN_OVERLAPPED_CALLS = 512;
 
 export class WritePace {
   readonly #clock: Clock;
   #blockedMs = 0;
-  #blockedGroups = 0;
-  #groupsToWait = 0;
-  /** Calls that did not follow from an answer, one for each group at most. */
-  #arrivals = 0;
-  /** Groups answered since the last such call. */
-  #chainedGroups = 0;
+  #blockedRounds = 0;
+  #pooledRoundsLeft = 0;
+  /** Calls that did not follow from an answer, one for each round at most. */
+  #independentCalls = 0;
+  /** Rounds answered since the last such call. */
+  #chainedRounds = 0;
   /** True from an answer until the microtasks that it set off have ended. */
   #isAnswering = false;
   /** How long the last sync in the thread pool took, or the work beside it if that took longer. */
   #syncMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock, blockingSyncs = true) {
-    if (!blockingSyncs) this.#groupsToWait = Number.POSITIVE_INFINITY;
+    if (!blockingSyncs) this.#pooledRoundsLeft = Number.POSITIVE_INFINITY;
     this.#clock = clock;
   }
 
   /** Also for a shared store's owner, whose other members would all wait for its thread pool. */
   noteLoop(): void {
-    this.#arrivals = 0;
+    this.#independentCalls = 0;
   }
 
   /** Notes that a call was queued. */
   noteCall(): void {
-    if (this.#isAnswering || this.#chainedGroups === 0) return;
-    this.#chainedGroups = 0;
-    this.#arrivals += 1;
+    if (this.#isAnswering || this.#chainedRounds === 0) return;
+    this.#chainedRounds = 0;
+    this.#independentCalls += 1;
   }
 
   /** It must be called in a microtask, for the next tick to come after all the others. */
   noteAnswer(): void {
-    if (++this.#chainedGroups >= GROUPS_OF_LOOP) this.noteLoop();
+    if (++this.#chainedRounds >= MIN_LOOP_ROUNDS) this.noteLoop();
     if (!this.#isAnswering) nextTick(this.#onAnswered);
     this.#isAnswering = true;
   }
@@ -69,21 +69,21 @@ export class WritePace {
   };
 
   mayBlock(writes: number, bytes: number, isSynced = false): boolean {
-    if (this.#groupsToWait > 0) {
-      this.#groupsToWait -= 1;
+    if (this.#pooledRoundsLeft > 0) {
+      this.#pooledRoundsLeft -= 1;
       return false;
     }
-    if (isSynced && this.#arrivals >= ARRIVALS_OF_SERVER) return false;
+    if (isSynced && this.#independentCalls >= MAX_INDEPENDENT_CALLS) return false;
     return writes <= MAX_BLOCKING_WRITES && bytes <= MAX_BLOCKING_BYTES;
   }
 
-  /** Whether the event loop must turn before the next group. */
+  /** Whether the event loop must turn before the next round. */
   isTurnDue(isMerging: boolean): boolean {
-    const mostMs = isMerging ? MAX_BLOCKED_WHILE_MERGING_MS : MAX_BLOCKED_MS;
-    return this.#blockedMs >= mostMs || this.#blockedGroups >= MAX_BLOCKED_GROUPS;
+    const maxMs = isMerging ? MAX_BLOCKED_WHILE_MERGING_MS : MAX_BLOCKED_MS;
+    return this.#blockedMs >= maxMs || this.#blockedRounds >= MAX_BLOCKED_ROUNDS;
   }
 
-  /** The start of a group or a sync, for {@link WritePace.ended} or {@link WritePace.synced}. */
+  /** The start of a round or a sync, for {@link WritePace.ended} or {@link WritePace.synced}. */
   started(): number {
     return this.#clock.monotonicMs();
   }
@@ -91,8 +91,8 @@ export class WritePace {
   ended(startedAt: number): void {
     const ms = this.#clock.monotonicMs() - startedAt;
     this.#blockedMs += ms;
-    this.#blockedGroups += 1;
-    if (ms > SLOW_GROUP_MS) this.#groupsToWait = GROUPS_AFTER_SLOW;
+    this.#blockedRounds += 1;
+    if (ms > SLOW_ROUND_MS) this.#pooledRoundsLeft = ROUNDS_AFTER_SLOW;
   }
 
   /** Notes the end of a sync in the thread pool that began at `startedAt`. */
@@ -101,16 +101,16 @@ export class WritePace {
   }
 
   /**
-   * Whether this many calls should be two groups, one synced while the other is answered. That
+   * Whether this many calls should be two rounds, one synced while the other is answered. That
    * takes two syncs, so it pays only if a sync is shorter than the processor time for the calls.
    */
   mayOverlap(calls: number): boolean {
-    return calls > LEAST_OVERLAPPED_CALLS && this.#syncMs < calls * CALL_MS;
+    return calls > MIN_OVERLAPPED_CALLS && this.#syncMs < calls * CALL_MS;
   }
 
   /** Notes that the event loop had a turn. */
   yielded(): void {
     this.#blockedMs = 0;
-    this.#blockedGroups = 0;
+    this.#blockedRounds = 0;
   }
 }

@@ -1,8 +1,8 @@
 /**
  * Group commit. Writes take their place at the call; those that are waiting when the log is free go
  * to disk in one contiguous write and share one fdatasync. Very many are split into two halves. A
- * group becomes visible, and its promises settle, once it is as durable as its most demanding
- * member asked. What is applied is always a prefix of what was queued: when a group is refused,
+ * round becomes visible, and its promises settle, once it is as durable as its most demanding
+ * member asked. What is applied is always a prefix of what was queued: when a round is refused,
  * everything behind it is refused as well. Only a deletion can allow overtaking (`fences.ts`).
  *
  * Beyond `maxQueuedBytes`, writes wait for admission, in order. Beyond `maxWaitingBytes` or
@@ -26,9 +26,9 @@ import type { StoreParts } from "../store-parts.js";
 import type { ActiveLog } from "./active-log.js";
 import { Fences } from "./fences.js";
 import { GroupCommitter } from "./group-committer.js";
-import { mostBytes } from "./record-buffer.js";
+import { maxEncodedBytes } from "./record-buffer.js";
 import {
-  mostRecordBytes,
+  maxRecordBytes,
   type StepNeeds,
   scopeOf,
   sizeOf,
@@ -38,10 +38,10 @@ import {
 } from "./waiting-calls.js";
 import type { WriteApplier } from "./write-applier.js";
 import {
-  type CohortKind,
+  type CommitGroup,
+  type GroupKind,
   type QueuedRecord,
   WriteBacklog,
-  type WriteCohort,
   type WriteSegment,
 } from "./write-backlog.js";
 import type { WriteThrottle } from "./write-throttle.js";
@@ -61,23 +61,23 @@ export class WriteQueue {
   /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
   /** The writes that wait in `first`. */
-  readonly #firsts = new Set<() => void>();
-  #isPumping = false;
+  readonly #priorityWrites = new Set<() => void>();
+  #isLogBusy = false;
   #isStopped = false;
   #cancelTimedSync: (() => void) | undefined;
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
   #cancelFloorTimer: (() => void) | undefined;
-  /** Returns nothing, because adopting the promise of `#pump` would cost three more promises. */
-  readonly #begin = (): void => {
-    void this.#pump();
+  /** Returns nothing, because adopting the promise of `#writeBacklog` would cost three more promises. */
+  readonly #startWriting = (): void => {
+    void this.#writeBacklog();
   };
 
   /** Room in the keydir that is reserved for the keys of unanswered puts. */
   #reservedKeys = 0;
   #reservedKeyBytes = 0;
   /** Wakes the callers of `exclusively` that wait for the log. */
-  #idleWaiters: (() => void)[] = [];
+  #logWaiters: (() => void)[] = [];
 
   throttle: WriteThrottle | undefined;
   /** Called when a write is refused because the index is full. */
@@ -95,7 +95,7 @@ export class WriteQueue {
     this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
     this.#committer.isMerging = () => this.throttle?.isMerging === true;
-    this.#committer.onAnswered = (cohort) => this.#answered(cohort);
+    this.#committer.onAnswered = (group) => this.#answered(group);
     this.#committer.onRefused = (error) => this.#refuseQueued(error);
     this.#committer.onTimedWrite = () => this.#scheduleSync();
     this.#time.onFloorWanted = () => this.#scheduleFloor();
@@ -113,8 +113,8 @@ export class WriteQueue {
     return this.backlog.bytes + this.#waiting.bytes;
   }
 
-  /** Records, groups and bytes written since opening. */
-  get written(): Pick<GroupCommitter, "recordCount" | "groupCount" | "writtenBytes"> {
+  /** Records, rounds and bytes written since opening. */
+  get written(): Pick<GroupCommitter, "recordCount" | "roundCount" | "writtenBytes"> {
     return this.#committer;
   }
 
@@ -125,8 +125,8 @@ export class WriteQueue {
     expiresAt: number,
     sync: SyncMode,
   ): Promise<void> {
-    const keyBytes = mostBytes(key);
-    if (!this.#takesAtOnce(mostRecordBytes(keyBytes, value), keyBytes)) {
+    const keyBytes = maxEncodedBytes(key);
+    if (!this.#canQueueAtOnce(maxRecordBytes(keyBytes, value), keyBytes)) {
       return this.#submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
     }
     // This is `#submit` without its objects per call, which would double the cost of a put.
@@ -208,13 +208,13 @@ export class WriteQueue {
    * caller that keeps trying puts on a full disk would otherwise take each deletion down with them.
    */
   first<T>(write: () => Promise<T>): Promise<T> {
-    const ahead = this.backlog.lastCohort;
+    const ahead = this.backlog.lastGroup;
     if (ahead === undefined) return write();
     return new Promise((resolve) => {
       const run = (): void => {
-        if (this.#firsts.delete(run)) resolve(write());
+        if (this.#priorityWrites.delete(run)) resolve(write());
       };
-      this.#firsts.add(run);
+      this.#priorityWrites.add(run);
       ahead.promise.then(run, run);
     });
   }
@@ -227,12 +227,12 @@ export class WriteQueue {
     };
   }
 
-  /** Delays the next group by a turn of the event loop, for writes that are about to follow. */
+  /** Delays the next round by a turn of the event loop, for writes that are about to follow. */
   gather(hasRemoteMembers = false): void {
     if (hasRemoteMembers) this.#committer.pace.noteLoop();
-    if (this.#isPumping) return;
-    this.#isPumping = true;
-    void yieldToEventLoop().then(this.#begin);
+    if (this.#isLogBusy) return;
+    this.#isLogBusy = true;
+    void yieldToEventLoop().then(this.#startWriting);
   }
 
   /** Resolves when everything submitted before is durable, except waiting calls if it overtakes. */
@@ -259,10 +259,10 @@ export class WriteQueue {
     }
   }
 
-  /** Runs `work` between two groups, with no write in progress; also when writes never pause. */
+  /** Runs `work` between two rounds, with no write in progress; also when writes never pause. */
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#isPumping) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
-    this.#isPumping = true;
+    if (this.#isLogBusy) await new Promise<void>((resolve) => this.#logWaiters.push(resolve));
+    this.#isLogBusy = true;
     try {
       return await work();
     } finally {
@@ -281,7 +281,7 @@ export class WriteQueue {
 
   #mayExist(key: Uint8Array | string): boolean {
     try {
-      // On a slow disk the group finds out, which costs a tombstone if the key is absent.
+      // On a slow disk the round finds out, which costs a tombstone if the key is absent.
       const { probe, persistent } = this.#keydir;
       if (persistent?.isSlow) probe.load(key);
       return persistent?.wouldBlock() || this.#keydir.has(key);
@@ -290,7 +290,7 @@ export class WriteQueue {
     }
   }
 
-  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode, overtakes = false) {
+  #submit(kind: GroupKind, records: readonly QueuedRecord[], sync: SyncMode, overtakes = false) {
     const size = sizeOf(records);
     const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
@@ -310,7 +310,7 @@ export class WriteQueue {
   }
 
   /** Whether a put need neither wait nor be refused, and nothing has to go ahead of it. */
-  #takesAtOnce(bytes: number, keyBytes: number): boolean {
+  #canQueueAtOnce(bytes: number, keyBytes: number): boolean {
     return (
       !this.#isStopped &&
       this.#waiting.count + this.fences.ranges.size === 0 &&
@@ -321,7 +321,7 @@ export class WriteQueue {
     );
   }
 
-  #refusalOf(kind: CohortKind): BitcaskError | undefined {
+  #refusalOf(kind: GroupKind): BitcaskError | undefined {
     if (this.#isStopped) return storeClosed("not-applied");
     if (this.queuedWrites < this.#options.maxQueuedWrites || kind === "sync") return undefined;
     const message = `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`;
@@ -331,10 +331,11 @@ export class WriteQueue {
   /** Refuses only fresh keys: overwriting and deleting take no room in the keydir. */
   #indexRefusal(records: readonly QueuedRecord[], size: WriteSize): BitcaskError | undefined {
     if (this.#hasIndexRoom(size.keys, size.keyBytes)) return undefined;
-    const isFresh = ({ key, value }: QueuedRecord) => value !== undefined && !this.#keydir.has(key);
-    const fresh = records.filter(isFresh);
-    const extraBytes = fresh.reduce((sum, { key }) => sum + this.#keydir.extraBytes(key), 0);
-    if (fresh.length === 0 || this.#hasIndexRoom(fresh.length, extraBytes)) return undefined;
+    const isNewKey = ({ key, value }: QueuedRecord) =>
+      value !== undefined && !this.#keydir.has(key);
+    const newKeys = records.filter(isNewKey);
+    const extraBytes = newKeys.reduce((sum, { key }) => sum + this.#keydir.extraBytes(key), 0);
+    if (newKeys.length === 0 || this.#hasIndexRoom(newKeys.length, extraBytes)) return undefined;
     this.onIndexFull?.();
     const message =
       "the index has no room for another key; delete some, raise maxKeydirBytes, " +
@@ -357,11 +358,11 @@ export class WriteQueue {
   }
 
   /**
-   * @returns the answer, shared by the calls of a cohort
+   * @returns the answer, shared by the calls of a commit group
    * @throws BitcaskError `BITCASK_INVALID_STRING` with nothing queued
    */
   #enqueue(
-    kind: CohortKind,
+    kind: GroupKind,
     records: readonly QueuedRecord[],
     size: WriteSize,
     sync: SyncMode,
@@ -378,29 +379,29 @@ export class WriteQueue {
     this.backlog.addFloor(floor, sync).catch(() => this.#time.markRefused());
   }
 
-  #answered(cohort: WriteCohort): void {
-    this.backlog.answered(cohort);
-    this.#releaseKeys(cohort);
+  #answered(group: CommitGroup): void {
+    this.backlog.answered(group);
+    this.#releaseKeys(group);
   }
 
   resume(): void {
     this.#committer.pace.noteCall();
-    if (this.#isPumping || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
-    this.#isPumping = true;
-    // The pump starts a microtask later, so that all writes of this turn share a group. It avoids
+    if (this.#isLogBusy || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
+    this.#isLogBusy = true;
+    // The pump starts a microtask later, so that all writes of this turn share a round. It avoids
     // `queueMicrotask`, which the fake timers of test runners hold back.
-    void SETTLED.then(this.#begin);
+    void SETTLED.then(this.#startWriting);
   }
 
   /** The loop is one function, because a lone put pays for every further promise. */
-  async #pump(): Promise<void> {
+  async #writeBacklog(): Promise<void> {
     try {
       for (let segment = this.#nextSegment(); segment; segment = this.#nextSegment()) {
         const before = this.#committer.writtenBytes;
         const pause = this.#committer.commit(segment);
         if (pause !== undefined) await pause;
-        const rest = this.throttle?.wrote(this.#committer.writtenBytes - before);
-        if (rest !== undefined) await rest;
+        const throttled = this.throttle?.wrote(this.#committer.writtenBytes - before);
+        if (throttled !== undefined) await throttled;
       }
     } catch (error) {
       this.#health.poisonUnexpected(error);
@@ -411,19 +412,19 @@ export class WriteQueue {
 
   /** What is to be written next, unless the store has stopped or somebody waits for the log. */
   #nextSegment(): WriteSegment | undefined {
-    if (this.#health.isPoisoned || this.#idleWaiters.length > 0) return undefined;
+    if (this.#health.isPoisoned || this.#logWaiters.length > 0) return undefined;
     this.#admitWaiting();
     return this.backlog.next;
   }
 
   /** Hands the log to whoever waits for it, first come first served; writes come last. */
   #releaseLog(): void {
-    const next = this.#idleWaiters.shift();
+    const next = this.#logWaiters.shift();
     if (next !== undefined) {
       next(); // The log stays taken.
       return;
     }
-    this.#isPumping = false;
+    this.#isLogBusy = false;
     this.resume();
   }
 
@@ -444,24 +445,24 @@ export class WriteQueue {
   }
 
   /**
-   * Refuses all that no group has taken. Writes may build on a refused group before them, and what
+   * Refuses all that no round has taken. Writes may build on a refused round before them, and what
    * is applied must be a prefix of what was queued. Syncs stay, unless the store is poisoned.
    */
   #refuseQueued(error: unknown): void {
     const keepsSyncs = !this.#health.isPoisoned;
-    const left = this.backlog.drain();
+    const queued = this.backlog.drain();
     const waiting = this.#waiting.drain();
-    for (const cohort of left) {
-      this.#releaseKeys(cohort);
-      if (keepsSyncs && cohort.kind === "sync") this.backlog.addAgain(cohort);
-      else cohort.reject(error);
+    for (const group of queued) {
+      this.#releaseKeys(group);
+      if (keepsSyncs && group.kind === "sync") this.backlog.addAgain(group);
+      else group.reject(error);
     }
     for (const call of waiting) {
       this.#releaseKeys(call.size);
       if (keepsSyncs && call.kind === "sync") this.#admit(call);
       else call.reject(error);
     }
-    for (const run of this.#firsts) run();
+    for (const run of this.#priorityWrites) run();
   }
 
   /** Syncs once within the interval, or at once if a busy event loop has delayed the timer. */

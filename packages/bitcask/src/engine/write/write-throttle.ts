@@ -1,6 +1,6 @@
 /**
  * Slows writers down once merging does not keep up with them, so that garbage stays within its
- * bound. For each byte written, some have to be merged before the next group of writes; the closer
+ * bound. For each byte written, some have to be merged before the next round of writes; the closer
  * the bound, the more. What the latest slice merged beyond that counts for the next writes. A merge
  * that cannot run delays no writes.
  */

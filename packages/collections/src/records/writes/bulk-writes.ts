@@ -54,15 +54,16 @@ export async function writeMany(
       `${call} was given a generator that a failed call has closed; create a new one`,
     );
   const isInMemory = IN_MEMORY.test(Object.prototype.toString.call(records));
-  const isWhole = bulk.scope.isShared || isInMemory;
+  const readsAllFirst = bulk.scope.isShared || isInMemory;
   const load = new Load(bulk, call === "insertMany()", options);
   try {
     if (Symbol.iterator in records) {
       // This loop awaits nothing before the first write, which thus keeps its place among the calls.
       for (const record of records)
-        if (load.add(record) && !isWhole && !load.isReadingAhead) await load.flush(false);
+        if (load.add(record) && !readsAllFirst && !load.isReadingAhead) await load.flush(false);
     } else {
-      for await (const record of records) if (load.add(record) && !isWhole) await load.flush(false);
+      for await (const record of records)
+        if (load.add(record) && !readsAllFirst) await load.flush(false);
     }
     await load.flush(true);
     return load.stored;
@@ -82,7 +83,7 @@ class Load {
   #done = 0;
   #bytes = 0;
   #written = 0;
-  #size = LARGEST_STEP;
+  #stepSize = LARGEST_STEP;
   /** How many records a failed step may have stored, unless that step was the whole call. */
   #inDoubt = 0;
   #invalid: unknown[] = [];
@@ -136,14 +137,14 @@ class Load {
   async #writeBatch(transact: Transact, release: Release, isLast: boolean): Promise<void> {
     const { scope, writer } = this.#bulk;
     const batch = this.#batch;
-    if (scope.isShared) this.#size = batch.length;
-    let isAtomic = isLast && this.#written === 0 && batch.length <= this.#size;
+    if (scope.isShared) this.#stepSize = batch.length;
+    let isAtomic = isLast && this.#written === 0 && batch.length <= this.#stepSize;
     // The last record has overfilled the step, so it stays for the next batch unless none follows.
     const end = isLast || batch.length === 1 ? batch.length : batch.length - 1;
     while (this.#done < end) {
       let bytes = 0;
       const step = batch
-        .slice(this.#done, Math.min(this.#done + this.#size, end))
+        .slice(this.#done, Math.min(this.#done + this.#stepSize, end))
         .filter(({ text }, at) => (bytes += text.length) <= STEP_BYTES || at === 0 || isAtomic);
       try {
         const reader = isAtomic || step.length === 1 ? undefined : this.#reader;
@@ -154,14 +155,14 @@ class Load {
           if (!isAtomic && outcome !== "not-applied") this.#inDoubt = step.length;
           throw error;
         }
-        this.#size = step.length >> 1;
+        this.#stepSize = step.length >> 1;
         isAtomic = false;
         continue;
       }
       this.#done += step.length;
       this.#written += step.length;
       if (this.#done < end) release(this.#done);
-      this.#size = Math.min(this.#size + (this.#size >> 2) + 1, LARGEST_STEP);
+      this.#stepSize = Math.min(this.#stepSize + (this.#stepSize >> 2) + 1, LARGEST_STEP);
       if (this.#mode.mustBeNew) for (const { output } of step) this.stored.push(output);
     }
   }

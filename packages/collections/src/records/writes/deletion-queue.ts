@@ -62,8 +62,9 @@ export class DeletionQueue {
   delete(deletion: QueuedDeletion): void {
     const prefix = prefixOf(deletion);
     this.#all.delete(deletion);
-    const filed = this.#byPrefix.get(prefix);
-    if (filed?.delete(deletion) === true && filed.size === 0) this.#byPrefix.delete(prefix);
+    const samePrefix = this.#byPrefix.get(prefix);
+    if (samePrefix?.delete(deletion) === true && samePrefix.size === 0)
+      this.#byPrefix.delete(prefix);
     const [oldest] = this.#all;
     for (const [id, number] of this.#passed) {
       if (oldest !== undefined && number >= oldest.number) break;
@@ -115,8 +116,8 @@ export class DeletionQueue {
           .flatMap((key) => this.#covering(index.stored.name, key.slice(index.prefix.length))),
       );
       for (const one of [...this.#covering("", id), ...byIndex].toReversed()) {
-        const isOpen = one.number > (last?.number ?? 0) && !this.isSpared(id, one.number);
-        if (isOpen && isAhead(one) && one.maySelect(id, text)) last = one;
+        const isCandidate = one.number > (last?.number ?? 0) && !this.isSpared(id, one.number);
+        if (isCandidate && isAhead(one) && one.maySelect(id, text)) last = one;
       }
     }
     return last;

@@ -45,13 +45,13 @@ export function updateMethods(
     const { id, change } = edit;
     let existed = false as boolean;
     const update = (transact: Transact, invoke: Invoke): Promise<unknown> => {
-      const noting: Change<unknown> = (old) => {
+      const trackedChange: Change<unknown> = (old) => {
         existed = old !== undefined;
         if (existed && edit.patched) warnOfPaths(context, edit.patched, old as Fields);
         return invoke(() => change(old));
       };
       const work = (tx: TextTransaction): Promise<unknown> =>
-        updateRecord(context, scope, tx, { ...edit, change: noting });
+        updateRecord(context, scope, tx, { ...edit, change: trackedChange });
       return transact([{ id }], (tx) =>
         context.keyLimit.lookUp(tx, [layout.recordPrefix + id], work),
       );
@@ -84,7 +84,7 @@ function toPatch(id: string, given: unknown): Edit {
       `patch() requires a plain object of fields, not ${describeArgument(given)}`,
     );
   }
-  const fields = snapshot({ ...given }) as Fields;
+  const fields = deepCopy({ ...given }) as Fields;
   const patched = Object.keys(fields);
   const reserved = RESERVED_FIELDS.find((name) => patched.includes(name));
   if (reserved !== undefined) throw new TypeError(`patch() cannot set the field "${reserved}"`);
@@ -123,9 +123,9 @@ function describeArgument(given: unknown): string {
 }
 
 /** Copies arrays, plain objects and dates, which the caller may reuse while the call waits its turn. */
-function snapshot(value: unknown, ancestors: readonly unknown[] = []): unknown {
+function deepCopy(value: unknown, ancestors: readonly unknown[] = []): unknown {
   if (typeof value !== "object" || value === null || ancestors.includes(value)) return value;
-  const copy = (part: unknown): unknown => snapshot(part, [...ancestors, value]);
+  const copy = (part: unknown): unknown => deepCopy(part, [...ancestors, value]);
   if (Array.isArray(value)) return value.map(copy);
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Date.prototype) return new Date(value as Date);
@@ -151,8 +151,8 @@ async function updateRecord(
   for (let count = 0; count < UPDATE_ATTEMPTS; count++) {
     const [text, definition] = await scope.exclusively(tx, (own) => own.getMany(keys));
     if (text !== undefined && codec.hasUnknownVersion(text)) learnVersions(context, definition);
-    const unfit = text === undefined ? undefined : codec.unmigratable(text, id);
-    const old = unfit ?? (text === undefined ? undefined : codec.decode(text, id));
+    const unmigratable = text === undefined ? undefined : codec.unmigratable(text, id);
+    const old = unmigratable ?? (text === undefined ? undefined : codec.decode(text, id));
     const before = fingerprintOf(old);
     // If the decoded record has the stored text as its JSON, the schema has hidden nothing that
     // would have to be merged back.
@@ -164,7 +164,7 @@ async function updateRecord(
       if (fingerprintOf(old) !== before)
         throw new TypeError("the update() callback changed its argument but did not return it");
       if (text === undefined || !isProvisional(context, text, id))
-        return unfit ? codec.decode(text as string, id) : old;
+        return unmigratable ? codec.decode(text as string, id) : old;
       next = { ...(old as object) };
     }
     const indexed = context.declared.flatMap(({ fields }) => fields);
@@ -179,7 +179,8 @@ async function updateRecord(
       const message = `${patched ? "patch" : "update"}() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
       throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
     }
-    if (unfit && patched) checkPatchSurvives(patched, next as Fields, encoded?.output as Fields);
+    if (unmigratable && patched)
+      checkPatchSurvives(patched, next as Fields, encoded?.output as Fields);
     const write = (own: TextTransaction): Promise<Replaced> =>
       writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text);
     const writeOrKeepForms = async (own: TextTransaction): Promise<Replaced> => {

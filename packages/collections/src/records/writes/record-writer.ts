@@ -51,11 +51,11 @@ interface WriteKind {
 const MAX_DELETIONS = 8;
 const MAX_WAITING = 2 ** 20;
 /** The most retries of a write whose unique value has a new owner each time. */
-const MAX_HANDOVERS = 1_000;
+const MAX_OWNER_CHANGES = 1_000;
 /** A bulk write is ordered by the unique values of only this many records, to bound its memory. */
 const MAX_RECORDS_WITH_VALUES = 10_000;
 
-const AWAITED = {
+const WAIT_REASONS = {
   room: "other deletions of its collection",
   deletion: "an earlier deletion that may match its records",
   owner: "earlier writes of the record that has its unique value",
@@ -90,7 +90,7 @@ interface Calls {
 }
 
 /** The unfinished deletions that were called before a write. */
-interface Ahead {
+interface EarlierDeletions {
   /** The number of the last deletion that was called before the write. */
   readonly last: number;
   /** The deletions that have started. Each is applied to the write's records before the write. */
@@ -142,7 +142,7 @@ export class RecordWriter {
   ): Promise<Replaced> {
     const isWanted = ([old]: Replaced): boolean =>
       stored === "any" || (old === undefined) === (stored === "absent");
-    const work = this.#work([change], stored === "absent", isWanted);
+    const work = this.#writeCallback([change], stored === "absent", isWanted);
     const { keyLimit, layout } = this.#context;
     const step: typeof work =
       stored === "present"
@@ -171,7 +171,7 @@ export class RecordWriter {
     }
     const areNew = (replaced: Replaced): boolean => replaced.every((text) => text === undefined);
     const expectsNew = mustBeNew || this.#isLoading;
-    const work = this.#work(distinct, expectsNew, mustBeNew ? areNew : undefined);
+    const work = this.#writeCallback(distinct, expectsNew, mustBeNew ? areNew : undefined);
     const step: typeof work = reader
       ? (tx) => work(reader.limit(context, tx, STEP_BYTES, !expectsNew))
       : work;
@@ -202,7 +202,7 @@ export class RecordWriter {
       while (mustWait())
         await Promise.race(blocking().map(({ ended }) => ended)).catch(() => undefined);
     });
-    const waited = waitFor(this.#scope, turn, AWAITED.room, options);
+    const waited = waitFor(this.#scope, turn, WAIT_REASONS.room, options);
     const result = waited.then(() => start(number)).finally(() => calls.queue.delete(queued));
     const queued: QueuedDeletion = {
       ...selection,
@@ -253,7 +253,7 @@ export class RecordWriter {
       hasCallback,
     };
     const [scope, { writes, lastDeletion }] = [this.#scope, this.calls];
-    const ahead = this.#deletionsAhead(options);
+    const ahead = this.#earlierDeletions(options);
     const transact: Transact = (step, work) =>
       scope.transaction(this.#afterDeletions(ahead, step, work), options, order);
     if (scope.isShared) return call(transact, () => undefined);
@@ -277,7 +277,7 @@ export class RecordWriter {
     }
   }
 
-  #deletionsAhead(options: RecordOptions | undefined): Ahead | undefined {
+  #earlierDeletions(options: RecordOptions | undefined): EarlierDeletions | undefined {
     const { deletions, queue, lastDeletion: last } = this.calls;
     if (!this.isDeleting) return undefined;
     const isIndependent = options?.independent === true;
@@ -290,16 +290,16 @@ export class RecordWriter {
    * its deadline and its signal.
    */
   #afterDeletions<R>(
-    ahead: Ahead | undefined,
+    ahead: EarlierDeletions | undefined,
     changes: readonly RecordChange[],
     work: (tx: TextTransaction) => Promise<R>,
   ): (tx: TextTransaction) => Promise<R> {
     if (ahead === undefined) return work;
     const ids = changes.map(({ id }) => id);
     return async (tx) => {
-      if (await this.#decide(ahead, tx, ids)) this.calls.queue.pass(ids, ahead.last);
+      if (await this.#applyDeletions(ahead, tx, ids)) this.calls.queue.pass(ids, ahead.last);
       return work(tx).catch(async (failure: unknown) => {
-        await this.#decide(ahead, tx, [...ownersIn(failure)]);
+        await this.#applyDeletions(ahead, tx, [...ownersIn(failure)]);
         throw failure;
       });
     };
@@ -310,7 +310,11 @@ export class RecordWriter {
    * @returns whether deletions are queued, and none of them matches
    * @throws DeletionAhead if the write has to wait outside its transaction
    */
-  async #decide(ahead: Ahead, tx: TextTransaction, ids: string[]): Promise<boolean> {
+  async #applyDeletions(
+    ahead: EarlierDeletions,
+    tx: TextTransaction,
+    ids: string[],
+  ): Promise<boolean> {
     const isAhead = ({ number }: QueuedDeletion): boolean =>
       number <= ahead.last && !ahead.running.some((one) => one.number === number);
     const [context, { isShared }] = [this.#context, this.#scope];
@@ -337,7 +341,7 @@ export class RecordWriter {
    * Waits until a queued deletion is among `ahead.running` or has ended, so that the write does not
    * wait for it twice.
    */
-  async #untilStarted(ahead: Ahead, deletion: QueuedDeletion): Promise<void> {
+  async #untilStarted(ahead: EarlierDeletions, deletion: QueuedDeletion): Promise<void> {
     await deletion.started;
     const running = [...this.calls.deletions].find(({ number }) => number === deletion.number);
     if (running === undefined) await deletion.ended;
@@ -351,35 +355,36 @@ export class RecordWriter {
    */
   #retrying(
     write: PendingWrite,
-    ahead: Ahead | undefined,
+    ahead: EarlierDeletions | undefined,
     options: RecordOptions | undefined,
   ): Transact {
     const scope = this.#scope;
     return <R>(step: readonly RecordChange[], work: (tx: TextTransaction) => Promise<R>) => {
       const startMs = options?.timeoutMs === undefined ? 0 : this.#clock.monotonicMs();
-      let isBehind = ahead !== undefined;
-      const noting = this.#afterDeletions(ahead, step, (tx) => {
-        isBehind ||= write.previous !== undefined;
+      let hasEarlierCalls = ahead !== undefined;
+      const trackedWork = this.#afterDeletions(ahead, step, (tx) => {
+        hasEarlierCalls ||= write.previous !== undefined;
         return work(tx);
       });
       const run = (
         limits: RecordOptions | undefined,
-        handovers: number,
+        ownerChanges: number,
         awaited?: ReadonlySet<string>,
       ): Promise<R> =>
-        scope.transaction(noting, limits, write.order).catch(async (failure: unknown) => {
-          const rest = (): RecordOptions | undefined => this.#timeLeft(options, startMs);
+        scope.transaction(trackedWork, limits, write.order).catch(async (failure: unknown) => {
+          const timeLeft = (): RecordOptions | undefined => this.#timeLeft(options, startMs);
           if (failure instanceof DeletionAhead) {
-            const started = this.#untilStarted(ahead as Ahead, failure.deletion);
-            await waitFor(scope, started, AWAITED.deletion, rest());
-            return run(rest(), handovers, awaited);
+            const started = this.#untilStarted(ahead as EarlierDeletions, failure.deletion);
+            await waitFor(scope, started, WAIT_REASONS.deletion, timeLeft());
+            return run(timeLeft(), ownerChanges, awaited);
           }
           const owners = ownersIn(failure);
-          const isCertain = !isBehind || owners.every((id) => awaited?.has(id));
-          if (isCertain || handovers === MAX_HANDOVERS) throw failure;
+          const isFinal = !hasEarlierCalls || owners.every((id) => awaited?.has(id));
+          if (isFinal || ownerChanges === MAX_OWNER_CHANGES) throw failure;
           const earlier = write.awaitWritesOf(owners);
-          if (earlier.length > 0) await waitFor(scope, Promise.all(earlier), AWAITED.owner, rest());
-          return run(rest(), handovers + 1, new Set([...(awaited ?? []), ...owners]));
+          if (earlier.length > 0)
+            await waitFor(scope, Promise.all(earlier), WAIT_REASONS.owner, timeLeft());
+          return run(timeLeft(), ownerChanges + 1, new Set([...(awaited ?? []), ...owners]));
         });
       return run(options, 0);
     };
@@ -391,7 +396,7 @@ export class RecordWriter {
     return withTimeLeft(options, options.timeoutMs, Math.max(1, Math.ceil(leftMs)));
   }
 
-  #work(
+  #writeCallback(
     changes: readonly RecordChange[],
     areNew: boolean,
     isWanted?: (replaced: Replaced) => boolean,

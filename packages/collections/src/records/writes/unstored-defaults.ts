@@ -52,17 +52,17 @@ export async function unstoredIn(
   texts: AsyncIterable<string>,
 ): Promise<string[]> {
   if (paths.length === 0) return [];
-  const open = new Set(paths);
+  const remaining = new Set(paths);
   for await (const text of texts) {
     const data = dataOf(text);
     // Records of other versions are skipped. Migrating an older one stores its defaults anyway.
     if (versionOf(data) !== context.codec.version) continue;
-    for (const path of open) {
-      if (lacks(data, path) && fillDefaults(context, dataOf(text), [path])) open.delete(path);
+    for (const path of remaining) {
+      if (lacks(data, path) && fillDefaults(context, dataOf(text), [path])) remaining.delete(path);
     }
-    if (open.size === 0) break;
+    if (remaining.size === 0) break;
   }
-  return paths.filter((path) => !open.has(path));
+  return paths.filter((path) => !remaining.has(path));
 }
 
 /** The first `limit` records. They are read in short scans, since `timeoutMs` bounds each step. */
