@@ -1,9 +1,10 @@
 /**
- * Appends to the active file, syncs it, and rotates it when it is full. One caller at a time (the
- * write queue).
+ * Appends to the active data file, syncs it, and *rotates* it when it is full. The write queue
+ * ensures that there is one caller at a time.
  *
- * A rotation syncs the old file, creates the new one, and takes effect when the manifest names it:
- * records only ever go to a file that a durable manifest names.
+ * For example, if a write does not fit into file 7, the log syncs that file, creates file 8, and
+ * stores a manifest that names both. Only then does file 8 receive records, so recovery finds every
+ * record through the manifest.
  */
 
 import { type FileHandle, findDisplacement } from "@titan/platform";
@@ -72,7 +73,7 @@ export class ActiveLog {
     return this.#nextSequence;
   }
 
-  /** Id for a new data file, never given before. */
+  /** Returns an ID that no data file has had before. */
   takeFileId(): number {
     return this.#nextFileId++;
   }
@@ -81,7 +82,7 @@ export class ActiveLog {
     return this.#nextFileId;
   }
 
-  /** Bytes that the active file may still take. */
+  /** The number of bytes that still fit into the active file. */
   get room(): number {
     return this.disk.fileBytes - this.file.size;
   }
@@ -209,7 +210,7 @@ export class ActiveLog {
     } catch (error) {
       throw this.#parts.health.poisonByIo("BITCASK_WRITE_FAILED", "cut", file.path, error);
     }
-    // Until the cut is durable, a crash could bring pieces of refused records back.
+    // Until the truncation is durable, a crash could bring pieces of refused records back.
     try {
       await this.#handle.sync();
     } catch (error) {
@@ -330,13 +331,13 @@ const MAX_ROUND_BYTES = 96 * 1024;
 /** A reserve is as large as the file, within these bounds: a small store stays small. */
 const MIN_RESERVE_BYTES = 16 * 1024;
 const MAX_RESERVE_BYTES = 512 * 1024;
-/** After the disk was full, so many bytes are written before the next attempt. */
+/** After the disk was full, this many bytes are written before the next attempt. */
 const BYTES_AFTER_SHORTAGE = 1024 * 1024;
 
 let zeros: Uint8Array | undefined;
 
 /**
- * Preallocates zeros behind the end of the log. An fdatasync within allocated blocks need not write
+ * Preallocates zeros after the end of the log. An fdatasync within allocated blocks need not write
  * the file's size and block list, which makes a small durable write a third cheaper. The zeros that
  * are left are cut off when the file is sealed or the store is closed.
  */
@@ -348,7 +349,7 @@ class FileReserve {
     this.#dataFileMaxBytes = dataFileMaxBytes;
   }
 
-  /** Whether a round that ends at `end` and is synced at once should write zeros behind itself. */
+  /** Whether a round that ends at `end` and is synced at once should write zeros after itself. */
   isWanted(file: DataFile, roundBytes: number, end: number): boolean {
     if (roundBytes > MAX_ROUND_BYTES || end <= file.reservedSize) return false;
     const shortOfSpace = this.#shortOfSpace;

@@ -1,10 +1,15 @@
 /**
- * A **fence** is the part of its range that a deletion has yet to delete. A later call that touches
- * it has to wait. If the fence keeps the order, that call stays in line and all later ones wait
- * behind it. Otherwise it is **held** aside, and so is a call that touches a key of a held call. All
- * other calls then pass, so calls with a common key keep their order and no others wait.
+ * Keeps later calls out of a range that is being deleted in batches.
  *
- * When a fence has moved, all held calls are handed back in order. The owner offers them again
+ * Suppose that a deletion from "a" to "n" has reached "f". The rest, from "f" to "n", is its
+ * *fence*. A later `put("k")` has to wait, or the deletion would remove it. What happens to a
+ * `put("z")` after that depends on the fence:
+ *
+ * - If the fence keeps the order, the put of "k" stays in line, and the put of "z" waits behind it.
+ * - Otherwise the put of "k" is *held* aside, and the put of "z" passes. A call that touches a key of
+ *   a held call is held too, so calls with a common key keep their order.
+ *
+ * When a fence has moved, the held calls are *reviewed*: the write queue tries them again in order,
  * before any later call, and those that still have to wait are held again.
  */
 import { SortedMap, SpanTree, type TextSpan, toLatin1 } from "@titan/kv-common";

@@ -1,6 +1,13 @@
 /**
- * Commits rounds: takes commit groups that fit the active file, numbers and writes them in one go, syncs
- * if one of them asks for it, makes them visible, and answers them.
+ * Commits the backlog in *rounds*. A round takes the commit groups that fit into the active file,
+ * appends them with one write, syncs if any asks for that, updates the index, and answers the calls.
+ *
+ * For example, 64 concurrent puts take one round, which may block the event loop because it is
+ * small. 2,000 puts are synced in the thread pool instead. On a fast disk they take two rounds, so
+ * that the second is synced while the first is answered. `write-pace.ts` makes these choices.
+ *
+ * If the disk is full, the file is truncated to its previous size, and the round is refused. Only
+ * the deletions at its start are tried again, with the store's spare space.
  */
 
 import { yieldToEventLoop } from "@titan/platform";
@@ -19,12 +26,13 @@ import { WritePace } from "./write-pace.js";
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
 /** With a disk index, a larger round would overfill the memtable and take too long to apply. */
 const MAX_DISK_INDEX_RECORDS = 4096;
-/** A long key counts as one record for each so many bytes. */
+/** A long key counts as one record for each multiple of this size. */
 const KEY_BYTES_PER_RECORD = 64;
 
-/** Claimed space is kept from puts until this many data files fit into it. */
+/** While a range deletion frees a full disk, puts are refused until this many data files fit. */
 const CLAIMED_FILES = 4;
 
+/** Consecutive commit groups of one segment, whose records lie in `[from, to)` of its buffer. */
 interface Round {
   readonly segment: WriteSegment;
   readonly groups: readonly CommitGroup[];
@@ -54,7 +62,7 @@ export class GroupCommitter {
   onRefused: ((error: unknown) => void) | undefined;
   /** Returns the segment to write next, if writing may go on now. */
   nextSegment: (() => WriteSegment | undefined) | undefined;
-  /** Whether a merge needs turns of the event loop. */
+  /** Whether a merge is running, which needs the event loop more often. */
   isMerging: () => boolean = () => false;
   /** Called when records were written that a timed sync has to cover. */
   onTimedWrite: (() => void) | undefined;
@@ -67,9 +75,9 @@ export class GroupCommitter {
   }
 
   /**
-   * Commits the next commit groups of `segment`, and perhaps more; all that it takes are answered, with
-   * success or an error. It takes none while the event loop is owed a turn.
-   * @returns a promise only when something had to be waited for
+   * Commits the next groups of `segment`, and perhaps later ones. Every group that it takes
+   * succeeds or is refused. If it is time to yield to the event loop, it does only that.
+   * @returns a promise only if it has to wait
    */
   commit(segment: WriteSegment): Promise<void> | undefined {
     const next = segment.groups[segment.taken];
@@ -114,7 +122,7 @@ export class GroupCommitter {
   }
 
   async #refusePuts(segment: WriteSegment): Promise<void> {
-    // Without this turn, a caller that retries at once would starve the deletion.
+    // Without yielding, a caller that retries at once would starve the deletion.
     await yieldToEventLoop();
     const message =
       "the disk is full, and a range is being deleted to make room; try again after it";
@@ -143,11 +151,10 @@ export class GroupCommitter {
   }
 
   /**
-   * Commits a round by way of the thread pool, and more after it as long as that pays: each is
-   * written, and its sync begun, before the one ahead of it is applied and answered. So the disk is
-   * busy with one half of the callers while the processor is with the other.
-   *
-   * Invariant: whenever something is waited for, one round at most is neither answered nor refused.
+   * Commits a round through the thread pool, and further rounds for as long as they are large. Each
+   * is written, and its sync started, before the previous one is applied and answered. So the disk
+   * and the processor work at the same time.
+   * Invariant: at every `await`, at most one round is neither answered nor refused.
    */
   async #commitPooled(first: Round): Promise<void> {
     let round: Round | undefined = first;
@@ -175,11 +182,11 @@ export class GroupCommitter {
     const bytes = round.to - round.from;
     const isPooled = bytes > MAX_BLOCKING_WRITE_BYTES;
     const isSynced = round.mustSync && (bytes > 0 || this.#log.hasUnsynced);
-    // Without this turn, a caller that never pauses would starve timers and I/O.
+    // Without yielding, a caller that never pauses would starve timers and I/O.
     if (!isPooled && !isSynced) await yieldToEventLoop();
-    // A merge may have stopped the store in that turn, or during a rotation.
+    // A merge may have stopped the store during that wait, or during a rotation.
     if (this.#health.isPoisoned) throw this.#health.refusal("not-applied");
-    // Into the page cache, a small write takes less time than its way through the thread pool.
+    // A small write to the page cache is faster than a handover to the thread pool.
     if (isPooled) await this.#write(round);
     else this.#writeSync(round, "pooled");
     this.#assertNotPoisoned();
@@ -233,7 +240,7 @@ export class GroupCommitter {
     return roundOf(segment, groups.slice(0, end));
   }
 
-  /** The round to write and sync while `ahead` is answered, if that pays. */
+  /** Takes a round to write and sync while `ahead` is answered, if both are large enough. */
   #takeOverlapping(ahead: Round): Round | undefined {
     if (!ahead.mustSync || !this.pace.mayOverlap(2 * ahead.calls)) return undefined;
     if (this.#isSpaceClaimed) return undefined;
@@ -305,7 +312,7 @@ export class GroupCommitter {
       this.#reject(round, error);
       return;
     }
-    // The disk is full: the whole round is undone, and the file is cut back.
+    // The disk is full: the whole round is undone, and the file is truncated.
     try {
       await this.#log.undoAppend();
     } catch (laterError) {
@@ -367,7 +374,7 @@ export class GroupCommitter {
     if (this.#health.isPoisoned) throw this.#health.refusal("unknown");
   }
 
-  /** In a poisoned store, callers get that error with `outcome` instead of a passing shortage. */
+  /** If the store is poisoned, that error replaces a transient one, such as a full disk. */
   #errorForCallers(error: unknown, outcome: WriteOutcome): unknown {
     const isTransient = isBitcaskError(error) && error.outcome === "not-applied";
     return this.#health.isPoisoned && isTransient ? this.#health.refusal(outcome) : error;
@@ -383,6 +390,7 @@ export class GroupCommitter {
   }
 }
 
+/** The position after the last group that one round may take if the store has a disk index. */
 function endForDiskIndex({ groups, taken }: WriteSegment): number {
   let end = taken;
   for (let records = 0; end < groups.length && records < MAX_DISK_INDEX_RECORDS; end++) {

@@ -1,4 +1,10 @@
-/** Deletes many keys in batches, also on a full disk. Each batch is atomic; the whole is not. */
+/**
+ * Deletes many keys in batches, even on a full disk. Each batch is atomic, but the whole is not.
+ *
+ * A deletion needs space for its tombstones. If a batch of 1,000 keys does not fit, it is tried with
+ * 500, then 250, and so on. If not even one key fits, a merge frees the space of the keys that have
+ * been deleted so far, and the deletion continues with full batches.
+ */
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { isOutOfSpace, unlessFull } from "../../model/system/io-errors.js";
 import type { WriteQueue } from "./write-queue.js";

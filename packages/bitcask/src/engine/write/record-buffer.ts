@@ -1,7 +1,8 @@
 /**
- * Encoded records one behind the other, in memory that grows: a round of writes on its way to disk.
- * Encoding, numbering and reading back make no object per record. The bytes are described in
- * `record-format.ts`.
+ * A growing buffer of consecutive encoded records, in the format of `record-format.ts`.
+ *
+ * `append` encodes a record when its write is called. `seal` adds the sequence number and checksum
+ * just before it goes to disk, when its file is known. Neither allocates an object for each record.
  */
 
 import type { DataFile } from "../../files/data-file.js";
@@ -56,7 +57,7 @@ export class RecordBuffer {
   }
 
   /**
-   * Encodes a record behind the others; sequence, unsynced distance and CRC are for `seal` to add.
+   * Appends a record. `seal` adds its sequence number, unsynced distance and checksum later.
    * @param value `undefined` for a tombstone
    * @param given 0, BATCH_PART, BATCH_END, CONTROL, or COMPRESSED for a value that is packed already
    * @throws BitcaskError `BITCASK_INVALID_STRING`; the buffer is then as it was
@@ -147,7 +148,7 @@ export class RecordBuffer {
     decodeRecordHeader(this.#memory, at, out);
   }
 
-  /** Forgets all records; gives memory back that has grown beyond `keepBytes`. */
+  /** Removes all records, and frees the memory if it has grown beyond `keepBytes`. */
   clear(keepBytes: number): void {
     this.length = 0;
     if (this.#memory.bytes.length > keepBytes) this.#memory = ByteView.allocate(this.#firstBytes);
@@ -178,7 +179,7 @@ export class RecordBuffer {
     return RECORD_HEADER_BYTES + extra + (word >>> 8) + view.getUint32(at + 8, true);
   }
 
-  /** @returns the offset behind what was written */
+  /** Copies a key or value into the buffer, and returns the offset of its end. */
   #put(input: Uint8Array | string, at: number, what: string): number {
     const { bytes } = this.#memory;
     if (typeof input !== "string") {
@@ -212,7 +213,7 @@ export class RecordBuffer {
 /** The data file that records will be appended to. */
 export type SealedFor = Pick<DataFile, "salt" | "size" | "durableSize" | "cipher">;
 
-/** Most bytes that the input can take up: a UTF-16 unit becomes three bytes at most. */
+/** An upper bound of the encoded size, since a UTF-16 unit takes three bytes at most. */
 export function maxEncodedBytes(input: Uint8Array | string | undefined): number {
   if (input === undefined) return 0;
   return typeof input === "string" ? input.length * 3 : input.length;

@@ -1,8 +1,13 @@
 /**
- * The writes that wait for admission while the backlog is full, or behind a call that waits for a
- * slow disk or at a fence, in the order of the calls.
- * `maxWaitingBytes` bounds them, though a single write of any size may wait; the write queue bounds
- * their number. Adjacent syncs share one entry.
+ * The calls that cannot enter the backlog yet. They wait in a *line*, in call order.
+ *
+ * Suppose that the backlog has room for 1 MiB. A put of 2 MiB waits here, and so does a small put
+ * after it, which must not overtake. When a round has made room, both are *admitted* to the backlog.
+ * A call also waits for a range deletion, or for reads from a slow disk if it is a *step*: a
+ * function that reads before it writes, such as `increment`.
+ *
+ * `maxWaitingBytes` bounds the line, though a single write of any size may wait. The write queue
+ * bounds the number of calls. Adjacent syncs share one entry, so a sync is never refused.
  *
  * If a fence allows overtaking, a call that it stops leaves the line when it reaches the front, and
  * returns to the front later. Held calls are therefore older than all calls in the line. The bounds
@@ -18,7 +23,7 @@ import { AFTER_HELD_CALLS, type Fences, type Scope } from "./fences.js";
 import { maxEncodedBytes } from "./record-buffer.js";
 import type { GroupKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
 
-/** Upper bounds of a call's bytes, of the fresh keys that it may add, and of their bytes. */
+/** Upper bounds of a call's bytes, of the new keys that it may add, and of their bytes. */
 export interface WriteSize {
   readonly bytes: number;
   readonly keys: number;
@@ -27,15 +32,18 @@ export interface WriteSize {
 
 /** What a step may have to wait for. */
 export interface StepNeeds {
-  /** If it is itself a fence, the step continues that deletion, ahead of the waiting calls. */
+  /**
+   * The keys or the range that the step changes. If this is an active fence, the step is that
+   * deletion's next batch, and runs ahead of the waiting calls.
+   */
   readonly scope: Scope;
   /** What the step only validates. It waits at a fence for these, but does not hold them. */
   readonly validated?: Scope | undefined;
-  /** They bring data from a slow disk into the caches, and never reject. Later writes wait too. */
+  /** Resolves when the step's data is cached, and never rejects. Later writes wait for it too. */
   readonly reads?: Promise<void> | undefined;
 }
 
-/** A call that waits outside, its strings encoded. */
+/** A call that has not entered the backlog yet. Its keys and values are already bytes. */
 export interface WaitingCall {
   readonly kind: GroupKind;
   readonly sync: SyncMode;
@@ -59,7 +67,10 @@ export class WaitingCalls {
   readonly #backlog: WriteBacklog;
   readonly #fences: Fences<WaitingCall>;
   readonly #clock: Clock;
-  /** Set while a fence stops the line. It counts at each admission, so not while the disk hangs. */
+  /**
+   * When a fence stopped the line. The time is added to `stoppedMs` only at an admission, so a disk
+   * that hangs extends no deadline.
+   */
   #stoppedSinceMs: number | undefined;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
@@ -127,7 +138,7 @@ export class WaitingCalls {
     return bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes;
   }
 
-  /** Keeps a call from being admitted. @returns what ends that */
+  /** Keeps a call from being admitted, until the returned function is called. */
   block(call: WaitingCall): () => void {
     this.#blocked.add(call);
     this.#wasBlocked = true;
@@ -143,7 +154,7 @@ export class WaitingCalls {
   }
 
   /**
-   * Takes a call behind the others.
+   * Adds a call to the end of the line.
    * @returns its answer
    * @throws BitcaskError `BITCASK_INVALID_STRING`, `BITCASK_OVERLOADED`; nothing has changed
    */
@@ -244,7 +255,7 @@ export function sizeOf(records: readonly QueuedRecord[]): WriteSize {
   return size;
 }
 
-/** What a record may take up at most, with a key of so many bytes. */
+/** An upper bound of the size of a record whose key has `keyBytes` bytes. */
 export function maxRecordBytes(keyBytes: number, value: Uint8Array | string | undefined): number {
   return RECORD_HEADER_BYTES + EXPIRY_BYTES + keyBytes + maxEncodedBytes(value);
 }

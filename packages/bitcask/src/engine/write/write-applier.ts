@@ -1,4 +1,9 @@
-/** Makes written records visible: points the keydir to them, and counts live bytes. */
+/**
+ * Makes written records visible to reads.
+ *
+ * For a put that overwrites "a", it points the keydir to the new record, counts the old record's
+ * bytes as dead, updates the cached value of "a" if there is one, and notifies the watches.
+ */
 
 import type { DataFile } from "../../files/data-file.js";
 import type { FileSet } from "../../files/file-set.js";

@@ -1,4 +1,15 @@
-/** The encoded writes that wait for the log, in the order of the calls, as segments of commit groups. */
+/**
+ * The encoded writes that wait for the log, in the order of the calls.
+ *
+ * After `put("a")`, `put("b")`, `delete("c")` and `put("d")`, the backlog has one *segment*, which
+ * is a contiguous buffer, with three *commit groups*, each of which has one promise:
+ *
+ *     records         | put a | put b | delete c | put d |
+ *     commit groups   |       0       |    1     |   2   |
+ *
+ * A round *takes* groups from the front, writes them, and then *answers* them by settling their
+ * promises. Calls that arrive meanwhile go to a new segment.
+ */
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import {
   BATCH_END,
@@ -12,19 +23,19 @@ import { RecordBuffer } from "./record-buffer.js";
 import type { WriteSize } from "./waiting-calls.js";
 
 const NO_KEY = new Uint8Array(0);
-/** Segments kept for the next writes: one being filled, one on its way to disk. */
+/** The number of segments kept for reuse, since one is filled while another is written. */
 const MAX_SPARES = 2;
-/** Size at which a segment takes no further write. Some megabytes keep writes large. */
+/** A segment of this size accepts no further writes. */
 const SEGMENT_BYTES = 4 * 1024 * 1024;
 const FIRST_BUFFER_BYTES = 16 * 1024;
-/** Most calls in a commit group, so that one promise does not wake too many at once. */
+/** Limits the callers that one promise wakes at once. */
 const MAX_GROUP_CALLS = 256;
 /** A commit group is never divided, and its keys must fit into the memtable of a disk index. */
 const MAX_GROUP_KEY_BYTES = 64 * 1024;
 /** Deletions share a commit group only up to a size that the spare space of a full disk can take. */
 const MAX_GROUP_DELETION_BYTES = 2048;
 
-/** Learns a call's result, or its error, when the call has its place in the order of writes. */
+/** Receives a call's result or error as soon as the call has its place in the order of writes. */
 export type OnDecided = (result?: unknown, error?: unknown) => void;
 
 export class WriteBacklog {
@@ -62,7 +73,7 @@ export class WriteBacklog {
     return this.bytes === 0 || this.bytes + bytes <= this.#maxBytes;
   }
 
-  /** Runs `call`, and tells `onDecided` of the write that it queues before it returns. */
+  /** Runs `call`, and reports to `onDecided` the write that it queues synchronously. */
   observed<T>(onDecided: OnDecided | undefined, call: () => T): T {
     const outer = this.onDecided;
     this.onDecided = onDecided;
@@ -99,7 +110,7 @@ export class WriteBacklog {
   }
 
   /**
-   * Takes a call's records.
+   * Queues a call's records.
    * @returns the answer, shared by the calls of a commit group
    * @throws BitcaskError `BITCASK_INVALID_STRING`; nothing has changed
    */
@@ -153,7 +164,7 @@ export class WriteBacklog {
     return group;
   }
 
-  /** Takes a control record with the time floor. @returns its answer */
+  /** Queues a control record with the time floor, and returns its promise. */
   addFloor(floor: number, sync: SyncMode): Promise<unknown> {
     const segment = this.#openSegment();
     const start = segment.records.length;
@@ -236,8 +247,8 @@ export interface QueuedRecord {
 }
 
 /**
- * Encoded records waiting to be written, in one contiguous buffer, with the calls that wait for
- * them. A group commit writes a run of commit groups of one segment in one go.
+ * One contiguous buffer of encoded records, with their commit groups. A round writes consecutive
+ * groups of one segment.
  */
 export class WriteSegment {
   readonly records: RecordBuffer;
@@ -267,7 +278,7 @@ export class WriteSegment {
   }
 
   /**
-   * Encodes the records behind the others; two or more are a batch.
+   * Encodes the records after the others. Two or more form a batch.
    * @throws BitcaskError `BITCASK_INVALID_STRING`; the segment is then as it was
    */
   write(records: readonly QueuedRecord[]): void {
@@ -297,9 +308,9 @@ export class WriteSegment {
 export type GroupKind = "write" | "delete" | "sync" | "control";
 
 /**
- * Adjacent writes that are answered together. Puts and batches with the same durability share a
- * commit group and its one promise, which spares each of them a promise and an object of its own. A
- * delete has its own answer, so it is a commit group by itself.
+ * Adjacent writes that succeed or fail together. Puts and batches with the same durability share a
+ * group and its promise, which saves two allocations for each call. A delete returns whether its
+ * key existed, so it has a group of its own.
  */
 export class CommitGroup {
   readonly kind: GroupKind;
@@ -309,7 +320,7 @@ export class CommitGroup {
   end: number;
   /** How many calls wait for the answer. */
   calls = 0;
-  /** Records that may bring a fresh key, and the bytes of their keys. */
+  /** The number of puts, each of which may add a key to the index, and the bytes of their keys. */
   keys = 0;
   keyBytes = 0;
   /** Whether the key of an applied delete was there. */
@@ -330,7 +341,7 @@ export class CommitGroup {
     });
   }
 
-  /** Whether a call of this kind may be answered with those that are in already. */
+  /** Whether a call may join this group and share its promise. */
   accepts(kind: GroupKind, sync: SyncMode, keys: number, bytes: number): boolean {
     const isShared = kind === "write" && kind === this.kind && sync === this.sync;
     // Deletions that are refused along with a later put could not use the spare space.

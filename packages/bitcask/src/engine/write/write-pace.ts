@@ -1,23 +1,25 @@
 /**
- * Decides whether the next round may block the event loop, and whether many calls are committed in
- * two halves, one synced while the other is answered. Blocking saves the 40–60 µs of the thread
- * pool, a third of a durable write, but holds up everything else. So syncs stop blocking once
- * writes keep coming from timers or requests, and not from callers that were just answered.
+ * Decides whether the next round of writes may block the event loop, and whether it is split in two.
+ *
+ * A script that awaits one put after another has nothing else to do. Blocking saves it the 40–60 µs
+ * of the thread pool, a third of a durable write. In a web server, blocking would delay all other
+ * requests. The two differ in when they call: the script's next put follows from the answer to its
+ * last, whereas the server's puts are *independent*. After a few of those, syncs stop blocking.
  */
 import { type Clock, nextTick } from "@titan/platform";
 
 /** Larger rounds lose little by waiting for the thread pool. */
 const MAX_BLOCKING_WRITES = 512;
 const MAX_BLOCKING_BYTES = 128 * 1024;
-/** Most blocked time, and most blocking rounds, in a row before the event loop gets a turn. */
+/** The writer yields to the event loop after blocking for this long, or for this many rounds. */
 const MAX_BLOCKED_MS = 5;
 const MAX_BLOCKED_ROUNDS = 256;
-/** A merge works one slice per turn. With more turns, its slices can be shorter. */
+/** A merge runs one slice each time the writer yields. More frequent slices can be shorter. */
 const MAX_BLOCKED_WHILE_MERGING_MS = 2.5;
 /** After a slower round, the next ROUNDS_AFTER_SLOW rounds go through the thread pool. */
 const SLOW_ROUND_MS = 3;
 const ROUNDS_AFTER_SLOW = 64;
-/** A request may make a few writes in a row. So many rounds are taken for a loop. */
+/** This many consecutive rounds count as a loop. Fewer may be the writes of one request. */
 const MIN_LOOP_ROUNDS = 4;
 /** After so many independent calls with no loop between them, syncs use the thread pool. */
 const MAX_INDEPENDENT_CALLS = 4;
@@ -45,7 +47,10 @@ export class WritePace {
     this.#clock = clock;
   }
 
-  /** Also for a shared store's owner, whose other members would all wait for its thread pool. */
+  /**
+   * Lets syncs block again. The owner of a shared store calls this too, because all other members
+   * would wait for its thread pool.
+   */
   noteLoop(): void {
     this.#independentCalls = 0;
   }
@@ -57,7 +62,10 @@ export class WritePace {
     this.#independentCalls += 1;
   }
 
-  /** It must be called in a microtask, for the next tick to come after all the others. */
+  /**
+   * Notes that a round is being answered. It must be called in a microtask, so that the next tick
+   * comes after the microtasks of all woken callers.
+   */
   noteAnswer(): void {
     if (++this.#chainedRounds >= MIN_LOOP_ROUNDS) this.noteLoop();
     if (!this.#isAnswering) nextTick(this.#onAnswered);
@@ -77,7 +85,7 @@ export class WritePace {
     return writes <= MAX_BLOCKING_WRITES && bytes <= MAX_BLOCKING_BYTES;
   }
 
-  /** Whether the event loop must turn before the next round. */
+  /** Whether the writer must yield to the event loop before the next round. */
   isTurnDue(isMerging: boolean): boolean {
     const maxMs = isMerging ? MAX_BLOCKED_WHILE_MERGING_MS : MAX_BLOCKED_MS;
     return this.#blockedMs >= maxMs || this.#blockedRounds >= MAX_BLOCKED_ROUNDS;
@@ -108,7 +116,7 @@ export class WritePace {
     return calls > MIN_OVERLAPPED_CALLS && this.#syncMs < calls * CALL_MS;
   }
 
-  /** Notes that the event loop had a turn. */
+  /** Notes that the writer has yielded to the event loop. */
   yielded(): void {
     this.#blockedMs = 0;
     this.#blockedRounds = 0;

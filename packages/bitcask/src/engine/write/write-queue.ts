@@ -1,12 +1,15 @@
 /**
- * Group commit. Writes take their place at the call; those that are waiting when the log is free go
- * to disk in one contiguous write and share one fdatasync. Very many are split into two halves. A
- * round becomes visible, and its promises settle, once it is as durable as its most demanding
- * member asked. What is applied is always a prefix of what was queued: when a round is refused,
- * everything behind it is refused as well. Only a deletion can allow overtaking (`fences.ts`).
+ * Orders the writes of a store, and commits them together.
  *
- * Beyond `maxQueuedBytes`, writes wait for admission, in order. Beyond `maxWaitingBytes` or
- * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
+ * Suppose that a program calls `put("a")`, `put("b")` and `delete("c")` without awaiting them.
+ *
+ * 1. Each call is encoded into the *backlog* at once. The puts form one *commit group*, which
+ *    shares a promise. The delete has a result of its own, so it forms another (`write-backlog.ts`).
+ * 2. A microtask later, one *round* writes both groups, and syncs them if either asks for that.
+ * 3. The round updates the index, and then resolves the promises (`group-committer.ts`).
+ *
+ * If a round is refused, so are all later writes, which may depend on it. Beyond `maxQueuedBytes`,
+ * calls wait for room (`waiting-calls.ts`). Only a range deletion lets calls overtake (`fences.ts`).
  */
 
 import { yieldToEventLoop } from "@titan/platform";
@@ -68,7 +71,7 @@ export class WriteQueue {
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
   #cancelFloorTimer: (() => void) | undefined;
-  /** Returns nothing, because adopting the promise of `#writeBacklog` would cost three more promises. */
+  /** It returns nothing, because adopting the promise would cost three more promises. */
   readonly #startWriting = (): void => {
     void this.#writeBacklog();
   };
@@ -180,7 +183,7 @@ export class WriteQueue {
     this.resume();
   }
 
-  /** Runs the steps that wait for their reads now, although they block. */
+  /** Runs the steps that wait for a slow disk now, so that their reads block instead. */
   hurry(): void {
     if (!this.#waiting.releaseAll()) return;
     this.#admitWaiting();
@@ -204,8 +207,8 @@ export class WriteQueue {
   }
 
   /**
-   * Runs `write`, which must not throw, once the queued writes have succeeded, or at the very moment of their refusal. A
-   * caller that keeps trying puts on a full disk would otherwise take each deletion down with them.
+   * Runs `write`, which must not throw, as soon as the queued writes succeed or are refused. On a
+   * full disk, a deletion would otherwise always be refused along with a put that is being retried.
    */
   first<T>(write: () => Promise<T>): Promise<T> {
     const ahead = this.backlog.lastGroup;
@@ -219,7 +222,7 @@ export class WriteQueue {
     });
   }
 
-  /** Keeps puts from taking the little space that a deletion frees. @returns what ends that */
+  /** Keeps puts from taking the space that a deletion frees, until the result is called. */
   claimSpace(): () => void {
     this.#committer.spaceClaims += 1;
     return () => {
@@ -227,7 +230,7 @@ export class WriteQueue {
     };
   }
 
-  /** Delays the next round by a turn of the event loop, for writes that are about to follow. */
+  /** Delays the next round by one iteration of the event loop, since more writes will follow. */
   gather(hasRemoteMembers = false): void {
     if (hasRemoteMembers) this.#committer.pace.noteLoop();
     if (this.#isLogBusy) return;
@@ -248,7 +251,7 @@ export class WriteQueue {
     await this.#submit("sync", NO_RECORDS, "always", this.fences.ranges.size > 0);
   }
 
-  /** Settles, then refuses all further records, for closing. */
+  /** Syncs everything and then refuses all further writes, before the store closes. */
   async settleForGood(): Promise<void> {
     try {
       await this.settle();
@@ -259,7 +262,7 @@ export class WriteQueue {
     }
   }
 
-  /** Runs `work` between two rounds, with no write in progress; also when writes never pause. */
+  /** Runs `work` between two rounds. It takes priority over the queued writes. */
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
     if (this.#isLogBusy) await new Promise<void>((resolve) => this.#logWaiters.push(resolve));
     this.#isLogBusy = true;
@@ -328,12 +331,10 @@ export class WriteQueue {
     return notApplied("BITCASK_OVERLOADED", message);
   }
 
-  /** Refuses only fresh keys: overwriting and deleting take no room in the keydir. */
+  /** Refuses only new keys, since overwriting and deleting take no room in the keydir. */
   #indexRefusal(records: readonly QueuedRecord[], size: WriteSize): BitcaskError | undefined {
     if (this.#hasIndexRoom(size.keys, size.keyBytes)) return undefined;
-    const isNewKey = ({ key, value }: QueuedRecord) =>
-      value !== undefined && !this.#keydir.has(key);
-    const newKeys = records.filter(isNewKey);
+    const newKeys = records.filter((one) => one.value !== undefined && !this.#keydir.has(one.key));
     const extraBytes = newKeys.reduce((sum, { key }) => sum + this.#keydir.extraBytes(key), 0);
     if (newKeys.length === 0 || this.#hasIndexRoom(newKeys.length, extraBytes)) return undefined;
     this.onIndexFull?.();
@@ -357,10 +358,7 @@ export class WriteQueue {
     this.#reservedKeyBytes -= keyBytes;
   }
 
-  /**
-   * @returns the answer, shared by the calls of a commit group
-   * @throws BitcaskError `BITCASK_INVALID_STRING` with nothing queued
-   */
+  /** Adds a call to the backlog, after the time floor if that is due. See `WriteBacklog.add`. */
   #enqueue(
     kind: GroupKind,
     records: readonly QueuedRecord[],
@@ -388,7 +386,7 @@ export class WriteQueue {
     this.#committer.pace.noteCall();
     if (this.#isLogBusy || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
     this.#isLogBusy = true;
-    // The pump starts a microtask later, so that all writes of this turn share a round. It avoids
+    // Writing starts a microtask later, so that consecutive calls share a round. It avoids
     // `queueMicrotask`, which the fake timers of test runners hold back.
     void SETTLED.then(this.#startWriting);
   }
@@ -410,14 +408,14 @@ export class WriteQueue {
     this.#releaseLog();
   }
 
-  /** What is to be written next, unless the store has stopped or somebody waits for the log. */
+  /** The next segment to write, unless the store has failed or `exclusively` is waiting. */
   #nextSegment(): WriteSegment | undefined {
     if (this.#health.isPoisoned || this.#logWaiters.length > 0) return undefined;
     this.#admitWaiting();
     return this.backlog.next;
   }
 
-  /** Hands the log to whoever waits for it, first come first served; writes come last. */
+  /** Passes the log to the next caller of `exclusively`, or else resumes writing. */
   #releaseLog(): void {
     const next = this.#logWaiters.shift();
     if (next !== undefined) {
@@ -445,7 +443,7 @@ export class WriteQueue {
   }
 
   /**
-   * Refuses all that no round has taken. Writes may build on a refused round before them, and what
+   * Refuses writes that no round has taken. Writes may build on a refused round before them, and what
    * is applied must be a prefix of what was queued. Syncs stay, unless the store is poisoned.
    */
   #refuseQueued(error: unknown): void {
@@ -489,7 +487,7 @@ export class WriteQueue {
     this.#cancelFloorTimer = undefined;
   }
 
-  /** Writes the time floor by itself if no write takes it along soon. */
+  /** Writes the time floor separately, unless another write includes it soon. */
   #scheduleFloor(): void {
     this.#cancelFloorTimer ??= this.#options.clock.schedule(FLOOR_DELAY_MS, () => {
       this.#cancelFloorTimer = undefined;

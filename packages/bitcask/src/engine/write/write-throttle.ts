@@ -1,8 +1,10 @@
 /**
- * Slows writers down once merging does not keep up with them, so that garbage stays within its
- * bound. For each byte written, some have to be merged before the next round of writes; the closer
- * the bound, the more. What the latest slice merged beyond that counts for the next writes. A merge
- * that cannot run delays no writes.
+ * Slows writers down when merging does not keep up with them, so that garbage stays within its bound.
+ *
+ * The *pressure* measures the garbage. Halfway between `MIN_PRESSURE` and `BOUND_PRESSURE`, a round
+ * that writes 1 MiB *owes* 8 MiB: the next round waits until the merge has read that much. At the
+ * bound it owes 16 MiB. If the merge's last slice has read more, the excess counts for the next
+ * writes. A merge that cannot run delays no writes.
  */
 import { yieldToEventLoop } from "@titan/platform";
 
@@ -21,7 +23,7 @@ export class WriteThrottle {
   /** Called when writers wait, to wake a sleeping merge. */
   readonly #onWait: () => void;
   #phase: MergePhase = "idle";
-  /** Bytes to be merged before more is written. Below 0, the merge is ahead by so many. */
+  /** The bytes to merge before the next write. It is negative if the merge is ahead. */
   #owed = 0;
   #release: (() => void) | undefined;
 
@@ -44,7 +46,7 @@ export class WriteThrottle {
     await wait().finally(() => this.enter(phase));
   }
 
-  /** Notes that the merge has read `bytes` more. It gets ahead by no more than these. */
+  /** Notes that the merge has read `bytes` more. Credit from earlier slices is dropped. */
   merged(bytes: number): void {
     this.#owed = Math.max(0, this.#owed) - bytes;
     if (this.#owed <= 0) this.#release?.();

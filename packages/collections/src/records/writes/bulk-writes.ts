@@ -2,6 +2,9 @@
  * `putMany` and `insertMany`. One such call is a *load*: it reads records from any iterable, its
  * *source*, and writes them in *steps*, which are transactions of bounded size. If it fails midway,
  * its error says which records remain.
+ *
+ * For example, 1,200 records take steps of 500, 500 and 200. A step that is too large is halved. If
+ * the second step finds a duplicate, the first stays stored, and `error.remaining` has 700 records.
  */
 import { classifyError } from "@titan/kv-common";
 import type { RecordOptions } from "../../model/api.js";
@@ -22,9 +25,7 @@ import type { RecordWriter, Release, Transact } from "./record-writer.js";
  * change them as soon as the call has returned.
  */
 const IN_MEMORY = /^\[object (Array|Set|Map)( Iterator)?\]$/;
-/**
- * Of any other synchronous source, at least this many bytes are validated before the first write.
- */
+/** For other synchronous sources, at least this many bytes are validated before the first write. */
 const READ_AHEAD = 32 * 2 ** 20;
 /** The part of the heap's limit that is set aside for V8's young generation. */
 const YOUNG_HEAP = 256 * 2 ** 20;

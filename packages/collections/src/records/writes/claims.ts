@@ -3,6 +3,9 @@
  * stores claims in order to find duplicates among any number of records. Until the migration is
  * complete, they also tell a write or a lookup whom a value belongs to. A claim's key has only a hash of
  * the value, and its record may have changed since, so whoever reads a claim examines the record.
+ *
+ * For example, if a migration will give record 1 the email "ada@example.org", the check stores the ID
+ * of record 1 under a hash of the index's name and that address.
  */
 import type { StoredDefinition } from "../../format/definition.js";
 import { hashOf } from "../../format/hash.js";
@@ -23,7 +26,7 @@ export function claimKey(
   return layout.checkKey(checkId) + SEPARATOR + hashOf(value);
 }
 
-/** By claim key, the IDs of the records that may be about to get one of `entries`. */
+/** Maps the claim key of each entry to the IDs of the records that may get its value. */
 export async function readClaims(
   context: Context,
   tx: TextTransaction,

@@ -2,10 +2,11 @@
  * The calls of `deleteMany` and `clear` that had to wait for other deletions. They stay here until
  * they end.
  *
- * A later write may *pass* them if none matches its records as they are stored. The deletions must
- * then *spare* those records, since they were called before the write and must not delete what it
- * stores. Deletions are filed under the prefix of their range, so that a write need not test each
- * one of a burst.
+ * Suppose that a deletion of all users in Oslo is queued, and a later put moves user 7 from Rome to
+ * Oslo. The stored record does not match, so the put may *pass* the deletion. The deletion must then
+ * *spare* user 7, since it was called before the put.
+ *
+ * Deletions are indexed by the prefix of their range, so that a write need not test each of them.
  */
 import { dataOf } from "../../format/layout.js";
 import { type Context, readLeniently, type TextTransaction } from "../context/context.js";

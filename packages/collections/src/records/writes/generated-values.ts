@@ -31,7 +31,10 @@ export function isProvisional(context: Context, text: string, id: string): boole
   return context.codec.lacksOnlyNamed(text) || hasGeneratedValues(context, text, id);
 }
 
-/** A name in the text proves nothing for a known default, since another array item may still lack it. */
+/**
+ * Whether the record may lack an indexed default. Finding a field's name in the text is not enough
+ * for a known default, since another array item may still lack the field.
+ */
 function mayLackDefault({ indexed }: Context, text: string): boolean {
   if (indexed.names.some((name) => !text.includes(name))) return true;
   if (indexed.filled.length === 0) return false;

@@ -19,7 +19,7 @@ export class PendingWrite {
   #storedCount = 0;
   /** By ID, the position of each record's last change. */
   #positions: ReadonlyMap<string, number> | undefined;
-  /** What other calls wait for, by the number of changes that have to be stored. */
+  /** The promises that other calls wait for, by the number of changes that must be stored first. */
   #milestones: Map<number, Milestone> | undefined;
 
   /** @param lastDeletion the number of the last deletion that was called before it */
@@ -64,7 +64,7 @@ export class PendingWrite {
     return last < this.#storedCount ? undefined : this.whenStored(last);
   }
 
-  /** The ends of the unfinished writes of these records that were called before this one. */
+  /** Returns a promise for each earlier call that has yet to write one of these records. */
   awaitWritesOf(ids: readonly string[]): Promise<unknown>[] {
     const ends: Promise<unknown>[] = [];
     for (let other = this.previous; other !== undefined; other = other.previous) {

@@ -3,6 +3,9 @@
  *
  * Both read the record, compute its next version and write it in one transaction. A `patch` is an
  * update whose function sets the given fields.
+ *
+ * For example, `patch(7, { city: "Rome" })` reads and decodes record 7, sets its city, validates the
+ * result, and writes it with its index entries. Stored fields that the schema hides are kept.
  */
 import { attempt, type Change, contentOf, EXPECT, hasParts, placesIn } from "@titan/kv-common";
 import { kindOf } from "../../format/key-values.js";

@@ -1,12 +1,14 @@
 /**
  * Runs the transactions that write records, in the order of the calls. The store orders the calls
  * that name the same record or unique value. This file handles two cases that show only after a
- * read:
+ * read. In both examples, the program does not await the first call.
  *
- * - A write needs a unique value whose *owner*, the record that has it, may give it up in an
- *   earlier call. The write lets the earlier calls on the owner finish, and tries again.
- * - An earlier *deletion* (`deleteMany` or `clear`) may match the write's records. A running one is
- *   applied to them first. For a queued one, the write waits until it starts, and tries again.
+ * - `delete(1)`, then `put({ id: 2, email })` with the unique email of record 1. The calls name no
+ *   common key, so the put may run first, and find that record 1 is the value's *owner*. It then lets
+ *   the earlier calls on the owner finish, and tries again.
+ * - `clear()`, then `put({ id: 9 })`. That *deletion*, like `deleteMany`, takes many transactions, and
+ *   must not remove the new record. So the put first applies the deletion to the old record 9, which
+ *   the deletion then skips. If the deletion is still queued, the put waits until it starts.
  *
  * A call waits only for earlier calls, so these waits form no cycle. See
  * docs/internals/scheduling.md.
@@ -61,7 +63,7 @@ const WAIT_REASONS = {
   owner: "earlier writes of the record that has its unique value",
 };
 
-/** Wrappers and earlier releases do not tell their clock. */
+/** The clock for wrappers and earlier releases, which do not expose their own. */
 const HOST_CLOCK: Pick<Origin["clock"], "monotonicMs"> = { monotonicMs: () => performance.now() };
 
 export interface RunningDeletion {
@@ -134,7 +136,10 @@ export class RecordWriter {
     return this.calls.deletions.size + this.calls.queue.size > 0;
   }
 
-  /** Writes or deletes one record. @param stored the state that the record must be in for that */
+  /**
+   * Writes or deletes one record.
+   * @param stored the write is skipped unless the stored record is in this state
+   */
   write(
     change: RecordChange,
     stored: "absent" | "present" | "any",
@@ -181,7 +186,7 @@ export class RecordWriter {
     if (existing !== undefined) throw alreadyExists(context, existing.id, "already exists");
   }
 
-  /** Starts a deletion once few enough others run. */
+  /** Starts a deletion as soon as fewer than `MAX_DELETIONS` others are running. */
   inLine(selection: Selection, start: (number: number) => Promise<void>): Promise<void> {
     const { calls } = this;
     const { options } = selection.plan;
