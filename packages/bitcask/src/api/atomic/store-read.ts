@@ -8,7 +8,7 @@ export interface StoreRead extends KeyRead {
   readonly keyText: string | undefined;
   readonly expiresAt: number;
   readonly identity?: unknown;
-  /** How many rounds of writes had been applied at the time of the read, or -1 if that says nothing. */
+  /** The rounds of writes that had been applied at the read, or -1 if it needs a new lookup. */
   readonly roundCount: number;
 }
 

@@ -184,7 +184,7 @@ export class WriteBacklog {
     this.calls += sync.calls;
   }
 
-  /** Removes the first commit group, which is being answered, and its segment if that is then empty. */
+  /** Removes the first group, which is being answered, and its segment if that is then empty. */
   answered(group: CommitGroup): void {
     this.#subtract(group);
     const segment = this.#segments[0] as WriteSegment;
