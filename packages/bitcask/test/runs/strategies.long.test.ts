@@ -48,6 +48,9 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     for (let flush = 0; flush < 64 && !hasTiers(); flush++) await write(rig, 1);
     rig.tuning = TUNINGS[to];
     await rig.reopen();
+    // Compaction would join the overlapping tiers of a levelled level, and might never end.
+    const levelled = rig.set.levels.slice(rig.tree.sizes.tieredLevels);
+    assert.ok(levelled.every((tiers) => tiers.length <= 1));
     await write(rig, 8);
     await assertSettles(rig);
   });
