@@ -1,19 +1,18 @@
 /**
- * One writing process per directory. Two things say who has it:
+ * Allows one writing process per directory. The lock has two parts:
+ * - The *guard* is a lock of the operating system, which is released however its owner ends
+ *   (`directory-guard.ts`).
+ * - The *record* is the file `lock`. It names the holder for people, and for processes that cannot
+ *   see the guard, such as those on other machines or of earlier releases.
  *
- * - a **guard**, a lock of the operating system, which ends with its owner, however that ends
- *   (`directory-guard.ts`);
- * - a **record**, the file `lock`, which names the holder to people and to those who cannot see the guard:
- *   processes without one, on other machines, or of releases that know records only.
+ * A process needs both. It respects an existing record unless the holder is known to be dead.
  *
- * Who has the guard still has to get the record. One that is there is respected unless its holder is known
- * to be dead; then it is taken over without a race:
+ * For example, A has crashed and left a record with the nonce 7f. B and C both find that A is dead,
+ * and try to create `lock.takeover-7f` exclusively. Only B succeeds. It checks that the record
+ * still has that nonce, removes it, and creates its own. A takeover file is itself a record, so if
+ * B dies too, C removes that file in the same way.
  *
- * - Every record has a nonce. Only the process that creates `lock.takeover-<nonce>` (exclusively) may remove
- *   the record with that nonce, and it looks again before it does.
- * - A takeover file is a record like any other: when its owner dies, the same rule removes it.
- *
- * Records appear by linking a complete, synced file, so no reader sees half a name.
+ * A record is published by linking a complete, synced file, so no reader sees a partial one.
  */
 
 import { posixCode } from "../any-realm.js";
@@ -24,7 +23,7 @@ import { decodeRecord, encodeRecord, type LockRecord } from "./lock-record.js";
 
 const LOCK_NAME = "lock";
 const OWN_NAME = /^lock\.(takeover-)?[0-9a-f]{16}(\.tmp|\.new|\.socket|\.shared)?$/;
-/** Rounds of losing a race before giving up; each needs another process to have come and gone. */
+/** How often to retry after losing a race. Each loss means that another process came and went. */
 const MAX_ATTEMPTS = 16;
 /** How file systems without hard links refuse one. An rclone mount answers with `EIO`. */
 const HAS_NO_LINKS = new Set([
@@ -63,7 +62,7 @@ export interface LockSubject {
 /** Another process holds the directory, or may hold it. */
 export class DirectoryInUse extends Error {
   override readonly name: string = "DirectoryInUse";
-  /** The file that stands in the way, when nothing else does. */
+  /** The lock file, if it is the only obstacle to opening the directory. */
   readonly file: string | undefined;
 
   constructor(message: string, file?: string) {
@@ -75,7 +74,7 @@ export class DirectoryInUse extends Error {
 interface Acquired {
   readonly nonce: string;
   readonly hasTakenOver: boolean;
-  /** Stops the sign of life that other containers see. */
+  /** Closes the socket by which other containers see that this process is alive. */
   readonly stopAnnouncing: () => void;
 }
 
@@ -134,8 +133,8 @@ export class DirectoryLock {
     const { nonce } = this.#acquired;
     const ours = new Set([LOCK_NAME, UNSHARED_FILE, `lock.takeover-${nonce}`, socketName(nonce)]);
     for (const name of names) {
-      // This is safe for rivals: one that loses its temporary file makes another, and a takeover
-      // claim on any lock but ours is a claim on one that is gone.
+      // This is safe for competing processes. One that loses its temporary file creates another,
+      // and a takeover file for any record but ours refers to a record that is gone.
       if (!DirectoryLock.owns(name) || ours.has(name)) continue;
       await this.#attempt.remove(name);
     }
@@ -212,7 +211,7 @@ class LockAttempt {
       return;
     }
     try {
-      // A rival may have finished between our look and our claim: remove only what we looked at.
+      // Another process may have taken over since the record was read, so it is read again.
       const current = await this.#holderOf(name);
       if (current?.nonce === holder.nonce) await this.remove(name);
     } finally {
@@ -261,7 +260,7 @@ class LockAttempt {
     try {
       return await this.#publish(aside, this.#pathOf(name));
     } finally {
-      // Whether the lock is ours is decided; a left-over name is tidied up by the next opening.
+      // The outcome is already decided. If this fails, the next opening removes the file.
       await fileSystem.unlink(aside).catch(() => undefined);
     }
   }
@@ -278,7 +277,7 @@ class LockAttempt {
       if (code === "EEXIST" || code === "ENOENT") return false;
       if (code === undefined || !HAS_NO_LINKS.has(code) || this.guard === undefined) throw error;
     }
-    // No rival can come between look and rename: it would need the guard.
+    // No other process can take the name between the check and the rename without the guard.
     if ((await fileSystem.stat(path)) !== undefined) return false;
     await fileSystem.rename(aside, path);
     return true;
