@@ -29,10 +29,15 @@ export function routePuts(
   const layout = layoutOf(deps.view.map);
   const byShard = new Map<number, PutOfRun[]>();
   for (const put of puts) addTo(byShard, layout.shardOf(put.body.key), put);
-  for (const [shard, own] of byShard)
-    void putOnShard(deps, requests, { shard, generation: layout.generationOf(shard) }, own);
+  for (const [shard, own] of byShard) {
+    const target = { shard, generation: layout.generationOf(shard) };
+    putOnShard(deps, requests, target, own).catch((error: unknown) => {
+      for (const put of own) put.reject(error);
+    });
+  }
 }
 
+/** It rejects only if the replica throws, before any put is settled. */
 async function putOnShard(
   { view, clock }: ReplanDeps,
   requests: ShardRequests,

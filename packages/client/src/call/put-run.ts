@@ -5,7 +5,7 @@
  */
 
 import type { PutRequest } from "@titan/proto";
-import { type CallEnd, type CallScope, takesScopes, wholeMs } from "../model/call-scope.js";
+import { type CallScope, type FinishTry, takesScopes, wholeMs } from "../model/call-scope.js";
 import type { CallOptions } from "../model/requests.js";
 import type { Route } from "../routing/endpoint-pool.js";
 import type { RetryPolicy } from "../transport/failure-mapping.js";
@@ -69,30 +69,27 @@ export class PutRun {
   #begin(first: FirstTry, scope: CallScope): Promise<void> | undefined {
     const { put, slot, attempts, route } = first;
     if (!takesScopes(route.connection)) return undefined;
-    let settle: (result?: Promise<void>) => void;
-    const cancel = route.connection.beginPut?.(put, scope.timeoutMs, {
-      onAnswer: () => {
-        attempts.succeeded(route);
-        slot.release(true);
-        settle();
-        this.#leave();
-      },
-      onFailure: (finishTry) => {
-        settle(this.#continueAlone(first, scope, finishTry));
-        this.#leave();
-      },
-    });
+    let settle: (finishTry?: FinishTry) => void;
+    const cancel = route.connection.beginPut?.(put, scope.timeoutMs, (finishTry) =>
+      settle(finishTry),
+    );
     if (cancel === undefined) return undefined;
     this.#cancels.push(cancel);
-    return new Promise((resolve) => {
+    // A retry thus runs outside of the transport, and in the asynchronous context of its caller.
+    return new Promise<FinishTry | undefined>((resolve) => {
       settle = resolve;
+    }).then((finishTry) => {
+      this.#leave();
+      if (finishTry !== undefined) return this.#continueAlone(first, scope, finishTry);
+      attempts.succeeded(route);
+      return slot.release(true);
     });
   }
 
   async #continueAlone(
     { put, slot, attempts, route }: FirstTry,
     shared: CallScope,
-    finishTry: (end: CallEnd) => Promise<unknown>,
+    finishTry: FinishTry,
   ): Promise<void> {
     const left = { ...this.options, timeoutMs: wholeMs(shared.remainingMs()) };
     // A scope that has ended allows no further try, and gives the put its error.
@@ -102,8 +99,7 @@ export class PutRun {
     let isAnswered = false;
     try {
       try {
-        // The transport may still be failing its other calls, so it is not entered again yet.
-        await Promise.resolve(scope).then(finishTry);
+        await finishTry(scope);
         attempts.succeeded(route);
       } catch (error) {
         await attempts.recover(error, route);

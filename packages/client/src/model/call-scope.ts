@@ -249,12 +249,8 @@ export function signalOf(end: CallEnd): AbortSignal {
   return end instanceof CallScope ? end.signal : end;
 }
 
-/** One of these is called, once. They run within the transport, so they must not throw. */
-export interface PutListener {
-  readonly onAnswer: () => void;
-  /** @param finishTry settles as `Connection.call` would have */
-  readonly onFailure: (finishTry: (end: CallEnd) => Promise<unknown>) => void;
-}
+/** Settles as `Connection.call` would have, for a try that its pipeline has not answered. */
+export type FinishTry = (end: CallEnd) => Promise<unknown>;
 
 /** This package's own connections take the scope, and make a signal only if they need one. */
 interface ScopedConnection extends Connection {
@@ -267,12 +263,13 @@ interface ScopedConnection extends Connection {
   ): Promise<UnaryCalls[M][1]>;
   /**
    * Sends a put without a promise or a scope of its own.
+   * @param onEnd is called once, and without an argument if the put was applied
    * @returns what ends it early; undefined, with nothing sent, if it needs an ordinary call
    */
   beginPut?(
     request: UnaryCalls["put"][0],
     timeLeftMs: number,
-    listener: PutListener,
+    onEnd: (finishTry?: FinishTry) => void,
   ): ((reason: Error) => void) | undefined;
   /** Whether the server and the client's options allow {@link ScopedConnection.scanPage}. */
   readonly pipelinesScans: boolean;

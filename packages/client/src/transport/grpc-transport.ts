@@ -31,7 +31,7 @@ import {
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type CallEnd, type PutListener, signalOf, wholeMs } from "../model/call-scope.js";
+import { type CallEnd, type FinishTry, signalOf, wholeMs } from "../model/call-scope.js";
 import type { ResolvedCredentials } from "../model/credential-options.js";
 import { traceparentOf } from "../model/interceptors.js";
 import {
@@ -252,12 +252,19 @@ class GrpcConnection implements Connection {
       ) as Promise<UnaryCalls[M][1]>;
   }
 
-  beginPut(value: UnaryCalls["put"][0], timeLeftMs: number, { onAnswer, onFailure }: PutListener) {
+  beginPut(
+    value: UnaryCalls["put"][0],
+    timeLeftMs: number,
+    onEnd: (finishTry?: FinishTry) => void,
+  ) {
     const call = { $case: "put", value } as const;
     if (!this.#options.pipelining || this.#isUnaryOnly || !isSmall(call)) return undefined;
     const { authorization } = this.#credentials;
-    return this.#currentPipeline(authorization).begin(call, timeLeftMs, onAnswer, (error) =>
-      onFailure((end) => this.#recover(error, call, authorization, end, timeLeftMs)),
+    return this.#currentPipeline(authorization).begin(
+      call,
+      timeLeftMs,
+      () => onEnd(),
+      (error) => onEnd((end) => this.#recover(error, call, authorization, end, timeLeftMs)),
     );
   }
 
