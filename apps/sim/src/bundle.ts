@@ -1,4 +1,7 @@
-/** Bundles the server and the SDK into one file each for this checkout and for the first release. */
+/**
+ * Bundles the server and the SDK for the sandbox, once for this checkout and once for the first
+ * release.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -115,7 +118,7 @@ const { canInstallRelease, installRelease } = (await import(installer.href)) as 
   installRelease: (release: string, folder: string) => void;
 };
 
-/** If not, the reason is printed. */
+/** Whether the first release can be built. If it cannot, the reason is printed. */
 export const hasFirstRelease = (): boolean => canInstallRelease(FIRST_RELEASE);
 
 /** Builds the release from its commit, unless that is cached. @returns the path of the bundle */

@@ -1,4 +1,7 @@
-/** One run: found a cluster, work under faults, heal, and judge. */
+/**
+ * Runs one seed: bootstraps a cluster, runs workloads under faults, heals it and checks the
+ * results.
+ */
 import { TestRandom } from "@titan/testkit/world";
 import { internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
@@ -17,9 +20,9 @@ import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions
 import { WORKLOADS } from "./workloads/all.js";
 
 const HEAL_WITHIN_MS = 120_000;
-/** On a quiet node, beside those for each of its groups. */
+/** The most timers that an idle node may have, apart from those of its Raft groups. */
 const MAX_IDLE_TIMERS = 60;
-/** Between them, these lie on every shard of a cluster with up to three. */
+/** These keys cover every shard of a cluster with up to three shards. */
 const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
 export async function runScenario(scenario: Scenario, releases: Releases): Promise<SimCluster> {
@@ -116,7 +119,7 @@ async function context(cluster: SimCluster, fault: PlannedFault): Promise<void> 
 
 async function settle(cluster: SimCluster): Promise<void> {
   const { victim } = cluster;
-  // A node whose log is damaged may have forgotten promises. Only a person may decide on it.
+  // A node with a damaged log may have forgotten its votes, so an operator has to replace it.
   if (victim?.hasDamagedLog && !(await cluster.until(() => !unsettled(cluster), 20_000))) {
     cluster.replace(victim);
   }
@@ -141,7 +144,9 @@ async function closeClients(cluster: SimCluster, clients: readonly SimClient[]):
   clients.find(lingers)?.fail("bounded", "timers or connections outlive close()");
 }
 
-/** Every node must take writes for every shard, hold what the others hold, and have nothing left over. */
+/**
+ * Checks that every node accepts writes for all shards, matches the others, and has leaked nothing.
+ */
 async function probeNodes(cluster: SimCluster): Promise<void> {
   const writes = PROBE_KEYS.map((key) => ({ type: "delete", key }) as const);
   const probes = cluster.nodes.map((node) => {

@@ -1,6 +1,6 @@
 /**
- * What a seed stands for: a cluster, its settings, workloads and a schedule of faults. Each seed
- * uses only a few kinds of faults and workloads, since a mix of all would hide most situations
+ * Derives a scenario from a seed: a cluster, its settings, workloads and a schedule of faults. Each
+ * seed uses only a few kinds of faults and workloads, since a mix of all would hide most situations
  * (Groce et al., "Swarm Testing", 2012).
  */
 import { sample } from "@titan/testkit/transactions";
@@ -140,7 +140,7 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
 ];
 
 export function scenarioOf(seed: number, { faults, workloads, mode }: Selection = {}): Scenario {
-  // The world's own random start from the seed itself.
+  // Inverted, because the world's own generator uses the seed itself.
   const random = new TestRandom(~seed);
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, random);
   if (mode === "forks") return forkScenario(seed, random);

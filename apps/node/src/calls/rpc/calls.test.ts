@@ -33,7 +33,7 @@ function newStream() {
   return { pages, client, admission, incidents, freed };
 }
 
-test("a stream of pages ends well behind the last one", async () => {
+test("a stream of pages ends successfully after the last page", async () => {
   const { pages, admission, freed } = newStream();
   const seen: number[] = [];
   for await (const page of pages) seen.push(page);
@@ -41,7 +41,7 @@ test("a stream of pages ends well behind the last one", async () => {
   expect([admission.requests, freed]).toEqual([0, ["pages"]]);
 });
 
-test("a stream whose client went away fails, is freed, and is no defect", async () => {
+test("a stream whose client disconnects fails and is released, without an internal error", async () => {
   const { pages, client, admission, incidents, freed } = newStream();
   await pages.next();
   client.abort();

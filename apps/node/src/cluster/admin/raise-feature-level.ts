@@ -1,4 +1,4 @@
-/** Raises the cluster's feature level at once, rather than at the balancer's next look. */
+/** Raises the cluster's feature level on demand, without waiting for the balancer's next poll. */
 
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -12,8 +12,9 @@ const ATTEMPTS = 3;
 const BOOTSTRAP = { withinMs: 10_000, connectMs: 3_000, pauseMs: 100 };
 
 /**
- * Raises the level to what all nodes know. It stays while the balancer is paused, a node is silent
- * or the map cannot be changed, so callers read the result from the map.
+ * Raises the level to the highest that all nodes support. Nothing changes if the balancer is
+ * paused, a node does not respond or the map cannot be changed, so callers must check the map
+ * afterwards.
  */
 export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {

@@ -1,7 +1,15 @@
 /**
- * Runs on the leader of the meta group: look, decide, do a step or a batch, look again. It keeps no state
- * that a successor would need. Two balancers at once do no harm, since every step is idempotent and
- * is checked by the group that it changes.
+ * The balancer runs on the meta group's leader. In a loop, it polls all nodes, plans the next step
+ * (`plan.ts`) and performs it.
+ *
+ * For example, node 4 joins, and shard 7 should move to it from node 1. Successive polls lead to:
+ * 1. `begin-move`, which records the move in the cluster map.
+ * 2. `add-learner`, after which node 4 receives a copy of the shard.
+ * 3. `change-voters`, which replaces node 1 with node 4 once the copy has caught up.
+ * 4. `finish-move`, which records the new replicas in the map.
+ *
+ * Each step follows from the polled state, so a new leader can continue at any point. Two balancers
+ * at once do no harm, because every step is idempotent and is checked by the group that it changes.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -19,15 +27,15 @@ import { StalledMoves } from "./stalled-moves.js";
 export interface BalancerPort extends Timers {
   /** Whether this node leads the meta group. */
   readonly isInCharge: boolean;
-  /** Gathers the facts within a bounded time, leaving out nodes that do not answer. */
+  /** Collects the cluster's state within a bounded time, omitting nodes that do not respond. */
   look(): Promise<Omit<ClusterFacts, "settling">>;
   /** Does one step. Rejects when it was refused, or when its outcome is not known. */
   perform(step: Step): Promise<void>;
-  /** Whether an error of `perform` only says that the step came too early. @default none does */
+  /** Whether an error of `perform` only means that the step came too early. @default false */
   isPassing?(error: unknown): boolean;
   /** Called after each step, with the error if it failed. */
   onStep?(step: Step, error: unknown): void;
-  /** Called when the balancer itself has a defect. It continues afterwards. */
+  /** Called for an unexpected error in the balancer itself, which then continues. */
   onDefect?(error: unknown): void;
 }
 
@@ -40,7 +48,7 @@ export const BALANCER_DEFAULTS = {
   stepMs: 100,
   /** The pause after a step that failed. */
   failureMs: 300,
-  /** How long a shard whose leader was changed is left alone. */
+  /** How long after a leadership transfer the shard's leader is not moved again. */
   settleMs: 10_000,
 };
 
@@ -48,7 +56,7 @@ type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 
 /** A step that comes too early this many times in a row is reported as a failure. */
 const MAX_EARLY_STEPS = 5;
-/** The rest of a batch of steps waits for a new poll after this time. */
+/** After this time the polled state is too old, and the rest of a batch waits for a new poll. */
 const MAX_FACTS_AGE_MS = 1_000;
 /** Nodes measure their free disk space every second, so a report includes a copy after this time. */
 const MEASURED_MS = 2_500;
@@ -57,7 +65,7 @@ export interface BalancerStatus {
   readonly isInCharge: boolean;
   /** The last decision; undefined when none was made since the map has changed. */
   readonly plan: Plan | undefined;
-  /** Steps done since this node began to be in charge. */
+  /** The number of steps performed since this node became the meta group's leader. */
   readonly steps: number;
   /** Why the last step failed; undefined when it did not. */
   readonly failure: string | undefined;
@@ -70,7 +78,7 @@ export interface BalancerStatus {
 export class Balancer {
   readonly #port: BalancerPort;
   readonly #options: BalancerOptions;
-  /** When a shard's leader was last told to hand over. Invariant: at most one entry per shard. */
+  /** When each shard's last leadership transfer was requested. */
   readonly #transfers = new Map<number, number>();
   readonly #stalledMoves = new StalledMoves();
   #splits = new SplitProgress();
@@ -118,7 +126,7 @@ export class Balancer {
     return this.#loop.stop();
   }
 
-  /** Looks again soon: something has changed. */
+  /** Schedules an early poll, because something has changed. */
   nudge(): void {
     this.#isOutdated = true;
     this.#loop.runIn(0);
@@ -197,7 +205,8 @@ export class Balancer {
   }
 
   /**
-   * @param isFirst whether it leads its batch, which counts as coming too early only once
+   * @param isFirst whether the step is the first of its batch; only that one counts towards
+   * `MAX_EARLY_STEPS`
    * @returns whether the step succeeded
    */
   async #perform(step: Step, shardCount: number, isFirst: boolean): Promise<boolean> {
@@ -214,7 +223,7 @@ export class Balancer {
       this.#port.onStep?.(step, error);
       return false;
     }
-    // A move needs its own transfer, and a whole wave would wait for the previous one to settle.
+    // A move may need another leadership transfer, which must not wait for `settleMs`.
     if (step.type === "begin-move" || step.type === "finish-move") {
       this.#transfers.delete(step.shard);
     }

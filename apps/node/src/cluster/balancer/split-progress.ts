@@ -1,4 +1,4 @@
-/** Notices splits that take long, and spaces out the attempts after one was cancelled. */
+/** Detects stalled splits, and backs off after a cancelled one. */
 
 import { splittingShard } from "../../model/map/splits.js";
 import type { ClusterFacts } from "./facts.js";
@@ -23,7 +23,7 @@ interface Backoff {
 }
 
 export class SplitProgress {
-  /** When each shard that is being split or is still sealed was first seen so. */
+  /** When each shard was first seen splitting or sealed. */
   #since = new Map<number, { readonly epoch: number | undefined; readonly atMs: number }>();
   /** The last split that this balancer began, until it has ended. */
   #attempt: { readonly shard: number; readonly count: number } | undefined;
@@ -34,7 +34,7 @@ export class SplitProgress {
     this.#attempt = { shard, count };
   }
 
-  /** Takes the facts of each poll. */
+  /** Must be called after each poll. */
   assess(facts: Omit<ClusterFacts, "settling">, nowMs: number): SplitAssessment {
     const before = this.#since;
     const stalled = new Map<number, string>();

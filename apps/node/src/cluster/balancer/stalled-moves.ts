@@ -1,6 +1,6 @@
 /**
- * Sets aside moves that fail or take long, so that others can begin. Such a move stays in the map
- * and is still driven, since its cause may pass.
+ * Marks failing or slow moves as stalled, so that other moves can begin. A stalled move stays in
+ * the map and is still retried, because the cause may be temporary.
  */
 import type { ClusterFacts, Step } from "./facts.js";
 
@@ -8,8 +8,8 @@ import type { ClusterFacts, Step } from "./facts.js";
 const MIN_FAILURES = 3;
 const FAILING_MS = 5_000;
 /**
- * A move also stalls at this age, since a Raft snapshot that keeps failing looks like a slow one.
- * The age doubles for each move that has stalled so, which keeps large copies from piling up.
+ * A move also stalls at this age, because a Raft snapshot that keeps failing looks like a slow one.
+ * The limit doubles with each slow move, so that large copies do not pile up.
  */
 const SLOW_MS = 30_000;
 /** A stalled move whose step has failed gives way to the others for this long. */
@@ -28,7 +28,7 @@ export class StalledMoves {
   /** By shard; only moves that were in the map at the last poll. */
   readonly #moves = new Map<number, Progress>();
 
-  /** Takes the facts of each poll. */
+  /** Must be called after each poll. */
   assess(facts: Facts, nowMs: number): Pick<ClusterFacts, "stalled" | "postponed"> {
     const stalled = new Set<number>();
     const postponed = new Map<number, string>();

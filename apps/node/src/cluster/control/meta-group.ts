@@ -1,6 +1,11 @@
 /**
- * Changes the cluster map from any node, by way of the meta group's leader. A call that certainly
- * changed nothing is retried within its time; one with an unknown outcome is not.
+ * Changes the cluster map from any node, through the meta group's leader.
+ *
+ * For example, a client creates a keyspace through node 3. That node forwards the command to the
+ * leader, which commits it as epoch 8 of the map. Node 3 responds once it has epoch 8 too.
+ *
+ * A call that was certainly not applied is retried until its deadline. One with an unknown outcome
+ * is not retried.
  */
 
 import type { Random } from "@titan/platform";
@@ -25,7 +30,7 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
   readonly random: Random;
 }
 
-/** A command and its result, as the log and the state machine have them. */
+/** Forwards a command to the leader. The command and its result are encoded as in the log. */
 export const CHANGE_MAP = peerCall(8, "meta", "plain", BYTES, BYTES);
 
 const RETRY_MS = { least: 25, spread: 75 };
@@ -52,7 +57,9 @@ export class MetaGroup {
     return this.#deps.group.role === "leader";
   }
 
-  /** Whether this node has applied a map from the log, and not only been told one. */
+  /**
+   * Whether this node has applied a map from the log, rather than only received one from a peer.
+   */
   get isFounded(): boolean {
     return this.#deps.machine.map !== undefined;
   }
@@ -61,7 +68,7 @@ export class MetaGroup {
     return this.#deps.group.leader;
   }
 
-  /** Nodes whose votes count, those on their way out included. */
+  /** The voters, including the outgoing ones of a joint configuration. */
   get voters(): readonly number[] {
     const { voters, votersOutgoing } = this.#deps.group.status().config;
     return [...voters, ...votersOutgoing];
@@ -112,7 +119,7 @@ export class MetaGroup {
     }
   }
 
-  /** Repeats a command that came before the first map. */
+  /** Proposes a command, and retries it if the initial map has not been committed yet. */
   async #commit(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
     for (;;) {
       const answer = await this.#propose(body, endMs, signal);
@@ -140,7 +147,7 @@ export class MetaGroup {
         const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;
         if (error.outcome !== "not-applied" || isLate || this.#isAborted(signal)) throw error;
         const named = Number(error.metadata["leader"] ?? "");
-        // A peer's hint is good for one try; after that our own group knows better.
+        // Try a peer's leader hint once, and then fall back to the leader that this node knows.
         hint = error.code === "NOT_LEADER" && named > 0 && named !== hint ? named : undefined;
       }
       await this.#pause();
@@ -160,7 +167,7 @@ export class MetaGroup {
     const { group } = this.#deps;
     if (!this.isLeader) throw asMapError(notLeader(this.leader));
     try {
-      // Changes of the map are small, and moving replicas away is what helps a full disk.
+      // Allow this on a full disk: map changes are small, and moving replicas away frees space.
       const { result } = await group.propose(command, { timeoutMs, freesSpace: true });
       return result;
     } catch (error) {

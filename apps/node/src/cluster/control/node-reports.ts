@@ -1,8 +1,9 @@
 /**
- * Asks the other nodes how they are, answers them, and keeps the cluster's clock by it.
+ * Exchanges status reports with the other nodes, and synchronizes the cluster clock from them.
  *
- * In a small cluster every node asks all others. In a large one it asks a few in turn, and a node
- * that is short of memory or disk space tells all others instead.
+ * For example, each of three nodes polls both peers every ten seconds. Each of 50 nodes polls only
+ * eight peers per round, in rotation. So that a shortage of memory or disk space is still noticed
+ * quickly there, the affected node notifies all others every second.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -42,8 +43,8 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
   /**
-   * Called when this node or its peers may have moved, or it may have been removed: for two rounds
-   * no peer answered, or only some and with a newer map; or one is silent for long. Never rejects.
+   * Called when addresses may have changed, or this node may have been removed. The signs are two
+   * consecutive rounds that count towards `#silentRounds`, or a peer's long silence. Never rejects.
    */
   readonly onSilence: (signal: AbortSignal) => Promise<void>;
 }
@@ -57,8 +58,9 @@ const NOTHING = {
 } satisfies Partial<NodeReport>;
 const ASK_MS = 1_000;
 /**
- * The time between rounds of asking. It is short at the start, while writes wait for an agreed
- * time, and while this node is alone or leaving, so that it soon hears that it has left.
+ * The interval between polling rounds. It is short at startup, while writes wait for an agreed
+ * time. It is also short while this node is isolated or draining, so that it soon learns of its
+ * removal.
  */
 const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
 const FIRST_ROUNDS = 5;
@@ -68,7 +70,9 @@ export class NodeReports {
   readonly #deps: NodeReportsDeps;
   #cancel: () => void = () => undefined;
   #rounds = 0;
-  /** Rounds in a row in which no peer answered, or only some and with a newer map. */
+  /**
+   * Consecutive rounds in which no peer responded, or one was silent and another had a newer map.
+   */
   #silentRounds = 0;
   /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
   readonly #fullPeers = new Set<number>();
@@ -96,7 +100,7 @@ export class NodeReports {
     });
   }
 
-  /** Any node that is set to `even`, or whose release has no such setting, decides for all. */
+  /** The placement is `even` if any node is set to that, or runs a release without the setting. */
   get leaderPlacement(): LeaderPlacement {
     if (this.#others().some((peer) => this.#placements.get(peer) === "even")) return "even";
     return this.#deps.leaders?.placement ?? "even";
@@ -289,12 +293,13 @@ export class NodeReports {
     if (this.#stopping.signal.aborted) return;
     clusterClock.agree(new Set(peers));
     const isAlone = peers.length > 0 && reports.every((report) => report === undefined);
-    // The newer map may have the address of the silent peer, who may be the one to send that map.
+    // The newer map may have a new address for the silent peer, which may be the leader that would
+    // normally replicate that map to this node.
     const isBehind =
       reports.includes(undefined) &&
       reports.some((report) => report !== undefined && report.epoch > map.current.epoch);
     const isLost = isAlone || isBehind;
-    // Rounds before the time is agreed follow each other too closely to tell anything.
+    // Until the time is agreed, rounds are too frequent for silence to be significant.
     this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
     const { signal } = this.#stopping;
     // One silent round may only mean that the connections are being made again.

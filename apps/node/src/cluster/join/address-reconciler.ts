@@ -21,7 +21,10 @@ interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seed
 const RETRY_MS = 1_000;
 /** A refusal may be temporary: a peer may have yet to give up this address. */
 const AFTER_REFUSAL_MS = 10_000;
-/** A late commit explains one or two losses of the addresses. More mean a second process. */
+/**
+ * A late commit can overwrite this node's addresses once or twice. More often means a second
+ * process.
+ */
 const SUSPICIOUS_LOSSES = 3;
 const AFTER_LOSS = { baseMs: RETRY_MS, maxMs: 60_000 };
 const CALL = { timeoutMs: 3_000 };
@@ -43,7 +46,7 @@ export class AddressReconciler {
       return isAnnouncing ? retryMs() : undefined;
     });
     if (isAnnouncing) this.#loop.runIn(0);
-    // What an earlier process of this node announced may be committed after this one's addresses.
+    // An announcement by this node's previous process may commit late, and overwrite the addresses.
     deps.map.onChange(() => {
       if (isAnnouncing || this.#isKnown()) return;
       isAnnouncing = true;
@@ -73,8 +76,8 @@ export class AddressReconciler {
   }
 
   /**
-   * Tells every node that can be found. When all nodes have new addresses, this is how they come to
-   * reach each other and elect a leader.
+   * Announces the addresses to every node that can be found. If all nodes have moved, this is how
+   * they reconnect and elect a leader.
    */
   async #announceByGrpc(): Promise<boolean> {
     const { finder } = this.#deps;

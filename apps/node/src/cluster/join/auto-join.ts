@@ -1,7 +1,10 @@
 /**
- * `--auto-join`: one command line for a first start, a new node and a lost disk. A cluster is
- * created only on evidence that none exists: every node of `--peers` responds and is empty, no seed
- * knows a cluster, and no member dials this node. Silence of a listed node is never such evidence.
+ * Implements `--auto-join`, with which one command line serves for a first start, a new node and a
+ * node that has lost its disk.
+ *
+ * A cluster is created only on evidence that none exists: every node of `--peers` responds and is
+ * empty, no seed knows a cluster, and no member dials this node. While a listed node does not
+ * respond, the others wait.
  */
 
 import type { HelloResponse } from "@titan/proto";
@@ -65,7 +68,7 @@ export async function autoJoin(
     } else if (isUnclaimed) {
       return bootstrapMap(greetings, deps);
     } else {
-      // Listening takes seconds, so another round of greetings follows it.
+      // This check takes seconds, so the peers are asked again afterwards.
       isUnclaimed = await isUnknownToClusters(deps, reportWaiting);
     }
     await pause(deps);

@@ -1,4 +1,6 @@
-/** Makes a node part of a cluster. Once it is one, its directory wins over the command line. */
+/**
+ * Makes a node a member of a cluster. After that, its data directory overrides the command line.
+ */
 
 import { onTimeoutOrAbort, randomHex, unlessAborted } from "@titan/platform";
 import { TcpTransport } from "@titan/raft/transport";
@@ -25,7 +27,7 @@ const TOKEN_DIGITS = 32;
 const ID_DIGITS = 8;
 
 /**
- * Returns the node's identity, which is drawn and stored at its first start.
+ * Returns the node's identity, which is generated and stored at its first start.
  * @throws NodeError `NODE_CONFIG_INVALID`, and as `NodeDirectory.read`
  */
 export async function loadIdentity(
@@ -53,7 +55,7 @@ export async function loadIdentity(
 }
 
 /**
- * @returns the node's place in its cluster, durable, and the newest map that it knows
+ * @returns the node's membership, which is on disk by then, and the newest map that it knows
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`, `NODE_DATA_DAMAGED`
  */
 export async function enterCluster(
@@ -126,7 +128,7 @@ function reportUnknownPeers(
   const message =
     "--peers lists nodes that are not members of this data directory's cluster. The flag only creates new clusters: start " +
     "those nodes with an empty --data-dir and --join";
-  // A node alone has the only copy of what its user believes to be replicated.
+  // This is an error for a single node, whose user wrongly believes the data to be replicated.
   if (presentNodes({ nodes }).length === 1) logger.error(fields, message);
   else logger.warn(fields, message);
 }

@@ -39,7 +39,7 @@ export interface MembershipDeps {
   readonly logger: Logger;
   /** Ends the waiting for others. */
   readonly signal: AbortSignal;
-  /** The address of a node that takes this one for a member of its cluster, if any calls. */
+  /** Listens for a node that expects a member of its cluster here, and returns its address. */
   readonly formerCaller: () => Promise<string | undefined>;
   /** Sets whether this node tells its peers that it is ready to create a cluster with them. */
   readonly setBootstrapping: (isBootstrapping: boolean) => void;
@@ -54,7 +54,7 @@ const GREETINGS_PER_PAUSE = 8;
 const REPORT_MS = 10_000;
 
 /**
- * Bootstraps a cluster of this node alone.
+ * Bootstraps a single-node cluster.
  * @throws NodeError `NODE_CLUSTER_REFUSED` at the address of a member of another cluster
  */
 export async function bootstrapAlone(deps: MembershipDeps): Promise<ClusterMap> {
@@ -74,9 +74,9 @@ export async function bootstrapAlone(deps: MembershipDeps): Promise<ClusterMap> 
 }
 
 /**
- * Bootstraps a cluster with peers.
- * @param peers this node among them
- * @returns the first map, or the present one of the cluster that was bootstrapped with this node
+ * Bootstraps a cluster together with peers.
+ * @param peers the initial members, including this node
+ * @returns the initial map, or the current one if the cluster already exists
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
  */
 export async function bootstrapWithPeers(
@@ -99,16 +99,19 @@ export async function bootstrapWithPeers(
     } else if (isUnclaimed) {
       return bootstrapMap(answers, deps);
     } else {
-      // Listening takes seconds, so another round of greetings follows it.
+      // This check takes seconds, so the peers are asked again afterwards.
       isUnclaimed = await isUnknownToClusters(deps, reportWaiting);
       if (isUnclaimed) continue;
     }
-    // Every founder greets every other, so the rounds of a large cluster are further apart.
+    // Every initial member calls every other, so a large cluster pauses longer between rounds.
     await pause(deps, Math.max(1, Math.floor(others.length / GREETINGS_PER_PAUSE)));
   }
 }
 
-/** Whether no cluster dials this node. One that has outgrown its founders can outlive them all. */
+/**
+ * Checks that no existing cluster dials this node. A cluster that has grown may still be running
+ * after all of its initial members have lost their disks.
+ */
 export async function isUnknownToClusters(
   { formerCaller }: MembershipDeps,
   reportWaiting: (missing: readonly object[]) => void,
@@ -142,7 +145,7 @@ export function bootstrapMap(others: readonly Greeting[], deps: MembershipDeps):
   return genesisMap(clusterId, shape, [deps.self, ...founders], Math.min(FEATURE_LEVEL, ...levels));
 }
 
-/** They compute a key's shard from its rank in the map, which no server can correct. */
+/** Old clients derive a shard's number from its position in the map, which a split invalidates. */
 function warnOfEarlierClients(shape: MembershipDeps["shape"], { logger }: MembershipDeps): void {
   if (shape.shards !== "auto") return;
   logger.warn(

@@ -1,7 +1,10 @@
 /**
- * Budgets bound what calls hold. This keeps the rest within `--max-memory`: it collects garbage,
- * shrinks the caches and budgets, and then slows writers.
- * Writes never stop, because the allocator may keep memory that the node has already freed.
+ * Keeps the process within `--max-memory`, including the memory that the budgets of calls do not
+ * cover.
+ *
+ * For example, with a limit of 1,000 MiB, it collects garbage and shrinks the caches and budgets
+ * above 750 MiB, and throttles writes above 800 MiB. Below 650 MiB, the caches grow again. Writes
+ * never stop entirely, because the allocator may keep memory that the node has already freed.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";

@@ -1,7 +1,7 @@
 /**
- * Enforces the quotas of the cluster map. A shard's leader checks sizes before it proposes, so that
- * replicas never disagree (`quota-gate.ts`); the node that a client calls checks rates.
- * While there are quotas, a node asks some peers every second for what it cannot see itself.
+ * Enforces the quotas in the cluster map. A shard's leader checks sizes before it proposes a write,
+ * so that replicas never disagree (`quota-gate.ts`). The node that receives a call checks the rate.
+ * While any quota exists, each node polls some peers every second for their usage.
  */
 
 import type { TokenRanges } from "@titan/ring";
@@ -45,7 +45,9 @@ interface LimitedKeyspace {
   readonly rate: KeyspaceRate;
   /** The newest count that peers have reported for each shard. */
   readonly samples: Map<number, Sample>;
-  /** The counts of the peers that answer. Quorum replicas have no index to tell the newest by. */
+  /**
+   * The counts of each responding peer. Quorum replicas have no log index to identify the newest.
+   */
   readonly peerSamples: Map<number, readonly Sample[]>;
   /** The calls per second at each peer that answers. */
   readonly demands: Map<number, number>;
@@ -220,7 +222,7 @@ export class Quotas {
     const { keys, bytes, isCounted } = total;
     if (isCounted) limited.lastCounted = { keys, bytes, shards: shards.length };
     if (isCounted || before === undefined || !hasSplit) return total;
-    // A half has yet to report, or this node has yet to receive the map with both.
+    // After a split, one half may not have reported yet, or this node may not have the new map.
     return { keys: Math.max(keys, before.keys), bytes: Math.max(bytes, before.bytes), isCounted };
   }
 
@@ -328,7 +330,9 @@ export class Quotas {
     if (needsMore) for (const peer of skipped) void this.#refreshDemand(peer);
   }
 
-  /** Leaves the peer's claims alone, which are valid only with the samples of the same moment. */
+  /**
+   * Updates only the peer's call rate. Its claims are valid only with samples from the same report.
+   */
   async #refreshDemand(peer: number): Promise<void> {
     for (const { keyspace, demand } of await this.#ask(peer, "demand"))
       this.#byNumber.get(keyspace)?.demands.set(peer, demand);

@@ -20,7 +20,7 @@ import { followReplicaPlan, windowsOf, writeBufferBytesOf } from "./node-memory.
 import type { Network } from "./open-network.js";
 import type { ClusterSetup } from "./setup.js";
 
-/** The parts that are made after the reconciler. */
+/** Accessors for components that are created after the reconciler. */
 interface LaterParts {
   host(): RaftHost;
   reports(): NodeReports;
@@ -169,7 +169,10 @@ function committedIn(log: GroupLogs, group: number): number {
   return Math.max(commit, storage.snapshot()?.meta.index ?? 0);
 }
 
-/** Whether the leader of a shard says that this node is no member of its group, and has its history. */
+/**
+ * Whether the shard's leader confirms that this node was removed, and their histories have not
+ * forked.
+ */
 async function isExpelled(
   reports: NodeReports,
   map: ClusterMap,

@@ -42,7 +42,7 @@ export async function startHost(
       if (isNewFork && group === META_GROUP) quarantine(started(host));
       failure.failBy(error);
       if (failure.hasFailed || !isDiskError(error)) return;
-      // Everything holds on to the meta group, so only a new process can open it again.
+      // Many components reference the meta group, so only a restart can reopen it.
       if (group === META_GROUP) failure.fail(error, META_STOPPED);
       else replicas.reopen(shardOfGroup(group));
     },

@@ -83,7 +83,7 @@ async function idsOf(frames: Frames): Promise<number[]> {
 }
 
 describe("a pipeline", () => {
-  test("answers what comes together together, and ends behind the last answer", async () => {
+  test("batches the responses to batched requests, and ends after the last response", async () => {
     const { frames, send, end } = rig();
     send(ask(7), ask(8));
     expect(await idsOf(frames)).toEqual([7, 8]);
@@ -93,7 +93,7 @@ describe("a pipeline", () => {
     expect((await frames.next()).done).toBe(true);
   });
 
-  test("does not hold a call up for a slow one, and waits for that at its end", async () => {
+  test("does not delay a call behind a slow one, and waits for the slow one before ending", async () => {
     let release = (): void => undefined;
     const slow = new Promise<void>((resolve) => {
       release = resolve;
@@ -111,7 +111,7 @@ describe("a pipeline", () => {
     expect((await frames.next()).done).toBe(true);
   });
 
-  test("reads no more while too many answers wait for a client that takes none", async () => {
+  test("stops reading while a client leaves too many responses unread", async () => {
     const { frames, send, state } = rig();
     // Begins it; nobody takes the answers.
     const first = idsOf(frames);
@@ -125,7 +125,7 @@ describe("a pipeline", () => {
     expect(state.begun).toBe(20_000);
   });
 
-  test("holds values back to 8 MiB, and has large ones asked for apart", async () => {
+  test("buffers at most 8 MiB of values, and makes the client request large ones separately", async () => {
     const { frames, send, state } = rig(async (key) => new Uint8Array(Number(key)));
     send(ask(1, String(200_000)));
     const { value } = await frames.next();
@@ -140,7 +140,7 @@ describe("a pipeline", () => {
     while (answered < 1_000) answered += (await idsOf(frames)).length;
   });
 
-  test("says that the node stops, and refuses what comes then", async () => {
+  test("announces that the node is stopping, and refuses later calls", async () => {
     const { frames, send, end, admission } = rig();
     send(ask(1));
     await frames.next();
@@ -157,7 +157,7 @@ describe("a pipeline", () => {
     expect((await frames.next()).done).toBe(true);
   });
 
-  test("refuses calls one by one: what is not set, and all while the node starts", async () => {
+  test("refuses empty calls individually, and all calls while the node is starting", async () => {
     const { frames, send, state } = rig();
     send({ id: 1, timeoutMs: 0, call: undefined });
     const refused = (await frames.next()).value as PipelineResponse;
@@ -173,7 +173,7 @@ describe("a pipeline", () => {
     });
   });
 
-  test("says who leads a shard of which a call was passed on", async () => {
+  test("reports the shard's leader after forwarding a call", async () => {
     const { frames, send, state } = rig();
     send(ask(1));
     expect(((await frames.next()).value as PipelineResponse).leaders).toEqual([]);
@@ -183,7 +183,7 @@ describe("a pipeline", () => {
     expect(leaders).toEqual([{ shard: 5, nodeNumber: 3 }]);
   });
 
-  test("fails with its client, and frees what it holds", async () => {
+  test("fails when its client does, and releases its resources", async () => {
     const { frames, client } = rig();
     const next = frames.next();
     client.abort();
@@ -210,7 +210,7 @@ test("calls that wait for memory read nothing once their client is gone", async 
   expect([state.begun, budget.heldBytes]).toEqual([3, 0]);
 });
 
-test("a pipeline fails with a status of ours for what it cannot read", async () => {
+test("a pipeline fails with a Titan status for a malformed message", async () => {
   const { frames, requests, end } = rig();
   requests.push(invalidField("request", "malformed message"));
   end();
