@@ -34,9 +34,10 @@ export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): P
 }
 
 /**
- * For a node that has just bootstrapped its cluster. Shards may serve before the meta group has a
- * leader or the last founder is connected, and a first call must not be refused for that.
- * @returns `raise`, repeated during the first seconds until the map has changed
+ * Wraps `raise` for a node that has just bootstrapped its cluster. Shards may serve before the meta
+ * group has a leader or all initial members are connected, and early calls must not fail because of
+ * that.
+ * @returns a function that retries `raise` during the first seconds, until the map has changed
  */
 export function whileBootstrapping(
   raise: () => Promise<void>,

@@ -1,10 +1,14 @@
 /**
- * How a node enters a cluster, once in its life: it bootstraps one alone or with peers, or joins
+ * Gives a new node its first cluster map: it bootstraps a cluster, alone or with peers, or joins
  * one.
  *
- * Founders exchange tokens that they have drawn. Once all answer with the same list of peers, the
- * one with the lowest id makes the map, which holds all tokens, and the others fetch it. A node
- * whose directory was wiped has another token, and so is not taken for the one it was.
+ * For example, `n1`, `n2` and `n3` start with the same `--peers`:
+ * 1. Each generates a random join token, and calls Hello on the others.
+ * 2. Once all respond with the same list, `n1`, which has the lowest ID, creates a map with all
+ *    tokens.
+ * 3. `n2` and `n3` receive that map in the response to their next Hello.
+ *
+ * A node whose directory was erased has a new token, so it is not mistaken for the old member.
  */
 
 import { type Clock, type Random, randomHex } from "@titan/platform";
