@@ -1,4 +1,5 @@
 /** A built checkout of Titan to measure: this one, or an earlier one to compare with. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cpus, loadavg, totalmem } from "node:os";
@@ -6,6 +7,7 @@ import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as bitcask from "@titan/bitcask";
 import type * as client from "@titan/client";
+import type * as backup from "@titan/client/backup";
 import type * as collections from "@titan/collections";
 import type * as queue from "@titan/collections/queue";
 
@@ -17,6 +19,7 @@ export const PEERS_DIRECTORY = join(ROOT, "apps", "bench", "peers");
 interface Modules {
   "packages/bitcask/dist/index.js": typeof bitcask;
   "packages/client/dist/index.js": typeof client;
+  "packages/client/dist/backup/index.js": typeof backup;
   "packages/collections/dist/index.js": typeof collections;
   "packages/collections/dist/queue/index.js": typeof queue;
 }

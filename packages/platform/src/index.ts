@@ -45,6 +45,7 @@ export {
   type OptionNames,
   unknownOption,
 } from "./option-names.js";
+export { PageGrowth } from "./page-growth.js";
 export type {
   BasicClock,
   BasicFileHandle,
@@ -65,6 +66,7 @@ export type {
   Uptime,
 } from "./ports.js";
 export { randomBytes, randomHex } from "./random-values.js";
+export { ReceiveWindows } from "./receive-windows.js";
 export { isAbortSignal, onAbort, throwIfAborted } from "./shared-abort.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";

@@ -11,6 +11,8 @@ import { bursts } from "./parts/bursts.js";
 import { client } from "./parts/client.js";
 import { collections } from "./parts/collections.js";
 import { command } from "./parts/command.js";
+import { distantClient } from "./parts/distant-client.js";
+import { distantNodes } from "./parts/distant-nodes.js";
 import { documents } from "./parts/documents.js";
 import { failover } from "./parts/failover.js";
 import { follow } from "./parts/follow.js";
@@ -46,6 +48,8 @@ const PARTS = new Map<string, Part>([
   ["bursts-shared", bursts("shared", 100_000)],
   ["bursts", bursts("cluster", 5_000)],
   ["bursts-processes", bursts("cluster", 5_000, 4)],
+  ["distant-client", distantClient],
+  ["distant-nodes", distantNodes],
   ["shop", shop],
   ["queue", queue],
   ["read-only", readOnly],

@@ -1,5 +1,6 @@
 /** The port at `--api-addr` and its protocols. This module is loaded only with that flag. */
 
+import type { ReceiveWindows } from "@titan/platform";
 import type { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { Logger } from "../model/logger.js";
 import { featureLevelOf } from "../model/map/feature-level.js";
@@ -16,6 +17,7 @@ interface ApiParts {
   readonly tls: NodeTls | undefined;
   readonly logger: Logger;
   readonly uploads: MemoryBudget;
+  readonly windows: ReceiveWindows;
   readonly resent: ResentWrites;
   readonly health: HealthState;
   /** The advertised address, whose host name the API answers to. */

@@ -1,7 +1,7 @@
 /** Opens the ports for clients: gRPC, and the HTTP API and the console if they have an address. */
 
 import { hostname } from "node:os";
-import { reasonOf } from "@titan/platform";
+import { ReceiveWindows, reasonOf } from "@titan/platform";
 import type { HelloRequest, HelloResponse } from "@titan/proto";
 import type { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
@@ -40,11 +40,18 @@ export interface Frontends {
 }
 
 const MAX_HEALTH_WATCHERS = 1024;
+const HTTP2_WINDOW_BYTES = 65_535;
 
 /** @throws NodeError, and then leaves no port open */
 export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
   const { settings, identity, raftPort, tls, extension } = setup;
   const { uploads } = setup.budgets;
+  const windows = new ReceiveWindows({
+    clock: setup.ports.clock,
+    baseBytes: HTTP2_WINDOW_BYTES,
+    poolBytes: uploads.fullBytes / 2,
+    isBusy: () => setup.admission.isBusy,
+  });
   const names = [...SERVED_NAMES, ...(extension?.schema.serviceNames ?? [])];
   const health = new HealthState(names, MAX_HEALTH_WATCHERS);
   setup.failure.guard(health, [setup.admission, setup.adminAdmission]);
@@ -54,7 +61,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
     hello: (request) => setup.hello(request, started(self)),
   });
   const extra = extension && { schema: extension.schema, methods: extension.methods(path) };
-  const grpcDeps = { uploads, tls, extra };
+  const grpcDeps = { uploads, windows, tls, extra };
   const server = await listenOnAddresses(setup, (address) =>
     listenGrpc(address, path.handlers, health, settings, grpcDeps),
   );
@@ -65,7 +72,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
     const { id: nodeId, grpcAddr } = self;
     if (settings.apiAddr !== undefined) {
       const { openApi } = await import("./open-api.js");
-      api = await openApi(settings.apiAddr, path, { ...setup, uploads, health, grpcAddr });
+      api = await openApi(settings.apiAddr, path, { ...setup, uploads, windows, health, grpcAddr });
     }
     if (settings.consoleAddr !== undefined) {
       const { WebConsole } = await import("./console/web-console.js");

@@ -14,6 +14,7 @@ import { isWrongShard } from "../shard/replica-errors.js";
 import type { PageSize, ShardRange } from "../shard/shard-replica.js";
 import type { FirstAttempt, RoutingDeps } from "./attempts.js";
 import { type CountShard, countStep } from "./count-step.js";
+import { growing, joined, scanBytesOf } from "./growing-fetches.js";
 import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
 import { checkAtLeast, freshnessOf } from "./read-levels.js";
 import type { ReadLevel } from "./replication.js";
@@ -22,8 +23,6 @@ import { behind, encodeCursor, toShardRange } from "./scan-range.js";
 import type { ShardRequests } from "./shard-requests.js";
 import { type ShardTable, shardsOfRange } from "./shard-table.js";
 
-/** A scan holds at most about this many bytes of pages for all shards together. */
-const SCAN_BYTES = 4 * 1024 * 1024;
 const MIN_PAGE_BYTES = 2 * 1024;
 /** Keys spread evenly over shards, so a little more than a share avoids most second calls. */
 const SPARE = { factor: 1.5, keys: 8 };
@@ -114,7 +113,7 @@ export class RaftScans {
   }
 
   get #scanBytes(): number {
-    return Math.min(SCAN_BYTES, this.#limits.scanBytes ?? SCAN_BYTES);
+    return scanBytesOf(this.#limits);
   }
 
   async *#pages(
@@ -158,14 +157,18 @@ export class RaftScans {
     const count = group.shards.length;
     // Each fetch seeks in every shard, so a long scan reads several pages at once if it may.
     const pageBytes = scan.pageBytes * (scan.shards.length > 1 ? PAGES_PER_FETCH : 1);
-    return this.#groups.fetcher(group, {
+    const laterBytes = this.#shareOf({ ...scan, pageBytes }, count).maxBytes;
+    const fetch = this.#groups.fetcher(group, {
       level: scan.level,
       layout: scan.layout,
       page: this.#shareOf(scan, count),
-      laterBytes: this.#shareOf({ ...scan, pageBytes }, count).maxBytes,
+      laterBytes,
       maxValueBytes: this.#shareOf(scan, 1).maxBytes,
       scope: scan.scope,
     });
+    const { clock, view } = this.#deps;
+    if (group.node === view.nodeNumber) return fetch;
+    return growing(clock, (this.#scanBytes * count) / scan.shards.length / laterBytes, fetch);
   }
 
   #shardFetcher(
@@ -183,8 +186,11 @@ export class RaftScans {
       const { error, spentMs } = declined.timeout;
       failed = { node: declined.group.node, error, startedMs: clock.monotonicMs() - spentMs };
     }
-    return async (range, { memory, isPeek = false, wanted = Infinity }) => {
-      const page = isPeek ? FIRST_KEY : { ...share, maxKeys: Math.min(share.maxKeys, wanted) };
+    const fetch: FetchPage = async (
+      range,
+      { memory, isPeek = false, wanted = Infinity, pages = 1 },
+    ) => {
+      const page = isPeek ? FIRST_KEY : joined(share, pages, wanted);
       const first = failed;
       failed = undefined;
       const call = { shard, range, page, freshness };
@@ -192,6 +198,7 @@ export class RaftScans {
       checkAtLeast(scan.level, shard, fetched.shardRevision);
       return fetched;
     };
+    return growing(clock, this.#scanBytes / scan.shards.length / share.maxBytes, fetch);
   }
 
   /** The size of one fetch from `count` of the scan's shards. */

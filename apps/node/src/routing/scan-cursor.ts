@@ -14,6 +14,8 @@ export interface FetchOptions {
   readonly isPeek?: boolean;
   /** The scan needs no more keys than this. */
   readonly wanted?: number;
+  /** How many pages to fetch at once. @default 1 */
+  readonly pages?: number;
 }
 
 /** What the cursors of a scan share. */

@@ -97,7 +97,7 @@ export class ScanGroups {
     }));
     let { maxBytes } = page;
     let confirmedMs = -Infinity;
-    return async (range, { wanted = Infinity }) => {
+    return async (range, { wanted = Infinity, pages = 1 }) => {
       const startMs = clock.monotonicMs();
       const isConfirmed = !isStale && startMs - confirmedMs < CONFIRMED_MS;
       // Without a barrier to wait for, reading ahead would hold up the page that is ready to be sent.
@@ -105,8 +105,8 @@ export class ScanGroups {
       const call: GroupCall = {
         shards,
         range,
-        maxKeys: Math.min(page.maxKeys, wanted),
-        maxBytes,
+        maxKeys: Math.min(pages * page.maxKeys, wanted),
+        maxBytes: pages * maxBytes,
         maxValueBytes,
         keysOnly: page.keysOnly,
         isStale,

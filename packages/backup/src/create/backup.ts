@@ -29,6 +29,7 @@ import {
 import { type BackupStorage, isStorage } from "../model/storage.js";
 import { openStorage } from "../storage/open-storage.js";
 import { checkOrigin, readSeries } from "./backup-origin.js";
+import { inPages, PinReader } from "./pin-reader.js";
 import { isSnapshotLost, Pins } from "./pins.js";
 import { reportBackup } from "./status-report.js";
 
@@ -55,6 +56,7 @@ interface Job {
 interface Copy extends Job {
   readonly plan: BackupPlan;
   readonly pins: Pins;
+  readonly reader: PinReader;
   /** The quorum keyspaces that were not read from all replicas. */
   readonly partlyRead: Set<string>;
 }
@@ -159,7 +161,13 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
       pins.prefer(writer.tally.start?.rescue?.pins ?? []);
       await pins.recover(plan, writer.tally.shards);
     } else pins.current = shardCount;
-    const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
+    const copy = {
+      ...job,
+      plan,
+      pins,
+      reader: new PinReader(calls),
+      partlyRead: new Set<string>(),
+    };
     for (; pins.current < pins.shardCount; pins.current += 1) await copyShard(copy);
     for (const name of writer.tally.incomplete) {
       if (!copy.partlyRead.has(name)) await options.onWarning?.(incompleteWarning(name));
@@ -219,7 +227,7 @@ async function copyShard(copy: Copy): Promise<void> {
 
 /** Copies what is left of a pinned shard. @returns why the pin was lost, if it was */
 async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
-  const { calls, writer, plan } = copy;
+  const { reader, writer, plan } = copy;
   const last = writer.tally.shards[pin.shard]?.last;
   const prefix = Buffer.from(plan.selection.prefix, "hex");
   for (const { id: keyspaceId, name, quorum } of plan.keyspaces) {
@@ -227,7 +235,7 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
     const sinceRevision = baseRevision(copy.base, pin, keyspaceId);
     const request = { backupId: plan.id, pin, keyspaceId, prefix, sinceRevision };
     const read = (after: Uint8Array) =>
-      calls.read("readPin", { ...request, after, quorum: quorum && { stale: plan.stale } });
+      reader.read({ ...request, after, quorum: quorum && { stale: plan.stale } });
     let page = await read(last?.keyspaceId === keyspaceId ? last.key : new Uint8Array(0));
     for (;;) {
       const { entries, more, lost, unreadReplicas = 0 } = page;
@@ -238,8 +246,10 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
       // The node reads the next page while this one is compressed and written.
       const next = more ? read(lastKey) : undefined;
       next?.catch(() => {});
-      await writer.append({ type: "page", keyspaceId, sinceRevision, entries });
-      await reportProgress(copy, pin);
+      for (const some of page.isJoined ? inPages(entries) : [entries]) {
+        await writer.append({ type: "page", keyspaceId, sinceRevision, entries: some });
+        await reportProgress(copy, pin);
+      }
       if (next === undefined) break;
       page = await next;
     }

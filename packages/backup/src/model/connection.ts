@@ -15,6 +15,8 @@ export interface ClusterConnection {
   readonly random: Pick<Random, "nextInt">;
   /** The addresses that the user gave. */
   readonly endpoints: readonly string[];
+  /** The largest response that the client accepts. Without it, pages are read one at a time. */
+  readonly maxMessageBytes?: number;
   /** @param kind a write must be one that may safely happen twice */
   call<M extends Method>(
     method: M,

@@ -89,7 +89,7 @@ async function prepare(job: Job, collections: RestoredCollections) {
     isWholeCluster: plan.isWholeCluster,
     mayBeUnconfirmed: options.resume === true && resumed === undefined,
   });
-  const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
+  const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT.most;
   const [expected, filled] = [{ ...(resumed ?? NO_PROGRESS) }, new Set<string>()];
   // The range is empty, so only a prefix that selects part of a collection can meet an existing one.
   const present = plan.prefix.subarray(0, -1).includes("#")
@@ -178,7 +178,7 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undef
   progress.newestKeyspace ??= await newestKeyspace(calls, plan.keyspaces);
   // The moment is recorded before the first key, so that a resumed run cannot choose another.
   await save(job, progress);
-  if (writer === undefined) await sendAll(unfencedWrites(job, progress));
+  if (writer === undefined) await sendAll(calls, unfencedWrites(job, progress));
   else {
     await writer.step(changes(job, progress), { onlyAbsent });
     await endWrites(writer);
@@ -208,8 +208,10 @@ async function* changes(job: Job, progress: Checkpoint): AsyncGenerator<KeyChang
 }
 
 async function* unfencedWrites(job: Job, progress: Checkpoint): AsyncGenerator<Write> {
-  for await (const { batch, onWritten } of checkpointed(job, progress))
-    yield { send: () => job.calls.write("restoreEntries", batch), onWritten };
+  for await (const { batch, onWritten } of checkpointed(job, progress)) {
+    const bytes = batch.entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
+    yield { send: () => job.calls.write("restoreEntries", batch), bytes, onWritten };
+  }
 }
 
 async function* checkpointed(job: Job, progress: Checkpoint) {

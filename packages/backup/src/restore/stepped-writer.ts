@@ -7,6 +7,7 @@
  * position without writing keys.
  */
 
+import { PageGrowth } from "@titan/platform";
 import type { FenceStepsResponse, NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
@@ -27,7 +28,8 @@ interface BatchLimits {
 }
 
 export const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 2048 };
-export const BATCHES_IN_FLIGHT = 4;
+/** A distant cluster is sent more batches at a time. */
+export const BATCHES_IN_FLIGHT = { near: 4, most: 16 };
 const FENCES_IN_FLIGHT = 16;
 /** A fence at this position only reads. */
 const UNSTARTED = { run: 0, step: 0 };
@@ -121,11 +123,12 @@ export class SteppedWriter {
         for (const keys of batches) {
           const request = { at, keyspace, keys, onlyAbsent, ordered: true };
           const send = () => calls.write("writeStep", request).then((one) => (kept += one.kept));
-          yield { send, onWritten: keys === batches.at(-1) ? onWritten : undefined };
+          const bytes = keys.reduce((sum, key) => sum + bytesOf(key), 0);
+          yield { send, bytes, onWritten: keys === batches.at(-1) ? onWritten : undefined };
         }
       }
     }
-    await sendAll(writes());
+    await sendAll(calls, writes());
     return kept;
   }
 
@@ -142,18 +145,25 @@ export class SteppedWriter {
 
 export interface Write {
   readonly send: () => Promise<unknown>;
+  readonly bytes: number;
   readonly onWritten: KeyChanges["onWritten"] | undefined;
 }
 
 /** Sends a few writes at a time, and reports them in order. None is in flight when it settles. */
-export async function sendAll(writes: AsyncIterable<Write>): Promise<void> {
+export async function sendAll(
+  { clock }: ClusterCalls,
+  writes: AsyncIterable<Write>,
+): Promise<void> {
+  const { near, most } = BATCHES_IN_FLIGHT;
+  const growth = new PageGrowth(clock, most / near);
   const inFlight: Promise<Write>[] = [];
   const settleOldest = async () => (await inFlight.shift())?.onWritten?.();
   try {
     for await (const write of writes) {
-      const sent = write.send().then(() => write);
+      const sent = growth.step(write.send, () => write.bytes).then(() => write);
       sent.catch(() => {});
-      if (inFlight.push(sent) >= BATCHES_IN_FLIGHT) await settleOldest();
+      inFlight.push(sent);
+      while (inFlight.length >= near * growth.pages) await settleOldest();
     }
     while (inFlight.length > 0) await settleOldest();
   } finally {

@@ -22,6 +22,7 @@ export function connectionOf(given: BackupClient): ClusterConnection {
     clock: caller.context.clock,
     random: caller.context.random,
     endpoints: caller.options.endpoints.map(({ address }) => address),
+    maxMessageBytes: caller.options.maxMessageBytes,
     async call(method, request, options, kind) {
       const policy = kind === "read" ? READ : REPEATABLE_WRITE;
       // Both packages derive these types from the contract, in ways that the compiler cannot relate.

@@ -4,8 +4,8 @@
  * The one other workaround, static/preload-grpc.cjs, has to be a CommonJS file of its own.
  */
 
-import type { Http2Session } from "node:http2";
-import { allowPingsWhileDraining } from "@titan/platform";
+import type { ClientHttp2Session } from "node:http2";
+import { allowPingsWhileDraining, type ReceiveWindows } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import type { Channel } from "nice-grpc";
 import { Status } from "nice-grpc-common";
@@ -32,17 +32,17 @@ export const ANSWER_TOO_LARGE = /^Received message .*larger than/;
 /** grpc-js says this when a proxy refuses the size of a request (RFC 9110, status 413). */
 export const BODY_TOO_LARGE = /HTTP status code 413/;
 
-type SubchannelPool = Record<string, { subchannel?: { transport?: { session?: Http2Session } } }[]>;
+type SubchannelPool = Record<
+  string,
+  { subchannel?: { transport?: { session?: ClientHttp2Session } } }[]
+>;
 
 /**
  * Keeps the keepalive of a ready channel from dropping the calls that a GOAWAY allows to finish.
  * grpc-js has no public way to the HTTP/2 session. If it is not found, the process gets one warning.
  */
 export function keepAliveWhileDraining(channel: Channel): void {
-  const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } =
-    channel as object;
-  const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
-  const sessions = entries.flatMap(({ subchannel }) => subchannel?.transport?.session ?? []);
+  const sessions = sessionsOf(channel);
   for (const session of sessions) allowPingsWhileDraining(session);
   if (sessions.length > 0) return;
   warnOnce(
@@ -50,4 +50,23 @@ export function keepAliveWhileDraining(channel: Channel): void {
       "restarts; install the version that @titan/client depends on, without an override",
     "TitanGrpcWarning",
   );
+}
+
+/** Lets `windows` size the receive window of a ready channel, which grpc-js keeps fixed. */
+export function adaptWindow(channel: Channel, windows: ReceiveWindows): void {
+  for (const session of sessionsOf(channel)) {
+    const request = session.request.bind(session);
+    session.request = (headers, options) => {
+      const stream = request(headers, options);
+      windows.add(stream);
+      return stream;
+    };
+  }
+}
+
+function sessionsOf(channel: Channel): ClientHttp2Session[] {
+  const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } =
+    channel as object;
+  const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
+  return entries.flatMap(({ subchannel }) => subchannel?.transport?.session ?? []);
 }

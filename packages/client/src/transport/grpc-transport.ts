@@ -5,6 +5,7 @@
  * channel here connects once, and is thrown away when it goes down. Calls are sent only on channels
  * that are up, which tells a refused connection from a lost answer.
  */
+import { ReceiveWindows } from "@titan/platform";
 import "../../static/preload-grpc.cjs";
 import { isIP } from "node:net";
 import timers from "node:timers";
@@ -44,7 +45,7 @@ import {
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
-import { keepAliveWhileDraining } from "./grpc-internals.js";
+import { adaptWindow, keepAliveWhileDraining } from "./grpc-internals.js";
 import {
   isSmall,
   Pipeline,
@@ -62,7 +63,7 @@ export interface GrpcTransportOptions {
   readonly credentials?: ResolvedCredentials | undefined;
 }
 
-type ConnectionOptions = GrpcTransportOptions & PipelineDeps;
+type ConnectionOptions = GrpcTransportOptions & PipelineDeps & { readonly windows: ReceiveWindows };
 
 /** Connectivity states of a channel (gRPC core, connectivity-semantics-and-api.md). */
 const READY = 2;
@@ -75,6 +76,8 @@ const NEVER_RECONNECT_MS = 3_600_000;
  * turns. With several pages, the server reads the next ones while the client decodes.
  */
 const RECEIVE_WINDOW_BYTES = 512 * 1024;
+/** The connections of a client share this for the wider windows of large transfers. */
+const WINDOW_POOL_BYTES = 48 * 1024 * 1024;
 
 /** With a lower limit, one large frame of answers could break the stream for all its calls. */
 const MIN_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
@@ -92,7 +95,12 @@ const WEAR = { calls: { worn: 700, max: 950 }, resets: { worn: 400, max: 600 } }
 
 export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock): Transport {
   const pipelining = options.pipelining && options.maxMessageBytes >= MIN_PIPELINE_MESSAGE_BYTES;
-  const given = { ...options, pipelining, clock };
+  const windows = new ReceiveWindows({
+    clock,
+    baseBytes: RECEIVE_WINDOW_BYTES,
+    poolBytes: WINDOW_POOL_BYTES,
+  });
+  const given = { ...options, pipelining, clock, windows };
   const credentials = options.credentials && new Credentials(options.credentials);
   // grpc-js needs `setImmediate`, which test environments with a DOM lack.
   globalThis.setImmediate ??= timers.setImmediate;
@@ -148,6 +156,7 @@ async function openConnection(
   try {
     await untilUp(channel, signal);
     if (isReady(channel)) keepAliveWhileDraining(channel);
+    adaptWindow(channel, options.windows);
     return connection;
   } catch (error) {
     const problem = signal.aborted ? error : await connection.explainRefusal(signal);

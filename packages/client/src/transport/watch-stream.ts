@@ -17,6 +17,12 @@ import { type Clock, RpcFailure } from "../model/ports.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
 import { ANSWER_TOO_LARGE } from "./grpc-internals.js";
 import { failureOf } from "./pipeline.js";
+import {
+  CREDIT_BYTES,
+  SHARED_CREDIT_BYTES,
+  type SharedCredit,
+  WatchCredit,
+} from "./watch-credit.js";
 
 export interface WatchStreamDeps {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -33,8 +39,6 @@ export interface WatchStreamDeps {
 
 type Result = IteratorResult<WatchResponse, undefined>;
 
-/** A watch queues this much, and one frame more. */
-const CREDIT_BYTES = 128 * 1024;
 /**
  * To a proxy the stream is one request, which nginx by default cuts off at 1 MiB. It takes no new
  * watches from `full` on, and ends at `max`, after which its watches resume on another.
@@ -54,6 +58,7 @@ export class WatchStream {
   readonly #deps: WatchStreamDeps;
   readonly #watches = new Map<number, CarriedWatch>();
   readonly #end = new AbortController();
+  readonly #sharedCredit: SharedCredit;
   #lastId = 0;
   #unsent: WatchManyRequest | undefined;
   #requestBytes = 0;
@@ -62,6 +67,7 @@ export class WatchStream {
 
   constructor(deps: WatchStreamDeps) {
     this.#deps = deps;
+    this.#sharedCredit = { clock: deps.clock, freeBytes: SHARED_CREDIT_BYTES };
   }
 
   get takesWatches(): boolean {
@@ -71,7 +77,7 @@ export class WatchStream {
   /** The iteration ends without an error if the watch should be resumed. */
   watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse> {
     const id = (this.#lastId += 1);
-    const watch = new CarriedWatch(request, signal, {
+    const watch = new CarriedWatch(request, signal, new WatchCredit(this.#sharedCredit), {
       credit: (bytes) => this.#send(ELEMENT_BYTES)?.credits.push({ id, bytes }),
       cancel: () => this.#cancel(id),
     });
@@ -173,10 +179,10 @@ interface WatchControl {
 
 /** The frames of one watch, for one reader that awaits each before it asks for the next. */
 class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
+  readonly #credit: WatchCredit;
   readonly #control: WatchControl;
   readonly #unlisten: () => void;
   #queue: Uint8Array[] = [];
-  #heldBytes = 0;
   /** What follows the queued frames, once the stream carries no more of them. */
   #afterwards: (() => Promise<Result>) | undefined;
   #alone: AsyncIterator<WatchResponse, undefined> | undefined;
@@ -185,8 +191,10 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
   constructor(
     readonly request: WatchRequest,
     readonly signal: AbortSignal,
+    credit: WatchCredit,
     control: WatchControl,
   ) {
+    this.#credit = credit;
     this.#control = control;
     // The reader may never ask for the next frame, so the signal has to end the watch too.
     this.#unlisten = onAbort(signal, () =>
@@ -202,6 +210,7 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
     const frame = this.#queue.shift();
     if (frame !== undefined) return Promise.resolve(this.#take(frame));
     if (this.#afterwards !== undefined) return this.#afterwards();
+    this.#credit.onWait();
     return new Promise((resolve) => {
       this.#reader = resolve;
     });
@@ -227,6 +236,7 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
 
   /** @param afterwards by default the iteration is done */
   end(afterwards: () => Promise<Result> = () => Promise.resolve(DONE)): void {
+    this.#credit.release();
     this.#afterwards = afterwards;
     this.#reader?.(afterwards());
     this.#reader = undefined;
@@ -245,12 +255,8 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
   }
 
   #take(frame: Uint8Array): Result | Promise<never> {
-    this.#heldBytes += frame.length;
-    if (2 * this.#heldBytes >= CREDIT_BYTES) {
-      const bytes = this.#heldBytes;
-      this.#heldBytes = 0;
-      this.#control.credit(bytes);
-    }
+    const bytes = this.#credit.onRead(frame.length);
+    if (bytes > 0) this.#control.credit(bytes);
     try {
       return { done: false, value: WatchResponse.decode(frame) };
     } catch (error) {

@@ -31,6 +31,11 @@ export class ProxyNetwork {
     return this.#proxyOf(place).address;
   }
 
+  /** How much a node has been sent on the connections that others have opened to it. */
+  deliveredBytes(place: Place): number {
+    return this.#proxyOf(place).deliveredBytes;
+  }
+
   /** Silently blocks all traffic in one direction. */
   block(from: Place, to: Place): void {
     this.#set(from, to, { isBlocked: true, delayMs: 0 });

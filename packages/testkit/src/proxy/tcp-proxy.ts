@@ -38,12 +38,13 @@ export interface TcpProxyOptions {
 }
 
 /** Beyond this many delayed bytes in one direction, the sender has to wait. */
-const MAX_DELAYED_BYTES = 1024 * 1024;
+const MAX_DELAYED_BYTES = 8 * 1024 * 1024;
 
 export class TcpProxy {
   readonly #options: TcpProxyOptions;
   readonly #server: Server;
   readonly #links = new Set<Link>();
+  #closedBytes = 0;
 
   /** Listens on a free port. */
   static async listen(options: TcpProxyOptions): Promise<TcpProxy> {
@@ -71,6 +72,11 @@ export class TcpProxy {
     return this.#links.size;
   }
 
+  /** How much has been passed to the server. */
+  get deliveredBytes(): number {
+    return [...this.#links].reduce((sum, link) => sum + link.deliveredBytes, this.#closedBytes);
+  }
+
   /** To be called when the weather has changed. */
   changed(): void {
     for (const link of this.#links) link.update();
@@ -89,7 +95,9 @@ export class TcpProxy {
   }
 
   #onConnection(socket: Socket): void {
-    const link = new Link(socket, this.#options, () => this.#links.delete(link));
+    const link = new Link(socket, this.#options, () => {
+      if (this.#links.delete(link)) this.#closedBytes += link.deliveredBytes;
+    });
     this.#links.add(link);
   }
 }
@@ -123,6 +131,10 @@ class Link implements ProxiedConnection {
     }
     if (options.identify === undefined) this.#begin();
     else this.#near.on("readable", this.#onHead);
+  }
+
+  get deliveredBytes(): number {
+    return this.#far.bytesWritten;
   }
 
   /** Looks at the first bytes, and puts them back. */

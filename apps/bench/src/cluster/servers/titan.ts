@@ -27,10 +27,17 @@ export class Titan {
   readonly #stage: Stage;
 
   /** Resolves when all nodes listen. */
-  static async start(stage: Stage, args: readonly string[] = [], nodes = 3): Promise<Titan> {
+  static async start(
+    stage: Stage,
+    args: readonly string[] = [],
+    nodes = 3,
+    isProxied = false,
+  ): Promise<Titan> {
     const script = scriptOf(stage.settings.checkout);
     const directory = await mkdtemp(join(stage.settings.directory, "titan-"));
-    const cluster = stage.use(await ProcessCluster.start({ script, directory, nodes, args }));
+    const cluster = stage.use(
+      await ProcessCluster.start({ script, directory, nodes, args, isProxied }),
+    );
     await cluster.listening();
     return new Titan(stage, cluster, directory);
   }
@@ -58,8 +65,13 @@ export class Titan {
     const { TitanClient } = await importFrom(checkout, "packages/client/dist/index.js");
     const endpoints = this.nodes.map(({ address }) => address);
     return this.#stage.use(
-      new TitanClient({ ...options, endpoints, values: "bytes", timeoutMs: 120_000 }),
+      new TitanClient({ endpoints, ...options, values: "bytes", timeoutMs: 120_000 }),
     );
+  }
+
+  async join(): Promise<void> {
+    this.nodes.push(this.#withClients(await this.cluster.join()));
+    await this.cluster.listening();
   }
 
   /** Writes each of {@link KEYS}, and returns their shards. */

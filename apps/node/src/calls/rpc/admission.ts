@@ -35,6 +35,8 @@ interface AnswerLimits extends Pick<KvLimits, "valueBytes" | "responseBytes"> {
 
 const DEFAULT_WATCHES = 4096;
 const MAX_BEGUN_SCANS = 256;
+/** `maxBytes` stays well below what one Raft group or one peer accepts at once. */
+const BUSY = { requestShare: 0.5, byteShare: 0.25, maxBytes: 12 * 1024 * 1024 };
 
 /** A client is a user or, without access control, a connection. */
 export function clientOf(caller: Pick<Caller, "user" | "address">): string {
@@ -70,6 +72,12 @@ export class Admission {
 
   get requests(): number {
     return this.#requests.total;
+  }
+
+  /** Whether clients should be slowed down, before their requests would have to be refused. */
+  get isBusy(): boolean {
+    if (this.#requests.total > BUSY.requestShare * this.#requests.limit) return true;
+    return this.#bytes.total > Math.min(BUSY.maxBytes, BUSY.byteShare * this.#bytes.limit);
   }
 
   /** Aborts when {@link Admission.stop} is called, with its error. */

@@ -4,7 +4,7 @@
  * each. Streams, health checks and malformed calls, with no request or two, go on to nice-grpc.
  */
 import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
-import { isError } from "@titan/platform";
+import { isError, type ReceiveWindows } from "@titan/platform";
 import type { CallBatch } from "../../calls/rpc/call-batch.js";
 import type { MethodName, Unary, UnaryContext } from "../../calls/rpc/calls.js";
 import { CallError } from "../../calls/rpc/rpc-error.js";
@@ -26,6 +26,7 @@ export interface GrpcCallDeps {
   /** By path. */
   readonly routes: ReadonlyMap<string, Route>;
   readonly bounds: RequestBounds;
+  readonly windows?: ReceiveWindows;
   readonly batch: CallBatch;
   /** Of the open streams, by the value of their {@link OUTLET_HEADER}. */
   readonly outlets: Map<string, Outlet>;
@@ -75,6 +76,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
     this.#route = deps.routes.get(path);
     this.#isRequestStream = requestStream;
     this.#internals = new CallInternals(call, this);
+    deps.windows?.add(this.#internals.stream);
     this.method = this.#route?.method as MethodName;
     this.peer = call.getPeer();
     const leftMs = Number(call.getDeadline()) - Date.now();

@@ -3,7 +3,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isIP, type Socket } from "node:net";
 import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
-import { reasonOf } from "@titan/platform";
+import { type ReceiveWindows, reasonOf } from "@titan/platform";
 import { HealthDefinition, type Methods, SERVICES } from "@titan/proto";
 import { type CallContext, createServer, type Server } from "nice-grpc";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
@@ -44,6 +44,7 @@ export interface GrpcServer {
 
 interface ListenDeps {
   readonly uploads: MemoryBudget;
+  readonly windows: ReceiveWindows;
   readonly tls: NodeTls | undefined;
   readonly extra: ExtraServices | undefined;
 }
@@ -57,7 +58,7 @@ export async function listenGrpc(
   handlers: ContractHandlers,
   health: HealthState,
   settings: Settings,
-  { uploads, tls, extra }: ListenDeps,
+  { uploads, windows, tls, extra }: ListenDeps,
 ): Promise<GrpcServer> {
   checkInternals();
   const messageBytes = maxMessageBytes(settings);
@@ -67,6 +68,7 @@ export async function listenGrpc(
   const deps: GrpcCallDeps = {
     routes,
     bounds: await requestBounds(uploads, settings.requestTimeout, messageBytes),
+    windows,
     batch: new CallBatch(),
     outlets: new Map(),
     refusalOf: (path, peer) => secure?.refusalOf(path, peer) ?? surplus.refusalOf(path, peer),

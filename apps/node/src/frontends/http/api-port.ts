@@ -9,7 +9,7 @@ import { createServer as createHttp2Server, type Http2Server } from "node:http2"
 import { createServer as createListener, type Server, type Socket } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import type { Clock } from "@titan/platform";
+import type { Clock, ReceiveWindows } from "@titan/platform";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
 import { HttpError, type HttpFailure } from "../../http-server/http-failure.js";
 import { closeInStages, HttpListener } from "../../http-server/listener.js";
@@ -44,6 +44,7 @@ export interface ApiPortDeps extends ExchangeDeps {
   readonly tls: NodeTls | undefined;
   readonly clock: Pick<Clock, "schedule">;
   readonly logger: Logger;
+  readonly windows?: ReceiveWindows;
   /** The node's own host names. */
   readonly names: readonly string[];
 }
@@ -197,7 +198,10 @@ export class ApiPort {
         maxHeaderListSize: maxHeaderBytes + HEADER_BYTES,
       },
     });
-    this.#http2.once("session", (session) => connection.attach(session));
+    this.#http2.once("session", (session) => {
+      session.on("stream", (stream) => this.#deps.windows?.add(stream));
+      connection.attach(session);
+    });
     this.#http2.emit("connection", connection.socket);
   }
 

@@ -15,6 +15,7 @@ import type { MapKeyspace, QuorumLevel } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { withUnknownOutcome } from "../../routing/attempts.js";
 import { afterDeleting, settle } from "../../routing/coordinator.js";
+import { growing, joined, scanBytesOf } from "../../routing/growing-fetches.js";
 import { type FetchPage, mergeScan } from "../../routing/merged-scan.js";
 import type {
   RangeDeletion,
@@ -104,14 +105,16 @@ export class QuorumReplication implements Replication {
     const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
     // One more key shows whether any is left.
     const maxKeys = (limit > 0 ? Math.min(pageKeys, limit) : pageKeys) + 1;
-    const list = {
-      page: { maxKeys, maxBytes: pageBytes, keysOnly },
-      r: readLevelOf(level),
-    };
-    const fetch: FetchPage = async (range, { memory, isPeek = false }) => {
+    const onePage = { maxKeys, maxBytes: pageBytes, keysOnly };
+    const r = readLevelOf(level);
+    const fetch: FetchPage = async (
+      range,
+      { memory, isPeek = false, wanted = Infinity, pages = 1 },
+    ) => {
+      const size = isPeek ? FIRST_KEY : joined(onePage, pages, Math.max(maxKeys, wanted));
       const page = await this.#calls.list(
         this.#keyspace(request.keyspace),
-        { ...list, range, shard: this.#onlyShard(request), ...(isPeek && { page: FIRST_KEY }) },
+        { page: size, r, range, shard: this.#onlyShard(request) },
         { ...scope, memory },
       );
       const entries = page.entries.map((versions) => ({
@@ -121,7 +124,11 @@ export class QuorumReplication implements Replication {
       }));
       return { ...page, entries, shardRevision: NO_REVISION };
     };
-    return mergeScan(toShardRange(request), [fetch], { limit, pageKeys, pageBytes }, scope);
+    const { clock, map } = this.#parts;
+    // Every replica sends its own copy of the pages.
+    const maxPages = scanBytesOf(this.#limits) / map.current.replicationFactor / pageBytes;
+    const fetchers = [growing(clock, maxPages, fetch)];
+    return mergeScan(toShardRange(request), fetchers, { limit, pageKeys, pageBytes }, scope);
   }
 
   txn(_body: unknown, call: WriteCall): Promise<never> {

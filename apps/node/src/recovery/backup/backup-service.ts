@@ -12,6 +12,7 @@ import type {
 import { ADMIN, ADMIN_STEP } from "../../calls/rpc/access-rules.js";
 import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import { withPages } from "../../calls/rpc/joined-pages.js";
 import { toKeyspaceMessage } from "../../calls/rpc/quorum-codec.js";
 import { BACKUP_PAGE_BYTES, ENTRIES, SMALL, sum } from "../../calls/rpc/response-sizes.js";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
@@ -34,6 +35,7 @@ import {
 
 /** What a request with one key may take beside the key and its values. */
 const ENCODING_BYTES = 64 * 1024;
+const MAX_JOINED_PAGES = 8;
 
 /** A call of a running backup that carries no keys or values. */
 export const BACKUP_STEP = {
@@ -106,16 +108,22 @@ export function createBackupService(
     renewPins: read(BACKUP_STEP, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
     })),
-    readPin: read(READ_PAGE, async (request: ReadPinRequest, { timeoutMs }: RequestScope) => {
-      const { keyspaceId } = request;
-      if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
-        throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
-      }
-      const { map, meta } = parts();
-      if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
-      checkReader(mapOfData(map), request);
-      return parts().pins.read(request, timeoutMs);
-    }),
+    readPin: read(
+      READ_PAGE,
+      async (request: ReadPinRequest, { timeoutMs, memory }: RequestScope) => {
+        const { keyspaceId } = request;
+        if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
+          throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
+        }
+        const { map, meta } = parts();
+        if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
+        checkReader(mapOfData(map), request);
+        const wanted = Math.min(request.pages ?? 1, MAX_JOINED_PAGES);
+        return withPages(memory, wanted, BACKUP_PAGE_BYTES, (pages) =>
+          parts().pins.read({ ...request, pages }, timeoutMs),
+        );
+      },
+    ),
     restoreEntries: calls.unary(
       { ...RESTORE, requestBytes: bytesOf, responseBytes: SMALL, serve: restore },
       requestTimeoutMs,

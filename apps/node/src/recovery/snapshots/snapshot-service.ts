@@ -6,6 +6,7 @@ import { onKeys, READ_RANGE, SESSION, users } from "../../calls/rpc/access-rules
 import { clientOf } from "../../calls/rpc/admission.js";
 import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { CallScope, Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import { withPages } from "../../calls/rpc/joined-pages.js";
 import { toBounds } from "../../calls/rpc/kv-codec.js";
 import { needsRaft } from "../../calls/rpc/quorum-codec.js";
 import { ENTRIES, RESULTS, SMALL, sum } from "../../calls/rpc/response-sizes.js";
@@ -33,6 +34,8 @@ const NOTHING = new Uint8Array(0);
 /** One step of a count covers as many keys on each node as this many pages of a scan. */
 const PAGES_PER_COUNT = 64;
 const MAX_COUNT_WORK = 65_536;
+/** Pages are joined only up to this size. */
+const JOINED = { bytes: 4 * 1024 * 1024, keys: 16_384 };
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
 export function createSnapshotService(
@@ -81,16 +84,36 @@ export function createSnapshotService(
       requestBytes: ({ keys }) => sum(keys, ({ length }) => length),
       responseBytes: RESULTS,
       serve: (request: ReadSnapshotRequest, scope: RequestScope) =>
-        read(supported(parts()), request, sizes, scope),
+        withSizes(sizes, request, scope, (joined) =>
+          read(supported(parts()), request, joined, scope),
+        ),
     }),
     scanSnapshot: handler({
       ...whileOpen,
       access: READ_RANGE,
       responseBytes: ENTRIES,
       serve: (request: ScanSnapshotRequest, scope: RequestScope) =>
-        scan(supported(parts()), request, sizes, scope),
+        withSizes(sizes, request, scope, (joined) =>
+          scan(supported(parts()), request, joined, scope),
+        ),
     }),
   };
+}
+
+/** Gives `serve` the size of as many pages as the request asks for and the memory allows. */
+function withSizes<Response>(
+  sizes: KvLimits,
+  request: Pick<ScanSnapshotRequest, "pages">,
+  { memory }: RequestScope,
+  serve: (sizes: KvLimits) => Promise<Response>,
+): Promise<Response> {
+  const { scanPageBytes: bytes, scanPageKeys: keys } = sizes;
+  const wanted = Math.min(request.pages ?? 1, JOINED.bytes / bytes);
+  // A merge reads about twice what it returns.
+  return withPages(memory, wanted, 2 * bytes, (pages) => {
+    const scanPageKeys = Math.max(keys, Math.min(pages * keys, JOINED.keys));
+    return serve({ ...sizes, scanPageBytes: pages * bytes, scanPageKeys });
+  });
 }
 
 async function open(

@@ -1,6 +1,6 @@
 /** One snapshot on the servers: it is renewed in the background until its handles are released. */
 
-import { reasonOf } from "@titan/platform";
+import { PageGrowth, reasonOf } from "@titan/platform";
 import type { OpenSnapshotResponse } from "@titan/proto";
 import type { Caller, HeldLease } from "../../call/caller.js";
 import { READ } from "../../call/retry-policies.js";
@@ -15,6 +15,11 @@ type HandleRef = Pick<WeakRef<SnapshotHandle>, "deref">;
 const RENEWALS_PER_LEASE = 3;
 const RETRY_MS = 1_000;
 const RELEASE: CallOptions = { timeoutMs: 1_000 };
+const MAX_PAGES = 64;
+/** A client that accepts only smaller responses reads one page at a time. */
+const JOINED_MESSAGE_BYTES = 64 * 1024 * 1024;
+/** What an entry takes in a response beside its value. */
+const ENTRY_BYTES = 48;
 
 /** One caller's use of a lease. All its readers refer to it, so as garbage it counts as released. */
 export class SnapshotHandle {
@@ -44,9 +49,12 @@ export class SnapshotHandle {
   ): Promise<UnaryCalls[M][1]> {
     if (!this.isOpen) this.check(options);
     const { lease } = this;
+    const ask = async (pages: number): Promise<UnaryCalls[M][1]> => {
+      const whole = { ...request, snapshotId: lease.snapshotId, ...(pages > 1 && { pages }) };
+      return (await lease.caller.call(method, whole as UnaryCalls[M][0], options)).answer;
+    };
     try {
-      const whole = { ...request, snapshotId: lease.snapshotId } as UnaryCalls[M][0];
-      return (await lease.caller.call(method, whole, options)).answer;
+      return await lease.growth.step(ask, bytesOf);
     } catch (error) {
       if (isLost(error)) void lease.lose(error.message, error);
       throw error;
@@ -63,6 +71,7 @@ export class SnapshotLease implements HeldLease {
   readonly caller: Caller;
   readonly snapshotId: Uint8Array;
   readonly takenAtMs: number;
+  readonly growth: PageGrowth;
   /** Once the snapshot is lost, it makes the error of each read. */
   loss: (() => ClientError) | undefined;
   readonly #leaseMs: number;
@@ -77,6 +86,8 @@ export class SnapshotLease implements HeldLease {
     this.caller = caller;
     this.snapshotId = snapshotId;
     this.takenAtMs = takenAtMs;
+    const maxPages = caller.options.maxMessageBytes < JOINED_MESSAGE_BYTES ? 1 : MAX_PAGES;
+    this.growth = new PageGrowth(caller.context.clock, maxPages);
     this.#leaseMs = Math.max(leaseMs, RETRY_MS);
     this.#renewedMs = caller.context.clock.monotonicMs();
     // An isolated request may vanish with its timers, and would then stay listed for ever.
@@ -163,6 +174,11 @@ export class SnapshotLease implements HeldLease {
 /** Without weak references, only the server's maximum age ends a forgotten snapshot. */
 function refTo(handle: SnapshotHandle): HandleRef {
   return typeof WeakRef === "function" ? new WeakRef(handle) : { deref: () => handle };
+}
+
+function bytesOf(response: UnaryCalls[ReadMethod][1]): number {
+  const entries = "entries" in response ? response.entries : response.results;
+  return entries.reduce((sum, { value }) => sum + value.length + ENTRY_BYTES, 0);
 }
 
 function isLost(error: unknown): error is ClientError {

@@ -162,7 +162,14 @@ export interface ReadPinRequest {
   /** Entries up to this revision are listed without their values. */
   sinceRevision: number;
   /** Required for a quorum keyspace, so that a client that does not know siblings fails. */
-  quorum?: ReadPinQuorum | undefined;
+  quorum?:
+    | ReadPinQuorum
+    | undefined;
+  /**
+   * Asks for up to this many pages in one response, which saves a distant client round trips. The
+   * node may send fewer. Absent or 0: one page.
+   */
+  pages?: number | undefined;
 }
 
 /** Reads the current siblings of a quorum keyspace from all reachable replicas, not from the snapshot. */

@@ -7844,6 +7844,7 @@ function writeReadPinRequest($w: WireWriter, $m: backup.DeepPartial<backup.ReadP
   if ($m.after != null && !($m.after.length === 0)) $w.bytes(42, $m.after);
   if ($m.sinceRevision != null && !($m.sinceRevision === 0)) $w.uint64(48, $m.sinceRevision);
   if ($m.quorum != null) { $w.open(58); writeReadPinQuorum($w, $m.quorum); $w.close(); }
+  if ($m.pages != null) { $w.uint32(64, $m.pages); }
 }
 
 function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest {
@@ -7854,6 +7855,7 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
   let after: backup.ReadPinRequest["after"] = EMPTY_BYTES;
   let sinceRevision: backup.ReadPinRequest["sinceRevision"] = 0;
   let quorum: backup.ReadPinRequest["quorum"] = undefined;
+  let pages: backup.ReadPinRequest["pages"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7878,12 +7880,15 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
       case 58:
         quorum = readReadPinQuorum($r, $r.nestedEnd());
         break;
+      case 64:
+        pages = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { backupId, pin, keyspaceId, prefix, after, sinceRevision, quorum };
+  return { backupId, pin, keyspaceId, prefix, after, sinceRevision, quorum, pages };
 }
 
 function completeReadPinRequest($m: backup.DeepPartial<backup.ReadPinRequest>): backup.ReadPinRequest {
@@ -7895,6 +7900,7 @@ function completeReadPinRequest($m: backup.DeepPartial<backup.ReadPinRequest>): 
     after: $m.after ?? EMPTY_BYTES,
     sinceRevision: $m.sinceRevision ?? 0,
     quorum: $m.quorum == null ? undefined : completeReadPinQuorum($m.quorum),
+    pages: $m.pages ?? undefined,
   };
 }
 
@@ -10792,6 +10798,7 @@ function writeReadSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snaps
     for (const $element of $m.keys) { $w.bytes(26, $element); }
   }
   if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(32, $m.keysOnly);
+  if ($m.pages != null) { $w.uint32(40, $m.pages); }
 }
 
 function readReadSnapshotRequest($r: WireReader, $end: number): snapshot.ReadSnapshotRequest {
@@ -10799,6 +10806,7 @@ function readReadSnapshotRequest($r: WireReader, $end: number): snapshot.ReadSna
   let keyspace: snapshot.ReadSnapshotRequest["keyspace"] = "";
   let keys: snapshot.ReadSnapshotRequest["keys"] = [];
   let keysOnly: snapshot.ReadSnapshotRequest["keysOnly"] = false;
+  let pages: snapshot.ReadSnapshotRequest["pages"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10814,12 +10822,15 @@ function readReadSnapshotRequest($r: WireReader, $end: number): snapshot.ReadSna
       case 32:
         keysOnly = $r.bool();
         break;
+      case 40:
+        pages = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { snapshotId, keyspace, keys, keysOnly };
+  return { snapshotId, keyspace, keys, keysOnly, pages };
 }
 
 function completeReadSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): snapshot.ReadSnapshotRequest {
@@ -10828,6 +10839,7 @@ function completeReadSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReadSnaps
     keyspace: $m.keyspace ?? "",
     keys: $m.keys?.slice() ?? [],
     keysOnly: $m.keysOnly ?? false,
+    pages: $m.pages ?? undefined,
   };
 }
 
@@ -10883,6 +10895,7 @@ function writeScanSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snaps
   if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(48, $m.keysOnly);
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(58, $m.cursor);
   if ($m.count != null) { $w.open(66); writeSnapshotCountRequest($w, $m.count); $w.close(); }
+  if ($m.pages != null) { $w.uint32(72, $m.pages); }
 }
 
 function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSnapshotRequest {
@@ -10894,6 +10907,7 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
   let keysOnly: snapshot.ScanSnapshotRequest["keysOnly"] = false;
   let cursor: snapshot.ScanSnapshotRequest["cursor"] = EMPTY_BYTES;
   let count: snapshot.ScanSnapshotRequest["count"] = undefined;
+  let pages: snapshot.ScanSnapshotRequest["pages"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10921,12 +10935,15 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
       case 66:
         count = readSnapshotCountRequest($r, $r.nestedEnd());
         break;
+      case 72:
+        pages = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count };
+  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count, pages };
 }
 
 function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): snapshot.ScanSnapshotRequest {
@@ -10939,6 +10956,7 @@ function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnaps
     keysOnly: $m.keysOnly ?? false,
     cursor: $m.cursor ?? EMPTY_BYTES,
     count: $m.count == null ? undefined : completeSnapshotCountRequest($m.count),
+    pages: $m.pages ?? undefined,
   };
 }
 

@@ -74,6 +74,11 @@ export interface ReadSnapshotRequest {
   keys: Uint8Array[];
   /** Leave the values out. */
   keysOnly: boolean;
+  /**
+   * Asks for up to this many pages in one response, which saves a distant client round trips. The
+   * node may send fewer. Absent or 0: one page.
+   */
+  pages?: number | undefined;
 }
 
 /** Response to a ReadSnapshotRequest. */
@@ -107,7 +112,14 @@ export interface ScanSnapshotRequest {
    * Asks for the number of keys instead of a page. The node still answers with a page if it, or a
    * peer that it needs, runs a release before 0.5.0.
    */
-  count?: SnapshotCountRequest | undefined;
+  count?:
+    | SnapshotCountRequest
+    | undefined;
+  /**
+   * Asks for up to this many pages in one response, which saves a distant client round trips. The
+   * node may send fewer. Absent or 0: one page.
+   */
+  pages?: number | undefined;
 }
 
 /** One step of a count. Each step does a bounded amount of work, and any node can do the next one. */

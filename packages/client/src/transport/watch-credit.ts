@@ -1,0 +1,83 @@
+/**
+ * How much a server may send a watch ahead of its reader. The window of a watch follows the rate at
+ * which it is read, so that distance does not limit a fast reader and a slow one queues little.
+ */
+
+import type { Clock } from "../model/ports.js";
+
+/** The window of a new or slow watch. It queues this much, and one frame more. */
+export const CREDIT_BYTES = 128 * 1024;
+/** What the watches of a stream may have beyond that, all together. */
+export const SHARED_CREDIT_BYTES = 16 * 1024 * 1024;
+/** A window doubles if it is read within this time, and halves if that takes twice as long. */
+const WINDOW_MS = 500;
+
+export interface SharedCredit {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  freeBytes: number;
+}
+
+export class WatchCredit {
+  readonly #shared: SharedCredit;
+  /** Its part of the shared credit. */
+  #extraBytes = 0;
+  /** The part of that which it gives back as the server uses it. */
+  #surplusBytes = 0;
+  #owedBytes = 0;
+  #readBytes = 0;
+  /** Undefined during the first window, which one large change can fill. */
+  #sinceMs: number | undefined;
+  #hasWaited = false;
+  #isReleased = false;
+
+  constructor(shared: SharedCredit) {
+    this.#shared = shared;
+  }
+
+  /** Notes that the reader has run out of frames. Only then could a wider window help. */
+  onWait(): void {
+    this.#hasWaited = true;
+  }
+
+  /** @returns the credit to send now, or 0 */
+  onRead(bytes: number): number {
+    if (this.#isReleased) return 0;
+    const withheld = Math.min(bytes, this.#surplusBytes);
+    this.#surplusBytes -= withheld;
+    this.#borrow(-withheld);
+    this.#owedBytes += bytes;
+    this.#readBytes += bytes - withheld;
+    if (this.#readBytes >= CREDIT_BYTES + this.#extraBytes) this.#resize();
+    const owed = this.#owedBytes;
+    if (2 * owed < CREDIT_BYTES) return 0;
+    this.#owedBytes = 0;
+    return owed;
+  }
+
+  /** Gives back the shared credit of a watch that has ended. Idempotent. */
+  release(): void {
+    this.#isReleased = true;
+    this.#borrow(-this.#extraBytes);
+  }
+
+  #resize(): void {
+    const { clock, freeBytes } = this.#shared;
+    const nowMs = clock.monotonicMs();
+    const elapsedMs = nowMs - (this.#sinceMs ?? Number.NEGATIVE_INFINITY);
+    // A watch leaves the others at least as much as it has.
+    const mostBytes = Math.max(0, Math.floor((freeBytes - this.#extraBytes) / 2));
+    if (elapsedMs > 2 * WINDOW_MS) this.#surplusBytes = Math.ceil(this.#extraBytes / 2);
+    else if (elapsedMs < WINDOW_MS && this.#hasWaited)
+      this.#borrow(Math.min(CREDIT_BYTES + this.#extraBytes, mostBytes));
+    this.#sinceMs = nowMs;
+    this.#readBytes = 0;
+    this.#hasWaited = false;
+  }
+
+  /** A negative amount gives back. */
+  #borrow(bytes: number): void {
+    this.#shared.freeBytes -= bytes;
+    this.#extraBytes += bytes;
+    this.#owedBytes += bytes;
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Sizes the steps of a transfer that waits for each answer. With pages of a fixed size, a distant
+ * transfer would spend most of its time waiting, so it asks for several pages at once.
+ */
+
+import type { Clock } from "./ports.js";
+
+/** A peer that answers this quickly gains too little from larger steps, which delay other calls. */
+const NEAR_MS = 8;
+/** Steps grow while they take less than this many of the shortest, and shrink at twice as many. */
+const ROUND_TRIPS = 3;
+/** The same in milliseconds, so that a slow link stays far from its timeouts. */
+const LONG_MS = 400;
+/** A smaller step says nothing about the bandwidth. */
+const BULK_BYTES = 32 * 1024;
+/** A transfer with no more steps than this stays at one page. */
+const SHORT_STEPS = 2;
+
+export class PageGrowth {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #maxPages: number;
+  #pages = 1;
+  #bulkSteps = 0;
+  #shortestMs = Number.POSITIVE_INFINITY;
+
+  constructor(clock: Pick<Clock, "monotonicMs">, maxPages: number) {
+    this.#clock = clock;
+    this.#maxPages = Math.max(1, Math.floor(maxPages));
+  }
+
+  /** The size of the next step. */
+  get pages(): number {
+    return this.#pages;
+  }
+
+  /** Runs one step, and sizes the next by its duration. Steps may overlap. */
+  async step<Answer>(
+    run: (pages: number) => Promise<Answer>,
+    bytesOf: (answer: Answer) => number,
+  ): Promise<Answer> {
+    const pages = this.#pages;
+    const startMs = this.#clock.monotonicMs();
+    const answer = await run(pages);
+    const elapsedMs = this.#clock.monotonicMs() - startMs;
+    this.#shortestMs = Math.min(this.#shortestMs, elapsedMs);
+    if (this.#shortestMs < NEAR_MS) this.#pages = 1;
+    else if (bytesOf(answer) >= BULK_BYTES) this.#resize(pages, elapsedMs);
+    return answer;
+  }
+
+  #resize(pages: number, elapsedMs: number): void {
+    this.#bulkSteps += 1;
+    if (this.#bulkSteps <= SHORT_STEPS) return;
+    const targetMs = Math.min(LONG_MS, ROUND_TRIPS * this.#shortestMs);
+    if (elapsedMs < targetMs) this.#pages = Math.min(this.#maxPages, 2 * pages);
+    else if (elapsedMs > 2 * targetMs) this.#pages = Math.ceil(pages / 2);
+  }
+}

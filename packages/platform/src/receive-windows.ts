@@ -1,0 +1,215 @@
+/**
+ * Sizes the receive windows of HTTP/2 connections (RFC 9113, 6.9), which Node keeps fixed.
+ *
+ * A sender may have one window on its way, so a distant one needs a wide window. But a window is
+ * also what an unread stream can pile up, and what pings queue behind on a slow link. Therefore:
+ *
+ * - A connection's window follows its rate, and comes from a pool that all connections share.
+ * - When a stream has more unread data than the base window allows, the connection's streams return
+ *   to that window. The sender learns of this before it gets any further credit, so all its streams
+ *   together pile up at most one wide window more than they could without it.
+ * - While the receiver is busy, the whole connection returns to the base window.
+ */
+
+import type { Http2Session, Http2Stream } from "node:http2";
+import type { Clock } from "./ports.js";
+import { turnOfEventLoop } from "./system/timers.js";
+
+const MIB = 1024 * 1024;
+const MAX_WINDOW_BYTES = 8 * MIB;
+/** A connection takes at most this share of what the others leave of the pool. */
+const POOL_SHARE = 0.25;
+const FRAME_BYTES = 16 * 1024;
+/** A window is twice what arrives in this time, since Node renews it when half of it is used. */
+const PERIOD_MS = 1_000;
+/** A link that delivers most of the base window at once is fast, and skips the smaller windows. */
+const BURST = { ms: 25, share: 0.75, windowBytes: 2 * MIB };
+
+export interface ReceiveWindowsOptions {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** The window with which connections and streams begin. */
+  readonly baseBytes: number;
+  /** The limit of all wider windows together. */
+  readonly poolBytes: number;
+  /** Whether data has been arriving faster than it can be processed. */
+  readonly isBusy?: () => boolean;
+}
+
+export class ReceiveWindows {
+  readonly #options: ReceiveWindowsOptions;
+  readonly #windows = new WeakMap<Http2Session, ConnectionWindow>();
+  readonly #holders = new Set<ConnectionWindow>();
+  /** Bun and Deno have their own HTTP/2, for which the bound on unread data is not established. */
+  readonly #isSupported = !("bun" in process.versions || "deno" in process.versions);
+
+  constructor(options: ReceiveWindowsOptions) {
+    this.#options = options;
+  }
+
+  /** Must be called for every stream of a connection, before its data arrives. */
+  add(stream: Http2Stream): void {
+    const { session } = stream;
+    if (session === undefined || !this.#isSupported) return;
+    const window = this.#windows.get(session) ?? this.#open(session);
+    // No event reports the data that arrives while a stream is paused.
+    const push = stream.push.bind(stream);
+    stream.push = (chunk: Uint8Array | null) => {
+      const wantsMore = push(chunk);
+      if (chunk !== null) window.onData(stream, chunk.length);
+      return wantsMore;
+    };
+  }
+
+  #open(session: Http2Session): ConnectionWindow {
+    const window = new ConnectionWindow(session, this.#options, this.#holders);
+    this.#windows.set(session, window);
+    session.once("close", () => this.#holders.delete(window));
+    return window;
+  }
+}
+
+/** Counts the bytes of consecutive periods. A period begins with its first byte. */
+class PeriodCounter {
+  bytes = 0;
+  readonly #lengthMs: number;
+  #endMs = Number.NEGATIVE_INFINITY;
+
+  constructor(lengthMs: number) {
+    this.#lengthMs = lengthMs;
+  }
+
+  /** @returns the bytes of the previous period if a new one has begun, and otherwise 0 */
+  add(bytes: number, nowMs: number): number {
+    const ended = nowMs < this.#endMs ? 0 : this.bytes;
+    if (nowMs >= this.#endMs) this.#endMs = nowMs + this.#lengthMs;
+    this.bytes += bytes - ended;
+    return ended;
+  }
+}
+
+class ConnectionWindow {
+  readonly #session: Http2Session;
+  readonly #options: ReceiveWindowsOptions;
+  /** The connections that hold a part of the pool. */
+  readonly #holders: Set<ConnectionWindow>;
+  readonly #period = new PeriodCounter(PERIOD_MS);
+  readonly #burst = new PeriodCounter(BURST.ms);
+  /** The streams that may have more unread data than the base window allows. */
+  readonly #backlogged = new Set<Http2Stream>();
+  /** The window that the current period justifies. */
+  #wantedBytes = 0;
+  /** The window while nothing holds the connection back. */
+  #bytes: number;
+  /** When the connection last had a use for its window. */
+  #usedAtMs = 0;
+  /** Its part of the pool, which outlasts a wide window for as long as that can take memory. */
+  #heldBytes = 0;
+  #widestBytes: number;
+  /** The windows that are in force, or on their way to the sender. */
+  readonly #announced: { stream: number; connection: number };
+
+  constructor(
+    session: Http2Session,
+    options: ReceiveWindowsOptions,
+    holders: Set<ConnectionWindow>,
+  ) {
+    this.#session = session;
+    this.#options = options;
+    this.#holders = holders;
+    this.#bytes = options.baseBytes;
+    this.#widestBytes = options.baseBytes;
+    this.#announced = { stream: options.baseBytes, connection: options.baseBytes };
+  }
+
+  onData(stream: Http2Stream, bytes: number): void {
+    if (this.#session.destroyed) return;
+    this.#follow(bytes, this.#options.clock.monotonicMs());
+    if (this.#heldBytes === 0) return;
+    if (this.#excessOf(stream) > 0) this.#backlogged.add(stream);
+    this.#announce();
+  }
+
+  #follow(bytes: number, nowMs: number): void {
+    const { baseBytes } = this.#options;
+    const endedBytes = this.#period.add(bytes, nowMs);
+    // Only a period with a transfer shows that the link is slower than the window assumes.
+    if (endedBytes >= baseBytes && 2 * this.#wantedBytes < this.#bytes)
+      this.#bytes = this.#wantedBytes;
+    if (endedBytes > 0) this.#wantedBytes = 0;
+    this.#burst.add(bytes, nowMs);
+    const leastBytes = this.#burst.bytes >= BURST.share * baseBytes ? BURST.windowBytes : 0;
+    this.#wantedBytes = Math.max(this.#wantedBytes, 2 * this.#period.bytes, leastBytes);
+    if (this.#wantedBytes >= this.#bytes) this.#usedAtMs = nowMs;
+    // Each change costs a message, so small ones are left out.
+    const worthwhileBytes = 1.25 * this.#bytes;
+    if (this.#wantedBytes < 2 * this.#bytes || worthwhileBytes > MAX_WINDOW_BYTES) return;
+    const offeredBytes = Math.min(this.#wantedBytes, MAX_WINDOW_BYTES, this.#shareOfPool(nowMs));
+    if (offeredBytes < worthwhileBytes) return;
+    this.#bytes = offeredBytes;
+    this.#heldBytes = Math.max(this.#heldBytes, this.#mostInFlight());
+    this.#widestBytes = Math.max(this.#widestBytes, offeredBytes);
+    this.#holders.add(this);
+  }
+
+  /** If the pool is short, connections that have no use for their windows lose them. */
+  #shareOfPool(nowMs: number): number {
+    const { baseBytes, poolBytes } = this.#options;
+    const others = [...this.#holders].filter((other) => other !== this);
+    const freeBytes = others.reduce((free, other) => free - other.#heldBytes, poolBytes);
+    const shareBytes = Math.floor(POOL_SHARE * freeBytes);
+    if (shareBytes >= Math.min(this.#wantedBytes, MAX_WINDOW_BYTES)) return shareBytes;
+    for (const other of others) {
+      if (nowMs - other.#usedAtMs < 2 * PERIOD_MS || other.#session.destroyed) continue;
+      other.#bytes = baseBytes;
+      other.#announce();
+    }
+    return shareBytes;
+  }
+
+  #announce(): void {
+    const { baseBytes, isBusy } = this.#options;
+    const session = this.#session;
+    const announced = this.#announced;
+    const backlogBytes = this.#backlogBytes();
+    const stream = backlogBytes > 0 ? baseBytes : this.#bytes;
+    // Node allows only a few unconfirmed settings, so all but a return to the base window wait.
+    if (stream !== announced.stream && (stream === baseBytes || !session.pendingSettingsAck)) {
+      announced.stream = stream;
+      session.settings({ initialWindowSize: stream });
+    }
+    const connection = isBusy?.() === true ? baseBytes : this.#bytes;
+    if (connection !== announced.connection) {
+      announced.connection = connection;
+      session.setLocalWindowSize(connection);
+    }
+    if (session.pendingSettingsAck) {
+      // Node enforces a window only once the sender has confirmed it.
+      if (backlogBytes > 2 * this.#widestBytes)
+        void turnOfEventLoop().then(() => session.destroy());
+    } else if (backlogBytes === 0 && this.#heldBytes > this.#bytes) {
+      this.#heldBytes = this.#bytes > baseBytes ? this.#mostInFlight() : 0;
+      if (this.#heldBytes === 0) this.#holders.delete(this);
+    }
+  }
+
+  /** A sender keeps the unused credit of an earlier, wider window. */
+  #mostInFlight(): number {
+    return Math.max(this.#bytes, this.#session.state.localWindowSize ?? 0);
+  }
+
+  #backlogBytes(): number {
+    let bytes = 0;
+    for (const stream of this.#backlogged) {
+      const excess = this.#excessOf(stream);
+      if (excess > 0) bytes += excess;
+      else this.#backlogged.delete(stream);
+    }
+    return bytes;
+  }
+
+  /** Node renews the window of a stream until a frame fills its buffer. */
+  #excessOf({ destroyed, readableLength, readableHighWaterMark }: Http2Stream): number {
+    if (destroyed) return 0;
+    return readableLength - readableHighWaterMark - FRAME_BYTES - this.#options.baseBytes;
+  }
+}
