@@ -13,12 +13,14 @@
 
 import type { Http2Session, Http2Stream } from "node:http2";
 import type { Clock } from "./ports.js";
-import { turnOfEventLoop } from "./system/timers.js";
+import { yieldToEventLoop } from "./system/timers.js";
 
 const MIB = 1024 * 1024;
 const MAX_WINDOW_BYTES = 8 * MIB;
 /** A connection takes at most this share of what the others leave of the pool. */
 const POOL_SHARE = 0.25;
+/** Node allows ten unconfirmed settings. Beyond this many, only a return to the base window is sent. */
+const MAX_UNCONFIRMED = 6;
 const FRAME_BYTES = 16 * 1024;
 /** A window is twice what arrives in this time, since Node renews it when half of it is used. */
 const PERIOD_MS = 1_000;
@@ -105,6 +107,7 @@ class ConnectionWindow {
   /** Its part of the pool, which outlasts a wide window for as long as that can take memory. */
   #heldBytes = 0;
   #widestBytes: number;
+  #unconfirmed = 0;
   /** The windows that are in force, or on their way to the sender. */
   readonly #announced: { stream: number; connection: number };
 
@@ -125,7 +128,8 @@ class ConnectionWindow {
     if (this.#session.destroyed) return;
     this.#follow(bytes, this.#options.clock.monotonicMs());
     if (this.#heldBytes === 0) return;
-    if (this.#excessOf(stream) > 0) this.#backlogged.add(stream);
+    if (this.#excessOf(stream) > 0 && !this.#backlogged.has(stream))
+      this.#backlogged.add(stream.on("end", this.#announce).on("close", this.#announce));
     this.#announce();
   }
 
@@ -159,38 +163,45 @@ class ConnectionWindow {
     const shareBytes = Math.floor(POOL_SHARE * freeBytes);
     if (shareBytes >= Math.min(this.#wantedBytes, MAX_WINDOW_BYTES)) return shareBytes;
     for (const other of others) {
-      if (nowMs - other.#usedAtMs < 2 * PERIOD_MS || other.#session.destroyed) continue;
+      if (nowMs - other.#usedAtMs < 2 * PERIOD_MS) continue;
       other.#bytes = baseBytes;
       other.#announce();
     }
     return shareBytes;
   }
 
-  #announce(): void {
+  readonly #announce = (): void => {
+    if (this.#session.destroyed) return;
     const { baseBytes, isBusy } = this.#options;
     const session = this.#session;
     const announced = this.#announced;
     const backlogBytes = this.#backlogBytes();
     const stream = backlogBytes > 0 ? baseBytes : this.#bytes;
-    // Node allows only a few unconfirmed settings, so all but a return to the base window wait.
-    if (stream !== announced.stream && (stream === baseBytes || !session.pendingSettingsAck)) {
+    if (
+      stream !== announced.stream &&
+      (stream === baseBytes || this.#unconfirmed < MAX_UNCONFIRMED)
+    ) {
       announced.stream = stream;
-      session.settings({ initialWindowSize: stream });
+      this.#unconfirmed += 1;
+      session.settings({ initialWindowSize: stream }, () => {
+        this.#unconfirmed -= 1;
+        this.#announce();
+      });
     }
     const connection = isBusy?.() === true ? baseBytes : this.#bytes;
     if (connection !== announced.connection) {
       announced.connection = connection;
       session.setLocalWindowSize(connection);
     }
-    if (session.pendingSettingsAck) {
+    if (this.#unconfirmed > 0) {
       // Node enforces a window only once the sender has confirmed it.
       if (backlogBytes > 2 * this.#widestBytes)
-        void turnOfEventLoop().then(() => session.destroy());
+        void yieldToEventLoop().then(() => session.destroy());
     } else if (backlogBytes === 0 && this.#heldBytes > this.#bytes) {
       this.#heldBytes = this.#bytes > baseBytes ? this.#mostInFlight() : 0;
       if (this.#heldBytes === 0) this.#holders.delete(this);
     }
-  }
+  };
 
   /** A sender keeps the unused credit of an earlier, wider window. */
   #mostInFlight(): number {
@@ -202,7 +213,7 @@ class ConnectionWindow {
     for (const stream of this.#backlogged) {
       const excess = this.#excessOf(stream);
       if (excess > 0) bytes += excess;
-      else this.#backlogged.delete(stream);
+      else this.#backlogged.delete(stream.off("end", this.#announce).off("close", this.#announce));
     }
     return bytes;
   }

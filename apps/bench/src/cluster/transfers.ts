@@ -1,11 +1,11 @@
-/** Measures transfers through proxies, with a round trip of 30 ms and without a delay. */
+/** Measures transfers through proxies that add a round trip of 30 ms. */
 import { randomBytes } from "node:crypto";
 import type { TitanClient } from "@titan/client";
 import { fixed, table } from "../figures.js";
 import { type Call, repeat } from "../load.js";
 import type { Part, Stage } from "./stage.js";
 
-export const MIB = 1024 * 1024;
+const MIB = 1024 * 1024;
 export const LARGE_VALUE = randomBytes(500 * 1024);
 /** The rows that are scanned, watched and copied. */
 export const ROWS = { prefix: "row:", count: 12_288, valueBytes: 4096 };
@@ -23,25 +23,16 @@ export interface Transfers {
   readonly record: (title: string, run: () => Promise<number>) => Promise<void>;
 }
 
-export function atBothDistances(measure: (transfers: Transfers) => Promise<void>): Part {
+export function atDistance(measure: (transfers: Transfers) => Promise<void>): Part {
   return async (stage) => {
-    const titles = new Set<string>();
-    const distances = [ROUND_TRIP_MS, 0];
+    const record: Transfers["record"] = (title, run) =>
+      stage.sample(title, async () => ({ opsPerSecond: await run() }));
     for (let round = 0; round < stage.settings.rounds; round += 1) {
-      for (const ms of distances) {
-        const record: Transfers["record"] = (title, run) => {
-          titles.add(title);
-          return stage.sample(`${title}, ${ms} ms`, async () => ({ opsPerSecond: await run() }));
-        };
-        await measure({ stage, delayMs: ms / 2, record });
-        await stage.close();
-      }
+      await measure({ stage, delayMs: ROUND_TRIP_MS / 2, record });
+      await stage.close();
     }
-    const rows = [...titles].map((title) => [
-      title,
-      ...distances.map((ms) => fixed(stage.median(`${title}, ${ms} ms`))),
-    ]);
-    return table(["Transfer", `MiB/s at ${ROUND_TRIP_MS} ms`, "Without a delay"], rows);
+    const rows = [...stage.samples.keys()].map((title) => [title, fixed(stage.median(title), 1)]);
+    return table(["Transfer", "MiB per second"], rows);
   };
 }
 

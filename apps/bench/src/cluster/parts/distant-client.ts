@@ -10,7 +10,7 @@ import { importFrom } from "../../checkout.js";
 import type { Call } from "../../load.js";
 import { Titan } from "../servers/titan.js";
 import {
-  atBothDistances,
+  atDistance,
   type Client,
   LARGE_VALUE,
   positionNow,
@@ -27,7 +27,7 @@ import {
 const CALLERS = 16;
 const { prefix } = ROWS;
 
-export const distantClient = atBothDistances(async (transfers) => {
+export const distantClient = atDistance(async (transfers) => {
   await measureCalls(transfers);
   await measureTls(transfers);
   await measureRows(transfers);

@@ -6,7 +6,7 @@ import { importFrom } from "../../checkout.js";
 import { pick } from "../../load.js";
 import { Titan, type TitanNode } from "../servers/titan.js";
 import {
-  atBothDistances,
+  atDistance,
   LARGE_VALUE,
   positionNow,
   ROWS,
@@ -21,7 +21,7 @@ import {
 const CALLERS = 16;
 const { prefix } = ROWS;
 
-export const distantNodes = atBothDistances(async ({ stage, delayMs, record }) => {
+export const distantNodes = atDistance(async ({ stage, delayMs, record }) => {
   const { checkout, directory } = stage.settings;
   const { backup } = await importFrom(checkout, "packages/client/dist/backup/index.js");
   const titan = await Titan.start(stage, ["--shards", "1"], 3, true);

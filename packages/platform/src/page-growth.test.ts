@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { PageGrowth } from "./page-growth.js";
+
+/** @returns the sizes of ten steps that take `msOf` each */
+async function stepsOf(msOf: (pages: number, step: number) => number, pageBytes = 65_536) {
+  const time = { nowMs: 0 };
+  const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 16);
+  const sizes: number[] = [];
+  const run = async (pages: number) => {
+    time.nowMs += msOf(pages, sizes.push(pages));
+    return pages * pageBytes;
+  };
+  while (sizes.length < 10) await growth.step(run, (bytes) => bytes);
+  return sizes;
+}
+
+test("the steps of a distant transfer double up to their limit", async () => {
+  expect(await stepsOf((pages) => 30 + pages)).toEqual([1, 1, 1, 2, 4, 8, 16, 16, 16, 16]);
+});
+
+test("steps stop growing once the round trip is a small part of them", async () => {
+  expect((await stepsOf((pages) => 30 + 15 * pages)).at(-1)).toBe(8);
+});
+
+test("a near peer, a slow link and small pages stay at one page", async () => {
+  expect(Math.max(...(await stepsOf(() => 2)))).toBe(1);
+  expect(Math.max(...(await stepsOf(() => 500)))).toBe(1);
+  expect(Math.max(...(await stepsOf(() => 30, 1_000)))).toBe(1);
+});
+
+test("steps shrink when the link slows down", async () => {
+  expect((await stepsOf((_, step) => (step < 7 ? 30 : 900))).slice(6)).toEqual([16, 8, 4, 2]);
+});

@@ -1,0 +1,149 @@
+import { EventEmitter, once } from "node:events";
+import { connect, createServer, type Http2Stream } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { ReceiveWindows } from "./receive-windows.js";
+
+const MIB = 1024 * 1024;
+const BASE = 65_535;
+const FRAME = Buffer.alloc(16 * 1024);
+
+class FakeSession extends EventEmitter {
+  readonly state = {};
+  readonly windows = { stream: BASE, connection: BASE };
+  confirms = true;
+  destroyed = false;
+
+  settings({ initialWindowSize }: { initialWindowSize: number }, onConfirmed: () => void) {
+    this.windows.stream = initialWindowSize;
+    if (this.confirms) onConfirmed();
+  }
+
+  setLocalWindowSize(bytes: number) {
+    this.windows.connection = bytes;
+  }
+
+  destroy() {
+    this.destroyed = true;
+    this.emit("close");
+  }
+}
+
+function createReceiver(poolBytes = 64 * MIB) {
+  const world = { nowMs: 0, isBusy: false };
+  const clock = { monotonicMs: () => world.nowMs };
+  const windows = new ReceiveWindows({
+    clock,
+    baseBytes: BASE,
+    poolBytes,
+    isBusy: () => world.isBusy,
+  });
+  const open = () => {
+    const session = new FakeSession();
+    const stream = Object.assign(new Readable({ read() {} }), { session });
+    windows.add(stream as unknown as Http2Stream);
+    const receive = (bytes: number, { msPerFrame = 0, isRead = true } = {}) => {
+      for (let sent = 0; sent < bytes; sent += FRAME.length) {
+        world.nowMs += msPerFrame;
+        stream.push(FRAME);
+        if (isRead) stream.read(stream.readableLength);
+      }
+      return session.windows;
+    };
+    return { session, stream, receive };
+  };
+  return { world, windows, open };
+}
+
+test("a fast link gets a wide window at once, and a wider one when it uses that", () => {
+  const { receive } = createReceiver().open();
+  expect(receive(BASE)).toEqual({ stream: 2 * MIB, connection: 2 * MIB });
+  expect(receive(20 * MIB)).toEqual({ stream: 8 * MIB, connection: 8 * MIB });
+});
+
+test("a link that turns out to be slow gets no more than it carries in two seconds", () => {
+  const { receive } = createReceiver().open();
+  receive(BASE);
+  expect(receive(MIB, { msPerFrame: 100 }).connection).toBe(20 * FRAME.length);
+});
+
+test("connections share the pool, and idle ones give their windows up", () => {
+  const { world, open } = createReceiver(12 * MIB);
+  const wide = Array.from({ length: 64 }, () => open().receive(BASE)).filter(
+    ({ stream }) => stream > BASE,
+  );
+  expect(wide.reduce((sum, { stream }) => sum + stream, 0)).toBeLessThanOrEqual(12 * MIB);
+  world.nowMs += 2_000;
+  expect(open().receive(BASE).stream).toBe(2 * MIB);
+  expect(wide[0]).toEqual({ stream: BASE, connection: BASE });
+});
+
+test("a busy receiver slows a connection to the base window", () => {
+  const { world, open } = createReceiver();
+  const { receive } = open();
+  receive(BASE);
+  world.isBusy = true;
+  expect(receive(1).connection).toBe(BASE);
+  world.isBusy = false;
+  expect(receive(1).connection).toBe(2 * MIB);
+});
+
+test("streams get the wide window back as soon as an unread one has been read", async () => {
+  const { session, stream, receive } = createReceiver().open();
+  expect(receive(MIB, { isRead: false }).stream).toBe(BASE);
+  stream.push(null);
+  await once(stream.resume(), "end");
+  expect(session.windows.stream).toBe(2 * MIB);
+});
+
+test("a sender that ignores the return to the base window is disconnected", async () => {
+  const { session, receive } = createReceiver(8 * MIB).open();
+  receive(BASE);
+  session.confirms = false;
+  expect(receive(2 * MIB, { isRead: false }).stream).toBe(BASE);
+  await setImmediate();
+  expect(session.destroyed).toBe(false);
+  receive(3 * MIB, { isRead: false });
+  await once(session, "close");
+});
+
+test("unread streams pile up one wide window together, and all complete once they are read", async () => {
+  const { world, windows } = createReceiver(8 * MIB);
+  const streams: Http2Stream[] = [];
+  const server = createServer().on("stream", (stream) => {
+    windows.add(stream);
+    streams.push(
+      stream
+        .on("data", () => {})
+        .on("error", () => {})
+        .pause(),
+    );
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const client = connect(`http://127.0.0.1:${port}`, { maxSessionMemory: 100 });
+  onTestFinished(async () => {
+    await setImmediate();
+    client.destroy();
+    server.close();
+  });
+  await once(client, "connect");
+  const body = Buffer.alloc(2 * MIB);
+  for (let count = 0; count < 8; count += 1)
+    client
+      .request({ ":method": "POST" })
+      .on("error", () => {})
+      .end(body);
+  for (let trips = 0; trips < 50; trips += 1) await new Promise((done) => client.ping(done));
+
+  const unread = streams.reduce((sum, { readableLength }) => sum + readableLength, 0);
+  expect(unread).toBeGreaterThan(MIB);
+  expect(unread).toBeLessThan(2 * MIB + 8 * 160 * 1024);
+  for (const stream of streams) {
+    world.isBusy = !world.isBusy;
+    expect((await buffer(stream)).length).toBe(body.length);
+  }
+});
