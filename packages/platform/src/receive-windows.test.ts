@@ -33,13 +33,13 @@ class FakeSession extends EventEmitter {
 }
 
 function createReceiver(poolBytes = 64 * MIB) {
-  const world = { nowMs: 0, isBusy: false };
+  const world = { nowMs: 0, load: "light" as "light" | "busy" | "nearly-full" };
   const clock = { monotonicMs: () => world.nowMs };
   const windows = new ReceiveWindows({
     clock,
     baseBytes: BASE,
     poolBytes,
-    isBusy: () => world.isBusy,
+    load: () => world.load,
   });
   const open = () => {
     const session = new FakeSession();
@@ -81,13 +81,15 @@ test("connections share the pool, and idle ones give their windows up", () => {
   expect(wide[0]).toEqual({ stream: BASE, connection: BASE });
 });
 
-test("a busy receiver slows a connection to the base window", () => {
+test("a busy receiver slows a connection to the base window, and a nearly full one further", () => {
   const { world, open } = createReceiver();
   const { receive } = open();
   receive(BASE);
-  world.isBusy = true;
+  world.load = "busy";
   expect(receive(1).connection).toBe(BASE);
-  world.isBusy = false;
+  world.load = "nearly-full";
+  expect(receive(1).connection).toBe(8 * 1024);
+  world.load = "light";
   expect(receive(1).connection).toBe(2 * MIB);
 });
 
@@ -143,7 +145,7 @@ test("unread streams pile up one wide window together, and all complete once the
   expect(unread).toBeGreaterThan(MIB);
   expect(unread).toBeLessThan(2 * MIB + 8 * 160 * 1024);
   for (const stream of streams) {
-    world.isBusy = !world.isBusy;
+    world.load = world.load === "light" ? "nearly-full" : "light";
     expect((await buffer(stream)).length).toBe(body.length);
   }
 });

@@ -8,7 +8,8 @@
  * - When a stream has more unread data than the base window allows, the connection's streams return
  *   to that window. The sender learns of this before it gets any further credit, so all its streams
  *   together pile up at most one wide window more than they could without it.
- * - While the receiver is busy, the whole connection returns to the base window.
+ * - While the receiver is busy, the whole connection returns to the base window. Close to its limit,
+ *   it gets even less, which makes up for the data that wide windows have let in early.
  */
 
 import type { Http2Session, Http2Stream } from "node:http2";
@@ -21,6 +22,7 @@ const MAX_WINDOW_BYTES = 8 * MIB;
 const POOL_SHARE = 0.25;
 /** Node allows ten unconfirmed settings. Beyond this many, only a return to the base window is sent. */
 const MAX_UNCONFIRMED = 6;
+const NARROW_WINDOW_BYTES = 8 * 1024;
 const FRAME_BYTES = 16 * 1024;
 /** A window is twice what arrives in this time, since Node renews it when half of it is used. */
 const PERIOD_MS = 1_000;
@@ -33,8 +35,8 @@ export interface ReceiveWindowsOptions {
   readonly baseBytes: number;
   /** The limit of all wider windows together. */
   readonly poolBytes: number;
-  /** Whether data has been arriving faster than it can be processed. */
-  readonly isBusy?: () => boolean;
+  /** How much data has arrived and is still being processed. @default "light" */
+  readonly load?: () => "light" | "busy" | "nearly-full";
 }
 
 export class ReceiveWindows {
@@ -127,8 +129,7 @@ class ConnectionWindow {
   onData(stream: Http2Stream, bytes: number): void {
     if (this.#session.destroyed) return;
     this.#follow(bytes, this.#options.clock.monotonicMs());
-    if (this.#heldBytes === 0) return;
-    if (this.#excessOf(stream) > 0 && !this.#backlogged.has(stream))
+    if (this.#heldBytes > 0 && this.#excessOf(stream) > 0 && !this.#backlogged.has(stream))
       this.#backlogged.add(stream.on("end", this.#announce).on("close", this.#announce));
     this.#announce();
   }
@@ -172,7 +173,7 @@ class ConnectionWindow {
 
   readonly #announce = (): void => {
     if (this.#session.destroyed) return;
-    const { baseBytes, isBusy } = this.#options;
+    const { baseBytes } = this.#options;
     const session = this.#session;
     const announced = this.#announced;
     const backlogBytes = this.#backlogBytes();
@@ -188,7 +189,7 @@ class ConnectionWindow {
         this.#announce();
       });
     }
-    const connection = isBusy?.() === true ? baseBytes : this.#bytes;
+    const connection = this.#connectionBytes();
     if (connection !== announced.connection) {
       announced.connection = connection;
       session.setLocalWindowSize(connection);
@@ -202,6 +203,12 @@ class ConnectionWindow {
       if (this.#heldBytes === 0) this.#holders.delete(this);
     }
   };
+
+  #connectionBytes(): number {
+    const load = this.#options.load?.() ?? "light";
+    if (load === "light") return this.#bytes;
+    return load === "busy" ? this.#options.baseBytes : NARROW_WINDOW_BYTES;
+  }
 
   /** A sender keeps the unused credit of an earlier, wider window. */
   #mostInFlight(): number {

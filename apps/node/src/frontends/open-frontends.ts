@@ -50,7 +50,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
     clock: setup.ports.clock,
     baseBytes: HTTP2_WINDOW_BYTES,
     poolBytes: uploads.fullBytes / 2,
-    isBusy: () => setup.admission.isBusy,
+    load: () => setup.admission.load,
   });
   const names = [...SERVED_NAMES, ...(extension?.schema.serviceNames ?? [])];
   const health = new HealthState(names, MAX_HEALTH_WATCHERS);

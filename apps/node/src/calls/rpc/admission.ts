@@ -37,6 +37,8 @@ const DEFAULT_WATCHES = 4096;
 const MAX_BEGUN_SCANS = 256;
 /** `maxBytes` stays well below what one Raft group or one peer accepts at once. */
 const BUSY = { requestShare: 0.5, byteShare: 0.25, maxBytes: 12 * 1024 * 1024 };
+/** Unary requests queue for memory at this share of the bytes, so mainly pipelines exceed it. */
+const NEARLY_FULL_SHARE = 0.75;
 
 /** A client is a user or, without access control, a connection. */
 export function clientOf(caller: Pick<Caller, "user" | "address">): string {
@@ -74,10 +76,12 @@ export class Admission {
     return this.#requests.total;
   }
 
-  /** Whether clients should be slowed down, before their requests would have to be refused. */
-  get isBusy(): boolean {
-    if (this.#requests.total > BUSY.requestShare * this.#requests.limit) return true;
-    return this.#bytes.total > Math.min(BUSY.maxBytes, BUSY.byteShare * this.#bytes.limit);
+  /** How far clients should be slowed down, before their requests would have to be refused. */
+  get load(): "light" | "busy" | "nearly-full" {
+    const { total, limit } = this.#bytes;
+    if (total > NEARLY_FULL_SHARE * limit) return "nearly-full";
+    if (this.#requests.total > BUSY.requestShare * this.#requests.limit) return "busy";
+    return total > Math.min(BUSY.maxBytes, BUSY.byteShare * limit) ? "busy" : "light";
   }
 
   /** Aborts when {@link Admission.stop} is called, with its error. */
