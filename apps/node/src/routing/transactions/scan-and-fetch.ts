@@ -132,6 +132,25 @@ export class FetchReader {
   };
 }
 
+/** Most reads meet no lock and no change, and so never need the names of their keys. */
+class LazyFootprint implements Footprint {
+  readonly writesSpans = false;
+  readonly #create: () => Footprint;
+  #created: Footprint | undefined;
+
+  constructor(create: () => Footprint) {
+    this.#create = create;
+  }
+
+  get keys(): Footprint["keys"] {
+    return (this.#created ??= this.#create()).keys;
+  }
+
+  get spans(): Footprint["spans"] {
+    return (this.#created ??= this.#create()).spans;
+  }
+}
+
 /** One attempt. Its constructor does all the reading. */
 class Reading {
   /** By shard, the replicas that were read and their revisions at the time. */
@@ -159,9 +178,12 @@ class Reading {
     });
     const value = onlyKey && this.#get(onlyKey).entry?.value;
     if (onlyKey && value) this.#keep([this.#toRow({ key: onlyKey, value })]);
-    const spans = range === undefined || onlyKey ? [] : [spanOf(this.#scan(range))];
-    const { keys } = keysFootprint(keyspace, this.#keys, false);
-    this.footprint = { keys, spans, writesSpans: false };
+    const covered = range === undefined || onlyKey ? [] : [this.#scan(range)];
+    this.footprint = new LazyFootprint(() => {
+      const { keys } = keysFootprint(keyspace, this.#keys, false);
+      const spans = covered.map((one) => spanOf(one));
+      return { keys, spans, writesSpans: false };
+    });
   }
 
   /** @param confirmed the revisions at which the parts have passed their barriers */

@@ -66,6 +66,7 @@ export class LockIndex<Owner extends { readonly footprint: Footprint }> {
 
   /** Whether `conflicts` holds for any owner that overlaps `footprint`. */
   some(footprint: Footprint, conflicts: Conflicts<Owner>): boolean {
+    if (this.isEmpty) return false;
     const { keys, spans, writesSpans } = footprint;
     for (const [name, writes] of keys) {
       if (this.#someAt(name, writes, conflicts)) return true;
