@@ -24,7 +24,7 @@ import { quorum } from "./parts/quorum.js";
 import { readOnly } from "./parts/read-only.js";
 import { restart } from "./parts/restart.js";
 import { scaleOut } from "./parts/scale-out.js";
-import { shop } from "./parts/shop.js";
+import { shop, shopMix } from "./parts/shop.js";
 import { sizing } from "./parts/sizing.js";
 import { split } from "./parts/split.js";
 import { transactions } from "./parts/transactions.js";
@@ -51,6 +51,7 @@ const PARTS = new Map<string, Part>([
   ["distant-client", distantClient],
   ["distant-nodes", distantNodes],
   ["shop", shop],
+  ["shop-mix", shopMix],
   ["queue", queue],
   ["read-only", readOnly],
   ["documents", documents],

@@ -58,7 +58,14 @@ async function startPeers(stage: Stage): Promise<{ shops: Shop[]; versions: stri
   return { shops, versions };
 }
 
-export const shop: Part = async (stage) => {
+export const shop: Part = (stage) => compare(stage, WORKS);
+export const shopMix: Part = (stage) =>
+  compare(
+    stage,
+    WORKS.filter(([, work]) => work === "mixed"),
+  );
+
+async function compare(stage: Stage, works: readonly (typeof WORKS)[number][]): Promise<string> {
   const { checkout, ms } = stage.settings;
   const peers = await startPeers(stage);
   const titan = await Titan.start(stage);
@@ -69,8 +76,11 @@ export const shop: Part = async (stage) => {
     ...peers.shops,
   ];
   for (const one of shops) await one.fill();
-  for (const one of shops) for (const [, work] of WORKS) await run(one, work, MOST_CALLERS, ms);
-  const loads = WORKS.flatMap(([title, work]) =>
+  // The mix alone needs about as long to warm up as all workloads together.
+  const warmUpMs = works.length === 1 ? 3 * ms : ms;
+  for (const one of shops)
+    for (const [, work] of works) await run(one, work, MOST_CALLERS, warmUpMs);
+  const loads = works.flatMap(([title, work]) =>
     [1, MOST_CALLERS].map((callers) => {
       const labelOf = (store: string): string => `${title}, ${callers}, ${store}`;
       return { title, work, callers, labelOf };
@@ -92,4 +102,4 @@ export const shop: Part = async (stage) => {
   ]);
   const head = ["Workload", "Callers", ...stores, ...others.map((peer) => `Titan ÷ ${peer}`)];
   return `${table(head, rows)}\n\nPeers: ${peers.versions.join(", ") || "none"}.`;
-};
+}
