@@ -25,14 +25,13 @@ export const distantNodes = atDistance(async ({ stage, delayMs, record }) => {
   const { checkout, directory } = stage.settings;
   const { backup } = await importFrom(checkout, "packages/client/dist/backup/index.js");
   const titan = await Titan.start(stage, ["--shards", "1"], 3, true);
-  await titan.leaders();
+  const leader = await titan.busiestNode();
   await titan.join();
   for (const from of titan.nodes.keys())
     for (const to of titan.nodes.keys()) titan.cluster.network.delay(from, to, delayMs);
   // The fourth node has no replica, so it forwards every call.
   const spare = pick(titan.nodes, 3);
   const client = await titan.connect({ endpoints: [spare.address], discovery: false });
-  const leader = await titan.busiestNode();
   const follower = titan.nodes.find((node) => node !== leader) as TitanNode;
   const from = await positionNow(client);
 
