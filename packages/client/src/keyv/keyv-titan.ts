@@ -1,4 +1,12 @@
-/** An adapter for Keyv 5, which Keyv 6 also accepts. It imports neither, so it works with both. */
+/**
+ * A storage adapter that keeps Keyv's entries in a Titan cluster. It implements the interface of Keyv
+ * 5, which Keyv 6 also accepts, and imports neither version.
+ *
+ * A *legacy* entry is one that an earlier release stored without its namespace prefix. A *marker* is an
+ * extra key that records that a namespace exists, so that `clear()` and `iterator()` can tell its
+ * entries from those of a namespace with an overlapping prefix. `KeyvNamespaces` has the rules for
+ * both.
+ */
 import { EventEmitter } from "node:events";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { deleteEach, partlyDone } from "../call/many.js";
@@ -17,14 +25,14 @@ export interface KeyvTitanEntry {
 
 /** What Keyv reads from an adapter's `opts`. */
 export interface KeyvTitanOpts {
-  /** The endpoints, with commas between; "" for a client that was given. */
+  /** The comma-separated endpoints, or "" if the adapter was given an existing client. */
   url: string;
   dialect: string;
   [name: string]: unknown;
 }
 
 const MAX_LEGACY_READS = 256;
-/** Keeps the default TTL of a keyspace from applying to a namespace's marker. */
+/** Markers get an explicit TTL of ten years, so that a keyspace's default TTL does not expire them. */
 const MARKER_TTL_MS = 10 * 365 * 86_400_000;
 
 export type AnyClient = Pick<Api<never>, "withValues">;
@@ -41,7 +49,10 @@ export type KeyvTitanOptions = Omit<ClientOptions, "keys" | "values">;
 export class KeyvTitan extends EventEmitter {
   /** The underlying client, for what Keyv lacks, such as compare-and-set and counters. */
   readonly client: Api;
-  /** Keyv 5 offers `iterator()` only for dialects of a fixed list. This one is the nearest. */
+  /**
+   * Keyv 5 offers `iterator()` only if `opts.dialect` is on its fixed list, so the adapter reports
+   * "etcd", the most similar store on that list.
+   */
   readonly opts: KeyvTitanOpts;
   /** Keyv 5 sets this. It limits what {@link KeyvTitan.clear} removes. */
   declare namespace?: string;
@@ -74,7 +85,10 @@ export class KeyvTitan extends EventEmitter {
     this.opts = { url: endpoints.join(","), dialect: "etcd" };
   }
 
-  /** A failure is also emitted as `"error"`, since Keyv 5 treats it as a missing key. */
+  /**
+   * Reads a value. A failure is also emitted as `"error"`, since Keyv 5 would treat it as a missing
+   * key.
+   */
   async get(key: string): Promise<string | undefined> {
     try {
       return await this.read(key);
@@ -84,11 +98,12 @@ export class KeyvTitan extends EventEmitter {
     }
   }
 
-  /** Reads each key separately, so the values are not of one moment. */
+  /** Reads each key separately, so the values do not form a consistent snapshot. */
   async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
     keys = mapList(keys, "keys", (key) => key);
     const stored = keys.map((key) => this.namespaces.storedKey(key));
-    // A write adds the new entry before it removes the old one, so this order cannot miss both.
+    // Read the legacy entries first. A concurrent write adds the prefixed entry before it removes the
+    // legacy one, so reading in this order finds at least one of them.
     const legacy = await this.readLegacy(keys);
     const values = await this.client.getMany(stored);
     return keys.map((key, at) => values[at] ?? legacy.get(key));
@@ -107,7 +122,7 @@ export class KeyvTitan extends EventEmitter {
     return true;
   }
 
-  /** Sets each entry separately, on any shards. The last entry for a key wins. */
+  /** Writes the entries, which may be on different shards, not atomically. A key's last entry wins. */
   async setMany(entries: readonly KeyvTitanEntry[]): Promise<boolean[]> {
     entries = mapList(entries, "entries", ({ key, value, ttl }) => ({ key, value, ttl }));
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
@@ -171,7 +186,10 @@ export class KeyvTitan extends EventEmitter {
     });
   }
 
-  /** Yields the keys of a namespace, or all keys, with their values in byte order, then legacy ones. */
+  /**
+   * Yields the entries of a namespace, or all entries if none is given, in the byte order of their
+   * keys. The known legacy entries of the namespace follow at the end.
+   */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.namespaces.scopeToIterate(namespace);
     const legacy = new Set(namespace ? this.namespaces.knownLegacyKeys() : []);
@@ -220,7 +238,7 @@ export class KeyvTitan extends EventEmitter {
   }
 }
 
-/** This goes by shape, since the package may be installed or loaded twice. */
+/** Tests for a method, because `instanceof` fails if the package is installed or loaded twice. */
 function isClient(candidate: AnyClient | KeyvTitanOptions): candidate is AnyClient {
   return "withValues" in candidate;
 }

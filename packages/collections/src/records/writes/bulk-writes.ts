@@ -59,7 +59,7 @@ export async function writeMany(
   const load = new Load(bulk, call === "insertMany()", options);
   try {
     if (Symbol.iterator in records) {
-      // This loop awaits nothing before the first write, which thus keeps its place among the calls.
+      // This loop awaits nothing before the first write, so that write is ordered before later calls.
       for (const record of records)
         if (load.add(record) && !readsAllFirst && !load.isReadingAhead) await load.flush(false);
     } else {

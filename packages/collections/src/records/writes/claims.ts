@@ -1,8 +1,12 @@
 /**
- * A *claim* says that a record will have a unique value once it is migrated. The check of a migration
- * stores claims in order to find duplicates among any number of records. Until the migration is
- * complete, they also tell a write or a lookup whom a value belongs to. A claim's key has only a hash of
- * the value, and its record may have changed since, so whoever reads a claim examines the record.
+ * Reads *claims*. A claim is a stored key which says that a record will have a certain unique value
+ * once it is migrated.
+ *
+ * Before a migration starts, a dry run over the records, its *check*, stores claims in order to find
+ * duplicates without holding all values in memory. Until the migration is complete, writes and lookups
+ * also use the claims to find the record to which a value belongs. A claim's key contains only a hash
+ * of the value, and the record may have changed since, so the reader must verify the claim against the
+ * record.
  *
  * For example, if a migration will give record 1 the email "ada@example.org", the check stores the ID
  * of record 1 under a hash of the index's name and that address.
@@ -45,8 +49,9 @@ export function claimsCheckId(context: Context, stored: StoredDefinition): strin
 }
 
 /**
- * Whether every value that an unmarked record will get in the index has a claim. That is not so if
- * the migration has had no check, or if the keyspace has had no room for the check's keys.
+ * Whether the claims cover every value that the migration will add to the index, apart from those of
+ * records that an older program has since written and flagged. They do not if the migration had no
+ * check, or if the keyspace had no room for the check's keys.
  */
 export async function hasAllClaims(
   context: Context,
@@ -58,6 +63,7 @@ export async function hasAllClaims(
   const checkId = claimsCheckId(context, stored);
   if (check === undefined || checkId === undefined) return false;
   if (checkId !== context.check.id && isAddedAfter(check, index.id)) return false;
-  // Each step of a check writes this filler key with its claims, and a deletion removes it before them.
+  // This sentinel key shows that the claims still exist. A check writes it with each batch of claims,
+  // and the cleanup deletes it before any claim.
   return (await tx.get(context.layout.checkKey(checkId) + SEPARATOR)) !== undefined;
 }

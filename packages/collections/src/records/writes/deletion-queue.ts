@@ -1,26 +1,34 @@
 /**
- * The calls of `deleteMany` and `clear` that had to wait for other deletions. They stay here until
- * they end.
+ * Tracks queued *deletions*: calls of `deleteMany` or `clear` that could not start at once, because too
+ * many others were running. A deletion stays in this queue until it has finished.
  *
- * Suppose that a deletion of all users in Oslo is queued, and a later put moves user 7 from Rome to
- * Oslo. The stored record does not match, so the put may *pass* the deletion. The deletion must then
- * *spare* user 7, since it was called before the put.
+ * Calls must appear to take effect in call order, so a later write asks this queue whether an earlier
+ * deletion may match its record. If one may, the write waits for it. If none does, the write *passes*
+ * (overtakes) the deletions, which must then *spare* (skip) that record.
  *
- * Deletions are indexed by the prefix of their range, so that a write need not test each of them.
+ * For example, a deletion of all users in Oslo is queued, and a later put moves user 7 from Rome to
+ * Oslo. The stored record is in Rome and does not match, so the put runs first. When the deletion runs,
+ * it finds user 7 in Oslo but skips it, because the deletion was called before the put.
+ *
+ * Each deletion covers a range of *positions*. A record's position is its encoded primary key, or the
+ * key of its index entry without the index's prefix. Deletions are grouped by the common prefix of
+ * their range, so that a write need not test all of them.
  */
 import { dataOf } from "../../format/layout.js";
 import { type Context, readLeniently, type TextTransaction } from "../context/context.js";
 import { markerWrites } from "../context/markers.js";
 import { isInRange, type QueryPlan } from "../plans/query-plan.js";
 
-/** Once this many records are spared, further writes wait for all earlier deletions. */
+/**
+ * Limits the memory for spared records. At this count, writes wait for deletions instead of passing.
+ */
 const MAX_SPARED = 2 ** 20;
-/** A record is looked up under each prefix of its positions, up to this length. */
+/** Prefixes are truncated to this length, which limits the number of lookups for one position. */
 const LONGEST_PREFIX = 256;
 
 /** Which records a deletion is going to delete. */
 export interface Selection {
-  /** The name of its index, or "" for the primary key. */
+  /** The name of the index that the deletion scans, or "" if it scans by primary key. */
   readonly index: string;
   readonly plan: QueryPlan;
   /** Applies the deletion's filter to a record within its range. */
@@ -28,15 +36,18 @@ export interface Selection {
 }
 
 export interface QueuedDeletion extends Selection {
-  /** Its position among all deletions of the collection, from 1. */
+  /** The deletion's sequence number within its collection, in call order and starting at 1. */
   readonly number: number;
-  /** Resolves when it has started or has given up. */
+  /** Resolves when the deletion has started, or has timed out or been aborted while waiting. */
   readonly started: Promise<unknown>;
-  /** Resolves when it has left the queue. */
+  /** Resolves when the deletion has finished or failed, and has left the queue. */
   readonly ended: Promise<unknown>;
 }
 
-/** Ends a write's transaction, so that the write can wait for a deletion without a deadline running. */
+/**
+ * Thrown to abort the transaction of a write that must wait for an earlier deletion. The write then
+ * waits outside the transaction, whose deadline could otherwise expire, and retries.
+ */
 export class DeletionAhead extends Error {
   constructor(readonly deletion: QueuedDeletion) {
     super("an earlier deletion may match the record");
@@ -47,7 +58,7 @@ export class DeletionQueue {
   /** All queued deletions. This set, like each set of `#byPrefix`, is in call order. */
   readonly #all = new Set<QueuedDeletion>();
   readonly #byPrefix = new Map<string, Set<QueuedDeletion>>();
-  /** For each record, the number of the last deletion that a write of it has passed. */
+  /** Maps a record's ID to the sequence number of the latest deletion that must spare the record. */
   readonly #passed = new Map<string, number>();
 
   get size(): number {
@@ -78,7 +89,7 @@ export class DeletionQueue {
     if (this.#all.size === 0) return;
     for (const id of ids) {
       if (this.isSpared(id, number)) continue;
-      // The entry moves to the end, since `delete` drops entries from the front.
+      // Reinsert the entry at the end of the map, because `delete` prunes old entries from the front.
       this.#passed.delete(id);
       this.#passed.set(id, number);
     }
@@ -88,7 +99,11 @@ export class DeletionQueue {
     return (this.#passed.get(id) ?? 0) >= number;
   }
 
-  /** Reads the records, and finds the last of the deletions that are ahead and may match one. */
+  /**
+   * Reads the records with these IDs, and returns the latest queued deletion that may match any of
+   * them. Only deletions for which `isAhead` is true, meaning that they precede the write, are
+   * considered.
+   */
   async lastMatch(
     context: Context,
     reader: Pick<TextTransaction, "get" | "getMany">,
@@ -100,9 +115,9 @@ export class DeletionQueue {
     const keys = ids.map((id) => layout.recordPrefix + id);
     const texts = await readLeniently(reader, [...keys, layout.definitionKey]);
     const { stored, indexes } = definitions.parse(texts.pop());
-    // A deletion first brings marked records up to date, which can move them into its range. So any
-    // deletion may match a marked record. A record is marked if removing it would write a marker
-    // key.
+    // A record is *marked* if a program with an older schema has flagged it for migration. A deletion
+    // migrates such records first, which can move them into its range, so any deletion may match them.
+    // To detect a marked record, test whether removing it would also write the key of such a flag.
     const removals = ids.map((id) => ({ id }));
     const areMarked = markerWrites(context, stored, removals, texts).length > 0;
     if (areMarked || this.#passed.size >= MAX_SPARED) return [...this.#all].findLast(isAhead);
@@ -134,7 +149,7 @@ export class DeletionQueue {
   }
 }
 
-/** The name of the index, followed by what all positions of the range begin with. */
+/** Returns a deletion's key in `#byPrefix`: its index name and the common prefix of its range. */
 function prefixOf({ index, plan: { prefix, from, to } }: Selection): string {
   let length = 0;
   while (length < from.length && from[length] === to[length]) length += 1;

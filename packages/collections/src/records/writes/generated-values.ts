@@ -1,7 +1,8 @@
 /**
- * A migration or an indexed default may generate a value, such as a random ID or the time. Until
- * the value is stored, each read would give another one, and the record is *provisional*. So a read
- * stores such a record before it returns it.
+ * Makes generated values stable across reads. A migration, or the schema's default for an indexed
+ * field, may generate a value such as a random ID or the current time. Until that value is stored, each
+ * read would return a different one, and the record is called *provisional*. A read therefore stores
+ * such a record before returning it.
  */
 import { attempt, contentOf } from "@titan/kv-common";
 import { lacks } from "../../format/defaults.js";

@@ -1,6 +1,7 @@
 /**
- * The unfinished writes of a collection, in call order. They form a linked list, so that a write finds
- * the earlier ones without visiting a burst that is queued behind it.
+ * Tracks the unfinished writes of a collection in call order, so that a later write or a *deletion*
+ * (`deleteMany` or `clear`) can wait for them. They form a linked list, so that a write can visit the
+ * earlier writes without scanning the possibly many later ones.
  */
 import type { RecordWrite } from "@titan/kv-common";
 import { LARGEST_STEP } from "../context/bounded-reads.js";
@@ -57,7 +58,10 @@ export class PendingWrite {
     return reached;
   }
 
-  /** Resolves when the call is done with these records. It is `undefined` if that is so already. */
+  /**
+   * Returns a promise that resolves when the call has written these records, or undefined if none
+   * remain.
+   */
   whenDoneWith(ids: readonly string[]): Promise<unknown> | undefined {
     const positions = (this.#positions ??= new Map(this.changes.map(({ id }, at) => [id, at])));
     const last = ids.reduce((latest, id) => Math.max(latest, positions.get(id) ?? -1), -1);

@@ -23,7 +23,9 @@ import { type Replaced, writeRecords } from "./writes.js";
 
 /** The `REMOVE` of the store and the SDK. */
 const REMOVE = Symbol.for("titan.remove");
-/** Ends an `update` whose function itself keeps writing the record in the same transaction. */
+/**
+ * Limits the retries of an `update` whose callback itself writes the record in the same transaction.
+ */
 const UPDATE_ATTEMPTS = 10_000;
 const RESERVED_FIELDS = ["#version", "__proto__"];
 

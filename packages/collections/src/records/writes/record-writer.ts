@@ -86,7 +86,7 @@ interface Calls {
   readonly queue: DeletionQueue;
   /** The number of the last deletion that was called. */
   lastDeletion: number;
-  /** Resolves when the last deletion that waits has started. */
+  /** The tail of the queue of waiting deletions. It resolves when the last of them has started. */
   line?: Promise<void> | undefined;
   waiting: number;
 }
@@ -109,7 +109,7 @@ export class RecordWriter {
   readonly #context: Context;
   readonly #scope: Scope;
   readonly #clock: Pick<Origin["clock"], "monotonicMs">;
-  /** Whether the last step of a `putMany` had only new records, as in a first load. */
+  /** Whether the last transaction of a `putMany` wrote only new records, as in an initial import. */
   #isLoading = false;
 
   constructor(context: Context, scope: Scope) {
@@ -158,8 +158,8 @@ export class RecordWriter {
   }
 
   /**
-   * Writes records in one transaction.
-   * @param reader bounds what the step reads, if the caller can try fewer records
+   * Writes one *step* of a bulk write, which is a batch of records in one transaction.
+   * @param reader limits how much the step reads, if the caller can retry with fewer records
    */
   async writeStep(
     records: readonly EncodedRecord[],
@@ -216,7 +216,7 @@ export class RecordWriter {
       ended: Promise.allSettled([result]),
     };
     calls.queue.add(queued);
-    // A call that gives up leaves the line without waiting for its turn.
+    // A call that times out or is aborted leaves the queue without waiting for a free slot.
     calls.line = Promise.allSettled([ahead, waited]).then(() => {
       hasLeft = true;
       if (--calls.waiting === 0) calls.line = undefined;

@@ -15,7 +15,7 @@ import { LARGEST_STEP } from "../context/bounded-reads.js";
 import { type Context, textOf, yieldToEventLoop } from "../context/context.js";
 import { fillDefaults } from "./writes.js";
 
-/** Whether an index still waits for a default that opening has not stored. */
+/** Whether an index lacks entries for a default that was not stored when the collection was opened. */
 export function lacksDefault(
   context: Context,
   stored: StoredDefinition,
@@ -24,7 +24,7 @@ export function lacksDefault(
   return context.indexed.unstored.length > 0 && unstoredPaths(context, stored, index).length > 0;
 }
 
-/** The paths of the defaults for which an index waits. */
+/** Returns the paths of the index's fields whose defaults have yet to be stored. */
 export function unstoredPaths(
   { codec, indexed }: Context,
   stored: StoredDefinition,

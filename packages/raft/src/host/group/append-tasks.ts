@@ -1,7 +1,11 @@
 /**
- * Writes the core's append tasks, and delivers their votes and acknowledgements in order, each only
- * when its task and all earlier ones are durable (Raft thesis §3.8). A task with a snapshot also
- * waits until the state machine has restored it.
+ * Writes the append tasks of the Raft core (the protocol's state machine, which does no I/O) to the
+ * log. A task contains the entries, hard state or snapshot to persist, and the votes and
+ * acknowledgements that depend on them.
+ *
+ * Those responses are delivered in order, each only when its task and all earlier ones are durable
+ * (Raft thesis §3.8). A task with a snapshot also waits until the application's state machine has
+ * restored it.
  */
 
 import { INITIAL_HARD_STATE } from "../../core/memory-storage.js";
@@ -11,7 +15,7 @@ import type { HardState, History, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { ignore, type WriteJob } from "../log-writer.js";
 
-/** How long a commit index waits for another write to carry it. */
+/** A new commit index is written by itself if no other write has included it after this many ticks. */
 const MAX_UNWRITTEN_TICKS = 5;
 
 interface Waiting {
@@ -51,7 +55,8 @@ export class AppendTasks {
 
   /**
    * Queues a task for the disk.
-   * @param history that of the log after the task. A new one is written with the task's entries
+   * @param history the identity of the log after the task, by which members detect diverged logs. If it
+   * has changed, it is written together with the task's entries.
    */
   add(task: AppendTask, history?: History): void {
     const { entries, snapshot, responses } = task;
@@ -86,7 +91,10 @@ export class AppendTasks {
     });
   }
 
-  /** Without the last commit index, a restarted member would let a forked leader overwrite its entries. */
+  /**
+   * Writes a commit index that has stayed unwritten for too long. Without it, a restarted member would
+   * let a leader whose log has diverged overwrite committed entries.
+   */
   tick(): void {
     this.#unwrittenTicks += 1;
     const update = this.#unwrittenTicks >= MAX_UNWRITTEN_TICKS ? this.takeUnwritten() : undefined;
@@ -119,7 +127,7 @@ export class AppendTasks {
     });
   }
 
-  /** Lets all waiters go, since nothing more is written for a group that has ended. */
+  /** Resolves all pending `settleCommit` calls, since a group that has stopped writes nothing more. */
   end(): void {
     for (const giveUp of this.#settling) giveUp();
   }

@@ -1,8 +1,8 @@
 /**
- * Runs all work on a state machine in sequence: batches of committed entries, restores and
- * snapshots. Work that is synchronous needs no event loop iteration.
+ * Runs all work on a state machine in sequence: batches of committed entries, restores and snapshots.
+ * Synchronous jobs run one after another without yielding to the event loop.
  *
- * Bound: `maxApplyingBytes` of entries, and one snapshot and one restore at a time.
+ * The queue holds at most `maxApplyingBytes` of entries, one snapshot and one restore.
  */
 
 import { type Entry, isConfigEntry } from "../../core/entry.js";

@@ -1,4 +1,7 @@
-/** The log writes that bootstrap a group on this host, and those that remove it. */
+/**
+ * Builds the log writes that bootstrap a Raft group on this host, and those that remove it. To *found*
+ * a group is to bootstrap it, and its *founders* are its initial members.
+ */
 
 import { INDEX_ZERO, isAsUpToDate, type LogPosition, toTerm } from "../../core/ids.js";
 import { foundingSnapshot } from "../../core/membership.js";
@@ -41,9 +44,10 @@ export async function foundIfNew(
 }
 
 /**
- * The updates that remove all of a group but its term, its vote and the end of its log. They keep
- * it from being bootstrapped a second time, and a member that is added back from voting twice in a
- * term, or before its log is as up to date as the removed one.
+ * Returns the updates that delete a group's data, except for its term, its vote and its last log
+ * position. Keeping these prevents a second bootstrap of the group. If the member is added back, they
+ * also prevent it from voting twice in a term, or before its new log has caught up with the deleted
+ * one.
  */
 export function removalOf(group: number, storage: LogStorage): readonly GroupUpdate[] {
   const { term, vote, forgotten } = storage.initialState().hardState;

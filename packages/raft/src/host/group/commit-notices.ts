@@ -1,14 +1,19 @@
 /**
- * Defers the two messages that nobody usually waits for: a leader's append without entries,
- * which only announces the commit index, and a follower's repeated acknowledgement, which answers
- * it. The group's next message to that peer replaces the deferred one or takes it along. A notice
- * waits for `commitNoticeDelayMs` at most. To the protocol this is a network that delays or loses
- * a message. An append with entries may also be split into its entries and such a notice.
+ * Reduces Raft traffic by deferring two kinds of message that are rarely urgent:
  *
- * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
- * and is then notified at once. So is one whose read index is beyond the last commit sent to it.
+ * - A *commit notice* is an append without entries, by which the leader announces a new commit index.
+ *   It is deferred for at most `commitNoticeDelayMs`.
+ * - A follower's response to a notice only repeats its previous acknowledgement.
  *
- * Bound: one deferred message, one request and two indexes per member.
+ * The group's next message to the same peer either replaces the deferred one or is sent with it. This
+ * is safe, because Raft tolerates delayed and lost messages. An append with entries may also be split:
+ * its entries are sent now, and its commit index follows as a notice.
+ *
+ * A follower whose application is waiting for commits sends a `notice-request` in every tick, and its
+ * notices are then not deferred. The same holds for a follower that was given a read index beyond the
+ * last commit index sent to it.
+ *
+ * For each member, this class stores at most one deferred message, one request and two indexes.
  */
 
 import { ChurnMap } from "@titan/platform";
@@ -115,7 +120,7 @@ export class CommitNotices {
     const { id, leader } = this.#group.core;
     if (leader === undefined || leader === id) return;
     this.#group.send({ type: "notice-request", from: id, to: leader });
-    // A request can come up between passes.
+    // This may run outside a pass (the host's round of batched work), so schedule one to send it.
     this.#group.host.markDirty(this.#group);
   }
 
@@ -124,7 +129,10 @@ export class CommitNotices {
     return read > commit || this.#ticks < this.#suspendedUntil || this.#requests.has(member);
   }
 
-  /** Sends the entries with the previous commit index and defers the new one, if it adds few. */
+  /**
+   * If the commit index has advanced by fewer than `commitNoticeEntries`, sends the entries with the
+   * previous commit index and defers the new one. Returns whether it has split the append in this way.
+   */
   #splits(append: AppendRequest): boolean {
     const { type, from, to, term, previous, entries, commit } = append;
     const last = entries.at(-1);

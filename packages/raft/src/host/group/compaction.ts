@@ -1,9 +1,11 @@
 /**
- * Compacts a group's log, up to a snapshot of a state machine in memory, or up to what one on disk
- * has made durable. It runs in the background; applying pauses only while the state is captured.
+ * Compacts a group's log. To *cut* the log is to remove its oldest entries. For an in-memory state
+ * machine, the log is cut up to a snapshot; for an on-disk one, up to the index that it has made
+ * durable. Compaction runs in the background, and commands wait only while the state is captured.
  *
- * A checkpoint is an early snapshot of a state machine on disk, which keeps the next start short.
- * It cuts the log only if no member seems to need it.
+ * A *checkpoint* is a snapshot of an on-disk state machine that is taken before compaction is due, so
+ * that the next start replays fewer entries. It cuts the log only if no member seems to need the
+ * entries.
  */
 
 import type { Entry } from "../../core/entry.js";
@@ -19,7 +21,10 @@ import type { OnDiskStateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 import { StateCapture } from "./state-capture.js";
 
-/** Up to this many times `everyBytes` and `everyEntries` stay for a member that gets a snapshot. */
+/**
+ * A member that is receiving a snapshot will need the entries after it. The log retains them up to this
+ * multiple of `everyBytes` and `everyEntries`.
+ */
 const MAX_RETAINED = 8;
 
 export class Compaction {
@@ -167,7 +172,7 @@ export class Compaction {
         return undefined;
       }
       this.#isCheckpoint = !this.#mustCut;
-      // The entries since the last attempt stand for the sizes of those before them.
+      // Estimate how many entries fit in `checkpointBytes`, from the average size of recent entries.
       const fitting = Math.ceil((sinceLast * checkpointBytes) / this.#bytesSinceTry);
       this.#keepEntries = this.#isCheckpoint && fitting < keepEntries ? fitting : keepEntries;
       this.#triedAt = group.applied.index;
@@ -211,7 +216,7 @@ export class Compaction {
     return core.status().members.some(({ match }) => match < index - this.#keepEntries);
   }
 
-  /** Asks the state machine to make all that it holds durable, and cuts the log behind that. */
+  /** Syncs the state machine, and then compacts the log up to the applied index. */
   async #cutBehind(machine: OnDiskStateMachine): Promise<void> {
     const durable = checkIndex("sync", await machine.sync());
     if (this.#isStopped) return;
@@ -321,7 +326,10 @@ export class Compaction {
     if (old !== undefined) this.#superseded.set(index, old);
   }
 
-  /** The log is written in order, so all snapshots before `index` are written too. */
+  /**
+   * Removes the snapshot files that were replaced at or before `index`. The log is written in order, so
+   * the snapshots that replaced them are all durable.
+   */
   #removeSuperseded(index: LogIndex): void {
     for (const [by, file] of this.#superseded) {
       if (by > index) continue;
@@ -356,7 +364,8 @@ function unneededThrough({ id, core, host }: HostedGroup): LogIndex | undefined 
   const sent = host.sender.oldestOf(id);
   const needed = sent === undefined ? [] : [sent];
   for (const { state, next, recentActive } of members) {
-    // A member that is probed has just had its snapshot. A silent one may never come back.
+    // An active member in the probe state may have just installed its snapshot. An inactive one is
+    // ignored, since it may never return.
     const isFollowing = state === "snapshot" || (state === "probe" && recentActive);
     if (isFollowing) needed.push(shiftIndex(next, -1));
   }

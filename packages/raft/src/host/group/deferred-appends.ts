@@ -1,9 +1,10 @@
 /**
- * Replicates a round at once only to the fastest majority. The appends for the other members are
- * merged and sent later, so those members wake and sync once for many rounds. A merged append is
- * one that the leader could have sent itself, so safety does not depend on anything here.
+ * Sends new entries immediately only to the fastest followers that the leader needs for a majority. The
+ * appends for the other members are merged and sent later, so those members wake and sync once for many
+ * appends. A merged append is one that the leader could have sent itself, so safety does not depend on
+ * anything here.
  *
- * Bound: one append of `MAX_DEFERRED_BYTES` per member.
+ * For each member, at most one append of `MAX_DEFERRED_BYTES` is deferred.
  */
 
 import { type Entry, totalEntryBytes } from "../../core/entry.js";
@@ -50,7 +51,9 @@ export class DeferredAppends {
     this.#group.send(message);
   }
 
-  /** Ranks a voter first if its acknowledgement was needed for a majority. */
+  /**
+   * Records an acknowledgement. A voter that was among the first majority to respond is ranked fastest.
+   */
   hear({ from, term, index, rejectedHint }: AppendResponse): void {
     const { core, config, host } = this.#group;
     if (term !== core.term || !config.voters.includes(from)) return;

@@ -66,7 +66,8 @@ export async function restoreState(
 ): Promise<void> {
   const file = snapshotFile(snapshot);
   if (file === undefined) {
-    // There are no sessions, and the state machine has its founding state or holds its own.
+    // Without a file there are no sessions to load. The state machine either is in its initial state or
+    // keeps its state on disk itself.
     sessions.load([]);
     return;
   }
@@ -78,7 +79,8 @@ export async function restoreState(
     const { state } = split;
     if (machine.kind === "in-memory") await machine.restore(state);
     else await machine.restore({ index: snapshot.meta.index, chunks: state });
-    // Only the end proves that nothing is damaged, so read what the state machine has left unread.
+    // The file is fully verified only at its end, so read any chunks that the state machine has
+    // skipped.
     for await (const unread of state) if (unread.length > 0) warnOnce(RESTORE_UNFINISHED);
   } finally {
     await chunks.return(undefined);

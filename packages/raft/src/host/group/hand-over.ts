@@ -1,6 +1,11 @@
 /**
- * Hands leadership over before a leader loses its vote, or when its host is unfit, so that the
- * group need not wait for an election timeout (Raft thesis §4.2.2 and §3.10).
+ * Transfers leadership, so that the group need not wait for an election timeout (Raft thesis §4.2.2 and
+ * §3.10). There are two occasions:
+ *
+ * - `HandOver` acts before a configuration change removes the leader from the voters.
+ * - `StepDown` acts while the leader's host is *unfit* to lead, for example because it is short of disk
+ *   space or has resigned. Such a host has a *reluctance* above 0, which is a number of ticks by which
+ *   it delays its own campaigns.
  */
 
 import { decodeConfigChange, entersJoint, leavesJoint } from "../../core/config-change.js";
@@ -24,8 +29,8 @@ function losesVote(entry: Entry, { id, config }: NodeStatus): boolean {
 const MAX_SUCCESSOR_LAG = 1_000;
 
 /**
- * The voter that is best prepared to lead: a recently active one, then the first of the group's
- * successors, then the one with the most log.
+ * Chooses the voter that should lead next. It prefers recently active voters, then follows the group's
+ * configured order of successors, and then takes the one with the longest matching log.
  */
 function bestSuccessor(core: RaftCore, except?: ReadonlySet<NodeId>): NodeId | undefined {
   const { id, config, members, lastIndex } = core.status();

@@ -1,9 +1,11 @@
 /**
- * This host's member of one group: its core, its state machine and the calls that wait for them.
+ * This host's member of one Raft group. It connects the *core* (the Raft protocol without I/O), the
+ * application's state machine, and the calls that wait for them.
  *
- * All of it is synchronous; state machine and disk report back as messages do. It only fills the
- * host's outbox and log writer, which are flushed at the end of the pass, the outbox first. So a
- * leader's appends leave before its own write.
+ * The host works in *passes*, which are rounds of work batched over all its groups. During a pass, a
+ * group runs synchronously and only queues messages in the host's outbox and writes in its log writer.
+ * The disk and the state machine report their completions later. At the end of the pass the host
+ * flushes the outbox first, so a leader sends its appends before it writes them to its own disk.
  *
  * A failure here stops this group and no other.
  */
@@ -50,7 +52,7 @@ import { ReadProbes } from "./read-probes.js";
 import { Reads } from "./reads.js";
 import type { StateCapture } from "./state-capture.js";
 
-/** What `openGroup` has made of a group's log and state machine. */
+/** The components that `openGroup` builds from a group's log and state machine. */
 export interface GroupParts extends Omit<GroupState, "host"> {
   readonly id: number;
   readonly core: RaftCore;
@@ -123,7 +125,8 @@ export class HostedGroup implements GroupState {
       onDone: () => host.markDirty(this),
       onRefused: (error) => this.fail(error),
     });
-    // A state machine that was restored from a snapshot stands at its index, command or not.
+    // A state machine that was restored from a snapshot is at the snapshot's index, even if the entry
+    // at that index is not a command.
     const lastCommand = stateFile(snapshot) === undefined ? durableCommand(snapshot) : index;
     this.pipeline = new ApplyPipeline(this, parts.skipThrough, lastCommand);
     this.compaction = new Compaction(this, parts.storage, parts.compaction);
@@ -148,7 +151,10 @@ export class HostedGroup implements GroupState {
 
   // ── input ────────────────────────────────────────────────────────────────
 
-  /** @param theirs the sender's history; undefined from an earlier release */
+  /**
+   * Handles a message from a peer.
+   * @param theirs the identity of the sender's log, which earlier releases do not send
+   */
   step(received: PeerMessage | HostMessage | HistoryMessage, theirs?: StatedHistory): void {
     this.#guard(() => {
       const message = this.identity.admit(received, theirs);
@@ -198,7 +204,9 @@ export class HostedGroup implements GroupState {
     });
   }
 
-  /** Ends the group's sleep, for a call or because a connection is lost. */
+  /**
+   * Resumes the ticks of an idle (sleeping) group, because a call has arrived or a connection is lost.
+   */
   wake(): void {
     this.quiescence.wake();
   }
@@ -209,7 +217,7 @@ export class HostedGroup implements GroupState {
     this.#notices?.want(Math.ceil(forMs / this.host.options.tickMs));
   }
 
-  /** Passes on `RaftCore.setReluctance`. Above 0, a leader also hands the group over. */
+  /** Sets by how many ticks this member delays its campaigns. Above 0, a leader also steps down. */
   setReluctance(ticks: number): void {
     this.#guard(() => {
       if (this.#stepDown.setReluctance(ticks)) this.quiescence.wake();
@@ -261,7 +269,7 @@ export class HostedGroup implements GroupState {
     if (!this.identity.isOutdated(message)) this.host.outbox.add(this, message);
   }
 
-  /** As `send`, but an append may be deferred unless somebody awaits it at its addressee. */
+  /** Sends a message like `send`, but may defer an append unless its recipient is waiting for it. */
   replicate(message: PeerMessage, isAwaited: boolean): void {
     if (this.#deferred === undefined) this.send(message);
     else this.#deferred.send(message, isAwaited);
@@ -296,7 +304,8 @@ export class HostedGroup implements GroupState {
     this.state = "failed";
     this.refusal = toGroupFailure(this.id, cause);
     this.#rejectAll(this.refusal);
-    // The commit index is the evidence of a fork, which the next start must find again.
+    // The commit index proves that the logs have diverged. Persist it, so that a restart detects that
+    // too.
     if (this.refusal.code === "RAFT_HOST_OTHER_HISTORY") void this.appends.settleCommit();
     else this.host.writer.drop(this.id);
     void Promise.all([this.compaction.stop(), this.pipeline.stop()]);
@@ -318,7 +327,10 @@ export class HostedGroup implements GroupState {
     return checkpoint;
   }
 
-  /** The core reports no event when a follower first hears the leader of its current term. */
+  /**
+   * Passes a message to the core. Also notifies the observer when a follower first learns the leader of
+   * its current term, because the core emits no event for that.
+   */
   #stepCore(message: PeerMessage): RaftErrorCode | undefined {
     const { core } = this;
     if (core.leader !== undefined || core.role !== "follower") return core.step(message);

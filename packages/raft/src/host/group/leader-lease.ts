@@ -1,23 +1,26 @@
 /**
- * A leader's lease (Raft thesis §6.4.1). While it lasts nobody else can lead, so the leader's reads
- * need no round of confirmation.
+ * Implements a leader lease (Raft thesis §6.4.1). While the lease is valid, no other member can become
+ * leader, so the leader serves reads without contacting a majority. With P = `promiseMs`:
  *
- *     leader   at its time s asks all members to help nobody else to lead for P milliseconds
- *     member   promises, and keeps that for P milliseconds by its own clock, from when it was asked
- *     leader   once a majority has promised: leads until s + P · (1 − 2 · drift) by its own clock
+ * - At time s on its own clock, the leader sends a lease request to all voters. This is one *round*.
+ * - Each voter *promises* not to help elect another leader for P milliseconds after it receives the
+ *   request, measured on its own clock.
+ * - Once a majority has promised, the lease is valid until s + P − 2 · slack on the leader's clock,
+ *   where slack = P · `maxClockDrift`.
  *
- * It assumes that the monotonic clocks of any two hosts run at rates that differ by no more than
- * the share `maxClockDrift`. Nothing is assumed about what they show, or about how long messages
- * take. A machine that is suspended may stop its monotonic clock, and then would trust its lease
- * for too long: so the wall clock has to agree about the time that has passed since s. It lets pass
- * a suspension of less than P · drift; that is the second share that the lease leaves unused.
+ * The slack is subtracted twice, for two separate risks. The first is clock drift: the rates of any two
+ * hosts' monotonic clocks are assumed to differ by at most the fraction `maxClockDrift`. Clock offsets
+ * and message delays do not matter. The second is that a suspended machine may stop its monotonic
+ * clock, and would then trust its lease for too long. The leader detects this by comparing the time
+ * elapsed on its monotonic and wall clocks, but that check misses a suspension shorter than the slack.
  *
- * A member that restarts has forgotten its promise, so it keeps the longest that it may have given.
- * What a promise does to votes, and that an invited successor ends a lease, is in the core
- * (`LeaderLease`).
+ * A member that restarts has forgotten its promises, so it acts as if it had just given one. The Raft
+ * core (see `LeaderLease`) withholds votes during a promise, and ends the lease at a leadership
+ * transfer.
  *
- * Invariant: `#held` follows only from answers of the present voters in the present term. A
- * majority of the configuration two changes back need not overlap with a present one.
+ * Invariant: `#held`, the round on which the lease rests, is computed only from responses of the
+ * current voters in the current term. After two configuration changes, an old majority need not overlap
+ * with a current one.
  */
 
 import type { NodeId, Term } from "../../core/ids.js";
@@ -30,9 +33,9 @@ import type { LeaseMessage } from "../wire/host-message.js";
 
 export interface TimedLeaseOptions {
   readonly clock: Clock;
-  /** The milliseconds that a leader asks for, and the most that a member promises. */
+  /** The duration that a leader requests, which is also the longest that a member promises. */
   readonly promiseMs: number;
-  /** Share by which clocks may run at different rates. */
+  /** The largest fraction by which the rates of two hosts' clocks may differ. */
   readonly maxClockDrift: number;
   /** Ticks between two rounds of requests. */
   readonly everyTicks: number;

@@ -1,7 +1,6 @@
 /**
- * Tells the application who leads a group: its listeners, and the calls that wait for a leader.
- *
- * Bound: `maxPendingReads` waiting calls.
+ * Tells the application which member leads a group. It notifies the listeners of `onLeaderChange`, and
+ * resolves the calls of `waitForLeader`, of which at most `maxPendingReads` may wait.
  */
 
 import { guardListener } from "@titan/platform";
@@ -90,7 +89,7 @@ export class Leadership {
     return () => void this.#listeners.delete(guarded);
   }
 
-  /** Call it after the core has done work. */
+  /** Notifies listeners and waiting calls of any change. Call it after the Raft core has done work. */
   update(): void {
     const { refusal, core } = this.#group;
     const leader = refusal === undefined ? core.leader : undefined;
@@ -101,7 +100,10 @@ export class Leadership {
     else if (ready !== undefined) for (const { resolve } of this.#takeWaiters()) resolve(ready);
   }
 
-  /** A new leader refuses configuration changes until it has applied an entry of its term. */
+  /**
+   * The leader, unless it is this member and has not yet applied an entry of its own term. Until then
+   * it would refuse configuration changes.
+   */
   get #readyLeader(): NodeId | undefined {
     const { core } = this.#group;
     const isNew = core.role === "leader" && core.termAt(core.appliedIndex) !== core.term;
@@ -115,7 +117,9 @@ export class Leadership {
     return waiters;
   }
 
-  /** Listeners run after the pass, so they may call the group. */
+  /**
+   * Calls the listeners in a microtask, after the host's current work, so that they may call the group.
+   */
   #announce(leader: NodeId | undefined): void {
     this.#announced = leader;
     for (const listener of this.#listeners) {

@@ -14,7 +14,7 @@ import type { HostedGroup } from "./hosted-group.js";
 import { noLeaderError, whyDown, whyNoMajority } from "./no-leader.js";
 import type { AppliedConfig } from "./proposals.js";
 
-/** Refusals that end by themselves. */
+/** The reasons for refusing a configuration change that are temporary, so that a retry can succeed. */
 const TRANSIENT: ReadonlySet<string | undefined> = new Set<ConfigChangeReason>([
   "change-pending",
   "no-commit-in-term",
@@ -22,7 +22,7 @@ const TRANSIENT: ReadonlySet<string | undefined> = new Set<ConfigChangeReason>([
   "already-joint",
 ]);
 
-/** What a step waits for; undefined when the whole change is done. */
+/** A description of what still blocks the change, or undefined when the change is complete. */
 type Obstacle = string | undefined;
 
 export class MemberChanger {
@@ -92,7 +92,10 @@ export class MemberChanger {
     return this.#group.core.status().members.find(({ id }) => id === this.#node);
   }
 
-  /** A deposed leader must not report from its old configuration that nothing needs to change. */
+  /**
+   * Confirms leadership with a linearizable read. Otherwise a deposed leader could conclude from its
+   * stale configuration that nothing needs to change.
+   */
   async #confirmLeadership(): Promise<void> {
     const group = this.#group;
     if (!group.leadership.isStarting) this.#assertLeader();
@@ -114,7 +117,10 @@ export class MemberChanger {
     }
   }
 
-  /** A learner that never answered would keep the group awake. One that is catching up stays. */
+  /**
+   * Removes the new learner again if it has never responded, because it would prevent an idle group
+   * from suspending its heartbeats. A learner that is catching up stays.
+   */
   async #removeIfSilent(): Promise<void> {
     const { host } = this.#group;
     const progress = this.#progress;

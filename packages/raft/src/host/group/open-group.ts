@@ -93,7 +93,7 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
       electionTicks,
       heartbeatTicks,
       applied: snapshot?.meta.index ?? 0,
-      // An outcome is known from the entry's index and term, which a forwarded proposal lacks.
+      // A proposal is tracked by its entry's index and term, which a forwarding member would not learn.
       forwardProposals: false,
     },
   );

@@ -1,14 +1,16 @@
 /**
- * A group with nothing to do goes to sleep: no ticks, no heartbeats, no cost.
+ * Puts an idle Raft group to *sleep*, in which it neither ticks nor sends heartbeats.
  *
- *     awake ──idle──▶ asking ──all members agree──▶ asleep      the leader
- *     awake ──asked, and has all that the leader has──▶ asleep  the others
+ * After `quiesceTicks` idle ticks, the leader enters the state "asking" and sends a sleep request to
+ * all members. A follower agrees and falls asleep if it has applied the leader's whole log. The leader
+ * falls asleep when all members have agreed.
  *
- * Any message of the group, any call and the loss of the connection to the leader wake a member. So
- * a leader that is awake keeps its followers awake with its heartbeats.
+ * A member wakes on any message of the group, on any call, and when it loses its connection to the
+ * leader. So a leader that is awake keeps its followers awake with its heartbeats.
  *
- * Safety does not depend on sleep, which is only a long tick to the core. Liveness does, so a
- * member sleeps only while it is connected to the leader (see TiKV issues 16429 and 18916).
+ * Sleep cannot affect safety, because to the protocol it is only a long interval between two ticks. It
+ * can affect liveness, so a member sleeps only while it is connected to the leader (see TiKV issues
+ * 16429 and 18916).
  */
 
 import type { LogPosition, NodeId } from "../../core/ids.js";
@@ -44,7 +46,9 @@ export class Quiescence {
     return this.#state.kind === "awake";
   }
 
-  /** While a leader asks, its heartbeats would wake the members that have agreed. */
+  /**
+   * Whether to drop a message. While the leader asks, a heartbeat would wake members that have agreed.
+   */
   suppresses(message: PeerMessage): boolean {
     return this.#state.kind === "asking" && message.type === "heartbeat-request";
   }

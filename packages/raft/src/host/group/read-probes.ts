@@ -1,10 +1,10 @@
 /**
- * Confirms reads with no more members than a majority needs. The heartbeat that a read causes goes
- * at once to the peers that have been quickest, and to the others only if it is still unanswered
- * when the host's timer fires. To the protocol this is a network that delays or loses a message, so
- * safety does not depend on anything here. The heartbeats of a tick always reach everybody.
+ * Reduces the messages needed to confirm a linearizable read. A *probe* is the heartbeat that a leader
+ * sends to confirm its leadership for a read. It is sent immediately only to the fastest peers that
+ * form a majority. The others get it only if the read is still unconfirmed when the host's timer fires.
  *
- * Bound: one deferred message per member.
+ * This is safe, because Raft tolerates delayed and lost messages. Periodic heartbeats are always sent
+ * to all members. At most one probe per member is deferred.
  */
 
 import { ChurnMap } from "@titan/platform";

@@ -1,12 +1,13 @@
 /**
- * Linearizable reads of one group (Raft thesis §6.4): a round asks the core for an index, and the
- * reads in it may be served once everything up to there has been applied here.
+ * Implements the linearizable reads of one group with ReadIndex (Raft thesis §6.4). A *round* is one
+ * ReadIndex request to the Raft core. Its reads may be served once this member has applied the index
+ * that the core returns.
  *
- * All reads that come between two passes share a round. A round gets a new number each time that it
- * is asked, from a random start, so that no answer can be taken for one to another round, not even
- * across a restart (etcd issue 20418).
+ * All reads that arrive between two *passes* (the host's batches of work) share a round. Each request,
+ * including a retry, gets a new number, its `context`. The numbers start at a random value, so that a
+ * response cannot be mistaken for that of another request, even after a restart (etcd issue 20418).
  *
- * Bound: `maxPendingReads` reads.
+ * At most `maxPendingReads` reads may wait.
  */
 
 import { ChurnMap } from "@titan/platform";
@@ -17,7 +18,7 @@ import { ignore } from "../log-writer.js";
 import type { HostedGroup } from "./hosted-group.js";
 import { explained } from "./no-leader.js";
 
-/** Reads of one pass with one timeout. They share a promise, and the deadline of the last. */
+/** Consecutive reads with the same timeout. They share one promise and the last read's deadline. */
 interface Waiter {
   readonly timeoutMs: number;
   deadlineMs: number;
@@ -47,7 +48,7 @@ export class Reads {
 
   constructor(group: HostedGroup) {
     this.#group = group;
-    // Starting below 2^51 leaves as many safe integers to count on.
+    // The counter starts below 2^51, which leaves ample room within the safe integers.
     const { random } = group.host.ports;
     this.#nextContext = random.nextInt(2 ** 31) * 2 ** 20 + random.nextInt(2 ** 20);
   }

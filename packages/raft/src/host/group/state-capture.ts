@@ -11,7 +11,11 @@ import { CHUNK_BYTES } from "../snapshot/snapshot-format.js";
 import type { SnapshotChunks, StateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/** Until when commands wait. "or-discard" is the last chunk too, unless they wait too long. */
+/**
+ * How long commands are paused during a snapshot: not at all, until its first chunk, or until its last
+ * chunk. "or-discard" also pauses until the last chunk, but discards the snapshot if that takes too
+ * long.
+ */
 type Pause = "none" | "first-chunk" | "last-chunk" | "or-discard";
 
 const MAX_PAUSE_MS = 2000;
@@ -21,7 +25,10 @@ const ADVICE =
   "false if they come from the live state";
 const SLOW = `stateMachine.snapshot() has streamed for over ${SLOW_MS} ms, and commands wait until it ends. ${ADVICE}`;
 
-/** A generator starts after the call, so even one that reads a copy needs time to make it. */
+/**
+ * Chooses the pause for a state machine. A generator's body runs only when the first chunk is
+ * requested, so a generator that copies the state still needs a pause until then.
+ */
 export function pauseOf(machine: StateMachine): Pause {
   if (machine.snapshotIsCopy === true) return hasGenerator(machine) ? "first-chunk" : "none";
   return machine.snapshotIsCopy === false ? "last-chunk" : "or-discard";
@@ -164,7 +171,9 @@ export class StateCapture {
     });
   }
 
-  /** Runs the iterator's cleanup. That waits for a pending step, so it gets only one tick. */
+  /**
+   * Closes the iterator. Its `return()` may block behind a pending `next()`, so wait at most one tick.
+   */
   async #abandon(iterator: Iterator<unknown> | AsyncIterator<unknown>): Promise<void> {
     const { ports, options } = this.#group.host;
     const cleanup = (async () => iterator.return?.())();
@@ -186,7 +195,7 @@ function iteratorOf(
   throw wrongType("the result of stateMachine.snapshot()", expected, chunks);
 }
 
-/** Other values are left for the reader to refuse. */
+/** Copies a chunk of bytes. Any other value is returned unchanged, and `#read` rejects it later. */
 function copyOf(chunk: unknown): unknown {
   return isBytes(chunk) ? new Uint8Array(chunk) : chunk;
 }
