@@ -1,6 +1,9 @@
 /**
- * Contexts as clients see them: a format byte, a version vector, and an HMAC that binds them to the
- * cluster, keyspace and key. An invented counter would otherwise discard writes not yet made.
+ * Encodes and verifies the *context* that a client gets from a read of a quorum keyspace, and passes to
+ * a write to say which values it replaces.
+ *
+ * A context consists of a format byte, a version vector, and an HMAC that binds them to the cluster,
+ * keyspace and key. Without the HMAC, a made-up counter could discard writes that are yet to be made.
  */
 
 import { hash, timingSafeEqual } from "node:crypto";
@@ -17,7 +20,10 @@ const SCRATCH_BYTES = 512;
 const BLANK_TAG = new Uint8Array(TAG_BYTES);
 
 export class Contexts {
-  /** Each begins with its padded key. Buffers are reused, since they cost more than the hashes. */
+  /**
+   * The inputs of the HMAC's inner and outer hash, each of which begins with its padded key. The
+   * buffers are reused, because allocating them costs more than hashing.
+   */
   readonly #inner = Buffer.alloc(SCRATCH_BYTES);
   readonly #outer = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES);
   readonly #expected = Buffer.alloc(TAG_BYTES);
@@ -45,7 +51,10 @@ export class Contexts {
     return context;
   }
 
-  /** An empty context is that of a writer that has read nothing. @throws KvError `CONTEXT_INVALID` */
+  /**
+   * Verifies a context and returns its version vector. An empty one means that the writer read nothing.
+   * @throws KvError `CONTEXT_INVALID`
+   */
   open(storeKey: Uint8Array, context: Uint8Array): VersionVector {
     if (context.length === 0) return EMPTY_CONTEXT;
     const bodyBytes = context.length - TAG_BYTES;

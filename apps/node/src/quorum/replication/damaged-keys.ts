@@ -1,4 +1,9 @@
-/** The keys whose records were removed as damaged. Each is noted in the batch that removes it. */
+/**
+ * Remembers the keys whose quorum records were removed because they were corrupt, so that this replica
+ * does not report them as absent before the other replicas (the key's *holders*) can repair them.
+ *
+ * For each such key, an empty entry called a *note* is stored in the batch that removes the record.
+ */
 
 import { EMPTY } from "@titan/versions";
 import { toMapKey } from "../../model/kv/keyspace.js";
@@ -9,14 +14,14 @@ import type { Stored, SyncedStore } from "./synced-store.js";
 
 /** A damaged record is reported as absent only after the other holders have had this long to repair it. */
 const DAMAGE_MEMORY_MS = 60_000;
-/** So many notes are in memory. Further ones are read from the store. */
+/** The maximum number of notes cached in memory. Further notes are read from the store. */
 const CACHED_NOTES = 1024;
 const PREFIX = Uint8Array.of(AREA.damaged);
 const NOTE: Stored = { record: EMPTY, incarnation: 0 };
 
 interface CachedNote {
   readonly storeKey: Uint8Array;
-  /** Infinity until a read finds all holders reachable. */
+  /** When the wait for a repair ends. It is Infinity until a read finds all holders reachable. */
   untilMs: number;
 }
 
@@ -38,7 +43,7 @@ export class DamagedKeys {
     this.#remember(storeKey);
   }
 
-  /** Never throws. */
+  /** Removes the key's note, if it has one. This method never throws. */
   delete(storeKey: Uint8Array): void {
     if (this.#isLoaded && !this.#mayHave(storeKey)) return;
     this.#write(storeKey, undefined);
@@ -58,7 +63,7 @@ export class DamagedKeys {
     return true;
   }
 
-  /** The user keys in a range, in pages, in no order and possibly twice. */
+  /** Yields pages of the damaged user keys in a range. Keys are unordered, and may appear twice. */
   *within({ keyspace, from, afterFrom, to }: ShardRange): Iterable<Uint8Array[]> {
     this.#load();
     for (const page of this.#pages()) {
@@ -88,7 +93,7 @@ export class DamagedKeys {
     return isNoted ? this.#remember(storeKey) : undefined;
   }
 
-  /** A note that leaves memory only starts its wait again. */
+  /** Caches a note, and evicts the oldest if needed. Eviction only restarts that key's repair wait. */
   #remember(storeKey: Uint8Array): CachedNote {
     const note = { storeKey: Buffer.from(storeKey), untilMs: Infinity };
     this.#keys.set(toMapKey(storeKey), note);

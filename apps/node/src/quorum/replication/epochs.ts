@@ -1,7 +1,14 @@
 /**
- * Fences quorum operations. Each carries the map epoch at which it began, and is refused if that is
- * below the map's fence. A minority has no meta leader, so nodes fetch newer maps from each other.
- * Data that was read under one epoch must never be sent under a later one.
+ * Rejects quorum operations that began under an outdated cluster map.
+ *
+ * The map's *epoch* is its version number, and its *fence* is the oldest epoch that nodes still accept.
+ * Each operation carries the epoch at which it began. Data that was read under one epoch must never be
+ * sent under a later one.
+ *
+ * Nodes fetch newer maps directly from each other, because the minority side of a partition cannot
+ * reach the leader of the Raft group that stores the map. A map has *forked* if replicas of that group
+ * have committed different entries. The node then serves only a *rescue*, which backs up its own
+ * records.
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
@@ -25,7 +32,10 @@ export interface EpochsDeps {
   readonly saveMap: (map: ClusterMap) => Promise<void>;
 }
 
-/** Opening can take a whole index rebuild, and waiting calls hold slots that Raft shards need too. */
+/**
+ * The maximum number of calls that wait for the store to open. Opening may rebuild the whole index, and
+ * the waiting calls occupy peer call slots that Raft shards need too.
+ */
 const MAX_WAITING_CALLS = 256;
 
 const MAP: Codec<ClusterMap> = { encode: encodeMap, decode: decodeMap };
@@ -33,7 +43,7 @@ const QUORUM_MAP = peerCall(60, "quorumMap", "plain", EMPTY_BODY, MAP);
 
 type FencedCall<Request, Answer> = PeerCall<{ epoch: number; request: Request }, Answer>;
 
-/** Defines a call whose request follows an epoch. */
+/** Defines a peer call whose request is prefixed with the sender's epoch. */
 export function fencedCall<Request, Answer>(
   number: number,
   name: string,
@@ -88,7 +98,7 @@ export class Epochs {
     return this.#deps.map.current.quorumFence ?? 0;
   }
 
-  /** Must run in the same tick as the access to the store that it guards. */
+  /** Throws if `epoch` is below the fence. Call it in the same tick as the store access it guards. */
   check(epoch: number): void {
     if (epoch >= this.#fence) return;
     throw new KvError({

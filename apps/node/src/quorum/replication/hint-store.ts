@@ -1,4 +1,7 @@
-/** Durable copies of records that a holder has missed. There is one hint per holder and key. */
+/**
+ * Stores the hints for hinted handoff. A *hint* is a durable copy of a record that another replica, the
+ * hint's *target*, has missed. There is at most one hint per target and key.
+ */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { mergeRecords, type QuorumRecord, sizeOfRecord } from "./record-codec.js";
@@ -24,7 +27,7 @@ export class HintStore {
   onWork: () => void = () => undefined;
   readonly #store: SyncedStore;
   #unsyncedBytes = 0;
-  /** While the totals are incomplete, they include the keys up to this one. */
+  /** The last key that `count` and `bytes` include so far, or undefined once all hints are counted. */
   #countedThrough: Uint8Array | undefined = hintKey(0);
 
   constructor(store: SyncedStore, maxBytes: number) {
@@ -93,7 +96,7 @@ export class HintStore {
     return this.#store.latest(hintKey(target, storeKey))?.record;
   }
 
-  /** Keeps the hint if it has gained anything that `delivered` lacks. */
+  /** Removes a delivered hint, unless it has since gained a write that `delivered` lacks. */
   remove(target: number, storeKey: Uint8Array, delivered: QuorumRecord): Promise<void> {
     return this.#store.update(hintKey(target, storeKey), (stored) =>
       stored === undefined || mergeRecords(delivered, stored.record) === delivered

@@ -1,4 +1,8 @@
-/** Delivers hints. A hint is removed only after its recipients have synced it. */
+/**
+ * Delivers hints in the background. A *hint* is a copy of a record that this node keeps for a replica
+ * that missed a write, its *target*. If the target no longer holds the key, the hint goes to all
+ * current replicas instead. A hint is removed only after its recipients have synced it.
+ */
 
 import { mayHandOver } from "../../model/map/map-source.js";
 import { BackgroundLoop } from "../../model/waiting.js";
@@ -17,7 +21,7 @@ export class HintedHandoff {
   readonly #hints: HintStore;
   readonly #store: SyncedStore;
   readonly #loop: BackgroundLoop<boolean>;
-  /** By target, the epoch at which all its hints were found to be waiting for it. */
+  /** For each unreachable target, the map epoch at which none of its hints could go elsewhere. */
   readonly #blockedAt = new Map<number, number>();
 
   constructor(parts: QuorumParts, hints: HintStore, store: SyncedStore) {
@@ -50,8 +54,9 @@ export class HintedHandoff {
   }
 
   /**
-   * @returns whether every hint that existed at the call has been delivered. One that has gained a
-   * newer write since then remains, so that a hot key cannot fail every flush.
+   * Tries to deliver all hints. A hint that gains a newer write during its delivery stays stored but
+   * counts as delivered, so that a hot key cannot make every flush fail.
+   * @returns whether every hint that existed at the time of the call has been delivered
    */
   async flush(): Promise<boolean> {
     try {

@@ -1,4 +1,8 @@
-/** The peer calls by which a continuous backup reads a node's journal, and the records that it names. */
+/**
+ * Defines and serves the peer calls with which a continuous backup follows quorum keyspaces. One reads
+ * a node's *journal*, the list of keys that have changed on it. The other reads the records of those
+ * keys.
+ */
 
 import { EMPTY } from "@titan/versions";
 import { flag, list, sizedBytes, struct, varint } from "../../model/layout.js";
@@ -17,7 +21,7 @@ const PAGE = struct({ position: sizedBytes, keys: KEYS, more: flag, lost: flag }
 const RECORDS = list(RECORD, 2);
 
 export const QUORUM_JOURNAL = fencedCall(66, "quorumJournal", lenient(REQUEST), lenient(PAGE));
-/** Gives the first records that fit in a response. Unlike `quorumRead`, it gives only durable ones. */
+/** Returns as many records as fit in a response. Unlike `quorumRead`, it omits unsynced writes. */
 export const QUORUM_RECORDS = fencedCall(67, "quorumRecords", lenient(KEYS), lenient(RECORDS));
 
 export function serveJournal(parts: QuorumParts, disk: SyncedStore): void {

@@ -1,14 +1,18 @@
 /**
- * The journal names the records that have changed on this node, for continuous backups. The hash trees
- * cannot: a leaf covers a fixed share of all keys, and a collected tombstone leaves no trace in it.
+ * The journal lists the quorum records that have changed on this node, for continuous backups. The
+ * anti-entropy hash trees cannot serve that purpose: a leaf covers a fixed share of all keys, and a
+ * garbage-collected tombstone leaves no trace in it.
  *
- * An *entry* lists record keys. Its own key, a *position*, has the offset at which it ends and a random
- * tag, so a store that was replaced by an older copy never repeats a position.
+ * A journal *entry* lists record keys. The entry's own key is called a *position*. It consists of the
+ * offset at which the entry ends and a random tag, so that a store which was replaced by an older copy
+ * never repeats a position.
  *
- * - Nothing is written before the first read. From then on, a record and its entry share a batch.
- * - A reader gets every entry after its position, or is told that some are lost.
+ * - The journal starts when it is first read. From then on, a record and its entry are written in the
+ *   same atomic batch.
+ * - A reader gets every entry after its position, or learns that some are lost.
  * - A journal that has overflowed since its last read is of no use to any reader, and is removed.
- * - Removals are not listed, since collecting a tombstone or handing a record over changes no value.
+ * - Removals of records are not listed, because collecting a tombstone or moving a record to another
+ *   node changes no value.
  *
  * For example, a backup has read up to offset 256. A delete of `k` adds the entry 512, the tombstone is
  * collected, and the node restarts. The backup still gets `k`, finds no value, and saves a delete.
@@ -31,18 +35,25 @@ export interface JournalPage {
 
 type Written = Iterable<{ key: Uint8Array; after: { record: QuorumRecord } | undefined }>;
 
-/** `bytes` is the size of the records, by which a page limits the work of its reader. */
+/** `bytes` is the total size of the listed records. `read` uses it to limit the size of a page. */
 const ENTRY = struct({ bytes: varint, keys: list(sizedBytes, 1) });
 const KEPT_BYTES = 32 * 1024 * 1024;
 /** An entry counts as at least this size, which bounds their number in the store's index. */
 const MIN_ENTRY_BYTES = 256;
-/** The records of one entry, and the entries that are removed together. */
+/**
+ * An entry is closed once its records total this many bytes. Old entries are also removed each time the
+ * journal's end passes a multiple of this size.
+ */
 const CHUNK_BYTES = 64 * 1024;
 const REMOVALS_PER_BATCH = 256;
 const PREFIX = Uint8Array.of(AREA.journal);
 
 export class Journal {
-  /** If not, batches get entries only until all older ones are removed. */
+  /**
+   * Whether a backup is reading the journal. While this is false, each batch deletes some of the oldest
+   * entries. Batches still append entries until the journal is empty, so that a returning reader never
+   * misses a change unnoticed.
+   */
   isWanted: boolean;
   /** The position of the newest durable entry. */
   last: Uint8Array | undefined;
@@ -106,7 +117,7 @@ export class Journal {
     try {
       for (const { key, value } of this.#engine.entriesSync(range)) {
         if (bytes >= maxBytes) return { position, keys, more: true, lost: false };
-        // A salvage may have left a hole.
+        // Entries may be missing if the store was salvaged after corruption.
         if (offsetOf(key) !== endOf(position, value)) return lost;
         const entry = decode(ENTRY, value);
         keys.push(...entry.keys);

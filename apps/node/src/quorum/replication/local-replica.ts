@@ -1,4 +1,10 @@
-/** What this node does for a coordinator, as a holder or as a fallback. Callers check the epoch. */
+/**
+ * Performs this node's local reads and writes for the coordinator of a quorum operation.
+ *
+ * The node acts either as a *holder*, one of the key's replicas, or as a *fallback*, which stands in
+ * for an unreachable holder and keeps its writes as *hints* for later delivery. Callers must check that
+ * the request's cluster map epoch is still accepted.
+ */
 
 import { EMPTY } from "@titan/versions";
 import { toMapKey } from "../../model/kv/keyspace.js";
@@ -36,7 +42,7 @@ export class LocalReplica {
     });
   }
 
-  /** Whether a write is likely to be stored. If not, another holder should assign its dot. */
+  /** Whether this node can probably store a write. If it cannot, another holder should coordinate. */
   get isWritable(): boolean {
     return (
       this.#disk.isOpen &&

@@ -1,4 +1,7 @@
-/** Which nodes hold a record, according to the newest map. */
+/**
+ * Finds the nodes that hold a quorum record (its *holders*) in the newest cluster map. A key's *token*
+ * is its 64-bit hash, and each shard owns one range of tokens.
+ */
 
 import { countBefore } from "../../model/collections.js";
 import {
@@ -15,7 +18,7 @@ import { tokenWord } from "./store-keys.js";
 export interface Place {
   readonly shard: number;
   readonly holders: readonly number[];
-  /** The replicas and, during a move, their successors. A quorum is needed in each set. */
+  /** The current replica set and, during a move, the future one. A quorum is needed in each set. */
   readonly sets: readonly (readonly number[])[];
 }
 
@@ -37,7 +40,9 @@ export class Placement {
     });
   }
 
-  /** Goes by the token with which a record key begins, so the key is not hashed again. */
+  /**
+   * Locates a record by the token at the start of its store key, which avoids hashing the key again.
+   */
   of(storeKey: Uint8Array): Place {
     this.#refresh();
     const high = tokenWord(storeKey, 0);

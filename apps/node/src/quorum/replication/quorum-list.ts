@@ -1,6 +1,7 @@
 /**
- * Lists records in key order. Every holder returns a page, tombstones included. Once each shard has
- * its read quorum, the pages are merged up to the last key that all of them cover.
+ * Lists the records of a quorum keyspace in key order. Every replica (*holder*) returns a page, which
+ * includes tombstones. Once each shard has its read quorum, the pages are merged up to the last key
+ * that all of them cover. This file has both the coordinator's side and the replica's.
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
@@ -32,7 +33,7 @@ import { acrossEpochs, limitToReachable, requirementsOf, Tally } from "./tally.j
 const MAX_EXAMINED_KEYS = 1024;
 const MAX_EXAMINED_BYTES = 16 * 1024 * 1024;
 
-/** The flags and the key's length around a record. */
+/** The space reserved in a page for the flags and the key length that accompany a record. */
 const FRAMING_BYTES = 16;
 
 const REQUEST = struct({
@@ -40,7 +41,7 @@ const REQUEST = struct({
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
   shards: list(varint, 1),
 });
-/** A page is encoded while its records are read, since its size in bytes ends it. */
+/** The response is raw bytes: a replica encodes records as it reads them, until the page is full. */
 const QUORUM_LIST = fencedCall(64, "quorumList", lenient(REQUEST), BYTES);
 
 interface RecordPage {
@@ -49,7 +50,7 @@ interface RecordPage {
   readonly through: Uint8Array | undefined;
 }
 
-/** @param shardsOf is asked again for each epoch, since a split may end one */
+/** @param shardsOf selects the shards. Each retry calls it again, since a shard may have split. */
 export function listQuorum(
   parts: QuorumParts,
   request: Pick<ValueOf<typeof REQUEST>, "range" | "page"> & {
@@ -60,7 +61,8 @@ export function listQuorum(
   deadline: Deadline,
 ): Promise<RecordPage> {
   const { calls, clock, epochs, placement } = parts;
-  // A forked map shares no epochs with the peers, so its rescue reads only this node's records.
+  // If this node's cluster map has diverged (forked) from its peers', their epochs are not comparable.
+  // A rescue backup then reads only this node's records.
   const { isForked } = parts.map;
   const reachable = (nodes: readonly number[]) =>
     nodes.filter((node) => (isForked ? node === parts.self : calls.isReachable(node)));
@@ -84,7 +86,7 @@ export function listQuorum(
         .call(node, QUORUM_LIST, epochs.current, body, scope)
         .then((response) => {
           if (tally.isSettled) return;
-          // This node's own page has taken its memory already.
+          // The memory for this node's own page was reserved when the page was built.
           const isLarge = node !== parts.self && response.length > 2 * request.page.maxBytes;
           isShort ||= isLarge && memory?.take(response.length) === false;
           if (isShort) throw noMemory();
@@ -138,7 +140,7 @@ export function serveLists(parts: QuorumParts): void {
       const record = page.keysOnly ? withoutValues(own) : own;
       checkRecordSize(record);
       const bytes = sizeOfRecord(record);
-      // The record that was read, and its copy in the page.
+      // Reserve memory for both the record that was read and its copy in the page.
       if (bytes > maxBytes) takeMemory(memory, 2 * bytes);
       writer.reserve(bytes + 2 * key.length + FRAMING_BYTES);
       writer.flag(true);

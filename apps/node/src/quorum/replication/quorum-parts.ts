@@ -1,4 +1,4 @@
-/** What the parts of the quorum data plane share. */
+/** The dependencies that the components of quorum replication share. `Quorum` assembles them. */
 
 import type { Random } from "@titan/platform";
 import type { KvError } from "../../model/kv/kv-error.js";
@@ -27,10 +27,10 @@ export interface QuorumDeps extends EpochsDeps {
   readonly onWriteFailed: (error: unknown) => void;
   /** Counts a coordinated request toward the shard's load, since clients prefer its leader. */
   readonly onRequest?: (shard: number) => void;
-  /** Runs on the holder that assigns the dot, before a put. @throws KvError to refuse it */
+  /** Runs before a put, on the replica that coordinates it. @throws KvError to refuse the put */
   readonly admit?: (storeKey: Uint8Array, growth: { keys: number; bytes: number }) => void;
   readonly reserveQuota?: ReserveQuota;
-  /** Why this node cannot store that many more bytes, if it cannot. */
+  /** Returns an error if this node has no room for `bytes` more bytes. */
   readonly refusal?: (bytes: number) => KvError | undefined;
 }
 

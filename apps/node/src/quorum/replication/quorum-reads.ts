@@ -1,4 +1,8 @@
-/** Reads a key from its holders, answers at the quorum, and repairs the stale ones. */
+/**
+ * Runs a quorum read. It asks the key's replicas (its *holders*), returns their merged record as soon
+ * as R of them have responded, and sends that record to the stale ones (read repair). In a sloppy
+ * quorum, another node, a *fallback*, may respond in place of an unreachable holder.
+ */
 
 import { EMPTY, merge } from "@titan/versions";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -27,7 +31,7 @@ class Read {
   readonly #parts: QuorumParts;
   readonly #storeKey: Uint8Array;
   readonly #epoch: number;
-  /** Without values, nothing can be repaired. */
+  /** Whether only versions are read. Such a read cannot repair stale holders. */
   readonly #omitValues: boolean;
   readonly #copies = new Map<number, QuorumRecord>();
 
@@ -49,7 +53,7 @@ class Read {
     const tally = new Tally(requirements, [...sources.keys()], clock, timeoutMs);
     let known: QuorumRecord | undefined;
     const onRecord = (holder: number, record: QuorumRecord): void => {
-      // After the answer, a record only passes through to repair the others.
+      // A record that arrives after the quorum is used only for read repair, so it reserves no memory.
       const isNew = record !== known && !tally.isSettled;
       this.isShort ||= isNew && memory?.take(valueBytesOf(record)) === false;
       if (this.isShort) return tally.fail(holder, noMemory());
@@ -98,7 +102,7 @@ class Read {
   }
 }
 
-/** A write id is a view of the stored record, so it would keep the values in memory too. */
+/** Strips the values. Write IDs go too, since they are views of the buffer that holds the values. */
 function versionsOf({ context, siblings }: QuorumRecord): QuorumRecord {
   return {
     context,
@@ -109,7 +113,10 @@ function versionsOf({ context, siblings }: QuorumRecord): QuorumRecord {
   };
 }
 
-/** Uses as few fallbacks as possible, so that an empty one cannot outrun a holder. */
+/**
+ * Chooses the node to ask for each holder. It uses as few fallbacks as possible, so that a fallback
+ * without the record cannot complete the quorum before a reachable holder responds.
+ */
 function sourcesOf(
   { calls, placement }: QuorumParts,
   place: Place,

@@ -1,4 +1,8 @@
-/** The ordinary calls on a quorum keyspace. Reads show the newest sibling, and revisions are 0. */
+/**
+ * Implements the ordinary key-value calls (`Replication`) for quorum keyspaces, which are leaderless.
+ * If a key has concurrent values (*siblings*), a read returns the newest. Revisions are always 0, and
+ * calls that need consensus, such as transactions and watches, fail with `NEEDS_CONSENSUS`.
+ */
 
 import type { KeyBounds } from "@titan/kv-common";
 import { toMapKey } from "../../model/kv/keyspace.js";
@@ -170,7 +174,11 @@ export class QuorumReplication implements Replication {
     );
   }
 
-  /** A failure is "not-applied" only if that holds for every key. @returns the shards written */
+  /**
+   * Writes all items with bounded concurrency. An error has the outcome "not-applied" only if no key
+   * was written.
+   * @returns the shards that were written
+   */
   async #writeAll<Item>(
     items: readonly Item[],
     { limits: scope }: WriteCall,

@@ -1,4 +1,4 @@
-/** Counters of one node since its start. */
+/** Counts this node's operations on quorum keyspaces since the node started. */
 export class QuorumStats {
   reads = 0;
   writes = 0;
@@ -8,7 +8,7 @@ export class QuorumStats {
   hintsDelivered = 0;
   hintsRefused = 0;
   damagedRecords = 0;
-  /** The reads of a key that found several values, and those values. */
+  /** The number of reads that found concurrent values. `siblingsRead` is the total of those values. */
   conflictedReads = 0;
   siblingsRead = 0;
 

@@ -72,7 +72,7 @@ export interface QuorumWrite {
   /** None for a delete, and several for a restore. */
   readonly values: readonly QuorumValue[];
   readonly levels: QuorumSettings;
-  /** For a restore, the epoch at which its step was checked. A later fence refuses the write. */
+  /** For a restore, the epoch at which the write was admitted. A later fence refuses the write. */
   readonly admittedAt?: number | undefined;
   /** Collects the attempts to store the write on its holders. */
   readonly copies?: Promise<void>[];
@@ -93,7 +93,7 @@ class WriteRound implements CopyListener {
   readonly #requirements: readonly Requirement[];
   /** The holders that are reachable or have a fallback. */
   readonly #covered: number[] = [];
-  /** Each is used once, so that acknowledgements come from distinct nodes. */
+  /** The unused fallbacks. Each is used once, so that acknowledgements come from distinct nodes. */
   readonly #fallbacks: number[];
   #record: QuorumRecord = EMPTY;
   #tally: Tally | undefined;
@@ -162,7 +162,10 @@ class WriteRound implements CopyListener {
     if (this.#unanswered === 0) this.#onAllAnswered?.();
   }
 
-  /** Leaves a hint on a fallback, where it counts toward W, or else here, where it does not. */
+  /**
+   * Stores a hint for a holder that missed the write. The hint goes to a fallback, where it counts
+   * toward W. If no fallback is left, this node keeps the hint, and it does not count.
+   */
   #handOff(tally: Tally, holder: number, record: QuorumRecord, error: unknown): void {
     const fallback = isStaleEpoch(error) ? undefined : this.#fallbacks.shift();
     if (fallback === undefined) {
@@ -199,7 +202,8 @@ export function writeQuorum(
   if (room === undefined) return runWrite(parts, request, deadline);
   return room.then((release) => {
     const copies: Promise<void>[] = [];
-    // A holder counts its own copies, so the room stays reserved until all have the write.
+    // Each holder computes quota usage from its own records, so keep the reservation until all holders
+    // have responded.
     return runWrite(parts, { ...request, copies }, deadline).finally(() => {
       void Promise.allSettled(copies).then(release);
     });
@@ -252,7 +256,10 @@ async function runWrite(
   return { record, existed };
 }
 
-/** The result no longer looks like a refused epoch, so the write is not started a second time. */
+/**
+ * Marks an error's outcome as unknown. A stale-epoch error also loses its metadata, so that callers do
+ * not start the write a second time.
+ */
 function toUnknown(error: unknown): unknown {
   if (!(error instanceof KvError)) return error;
   return withUnknownOutcome(
@@ -260,7 +267,10 @@ function toUnknown(error: unknown): unknown {
   );
 }
 
-/** After a fence, the old copy could revive a collected value, so the stored record is sent. */
+/**
+ * Sends a write again after its epoch was refused. It sends the currently stored record, because the
+ * earlier copy could revive a value whose tombstone has been garbage-collected since.
+ */
 async function resend(
   parts: QuorumParts,
   request: QuorumWrite,

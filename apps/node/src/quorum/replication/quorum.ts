@@ -1,6 +1,6 @@
 /**
- * A node's part in all quorum keyspaces (docs/internals/quorum.md). Until the cluster has one, it
- * opens no file and runs no timer.
+ * Assembles the components with which a node serves quorum (leaderless) keyspaces: see
+ * docs/internals/quorum.md. They open no file and run no timer until the cluster has such a keyspace.
  */
 
 import { randomHex } from "@titan/platform";
@@ -64,7 +64,9 @@ export class Quorum {
     );
   }
 
-  /** Hint delivery opens the store, and retries until it is open. */
+  /**
+   * Starts hinted handoff once a quorum keyspace exists. Its loop also opens the store, with retries.
+   */
   start(): void {
     const { map } = this.parts;
     const startIfUsed = (): void => {

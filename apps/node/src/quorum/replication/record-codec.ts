@@ -1,6 +1,10 @@
 /**
- * Quorum records on disk and between nodes (docs/formats/quorum.md). They are written directly into
- * the enclosing message, which avoids the allocations of `encodeVersioned` on the write path.
+ * Encodes quorum records for the disk and the network (docs/formats/quorum.md). A record consists of a
+ * key's concurrent values (*siblings*) and a version vector (*context*), which has a counter for each
+ * writer (*actor*).
+ *
+ * Records are written directly into the enclosing message, which avoids the allocations of
+ * `encodeVersioned` on the write path.
  */
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
@@ -16,7 +20,10 @@ export const VALUE: Layout<QuorumValue> = { write: writeValue, read: readValue }
 export const RECORD: Layout<QuorumRecord> = { write: writeRecord, read: readRecord };
 
 export const NO_BYTES = new Uint8Array(0);
-/** Siblings from many sides of a partition can exceed the size of a peer call. */
+/**
+ * A larger record is sent in pieces. Siblings that were written on different sides of a network
+ * partition can together exceed the size limit of a peer call.
+ */
 const MAX_WHOLE_BYTES = 32 * 1024 * 1024;
 
 /** Scratch arrays for decoding actors, by length. */
@@ -38,7 +45,10 @@ export function sizeOfRecord(record: QuorumRecord): number {
   return 16 + 20 * record.context.size + 48 * record.siblings.length + valueBytesOf(record);
 }
 
-/** Records that merge to `record`. Those that only remove siblings come last. */
+/**
+ * Splits an oversized record into one record per actor, which merge back into the original. The records
+ * that only remove siblings come last.
+ */
 export function splitForTransfer(record: QuorumRecord): QuorumRecord[] {
   if (sizeOfRecord(record) <= MAX_WHOLE_BYTES) return [record];
   const { context, siblings } = record;
@@ -50,7 +60,7 @@ export function splitForTransfer(record: QuorumRecord): QuorumRecord[] {
     .toSorted((a, b) => b.siblings.length - a.siblings.length);
 }
 
-/** The result shows which versions exist. It must never be stored. */
+/** Returns a copy with empty values, which shows only which versions exist. It must never be stored. */
 export function withoutValues({ context, siblings }: QuorumRecord): QuorumRecord {
   return {
     context,

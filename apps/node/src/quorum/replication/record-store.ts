@@ -1,4 +1,8 @@
-/** This node's records of all quorum keyspaces, addressed by `recordKey`. */
+/**
+ * Stores this node's records of all quorum keyspaces, addressed by `recordKey`. A record holds a key's
+ * concurrent values and its version vector. With each record, the store keeps the *actor*: the ID under
+ * which this node appears in that vector (`actors.ts`).
+ */
 
 import { EMPTY, type VersionVector } from "@titan/versions";
 import { KEYSPACE_PREFIX_BYTES, keyspacePrefix, toStoreKey } from "../../model/kv/keyspace.js";
@@ -54,7 +58,7 @@ export class RecordStore {
     this.#damageListeners.push(listener);
   }
 
-  /** Record keys in token order, excluding `to`. */
+  /** Returns the record keys from `from` up to but excluding `to`, ordered by key hash (token). */
   keys(from: Uint8Array, to: Uint8Array | undefined, limit: number): Uint8Array[] {
     const lt = to === undefined ? Uint8Array.of(AREA.records + 1) : inArea(AREA.records, to);
     return this.#store
@@ -78,19 +82,19 @@ export class RecordStore {
     return this.#store.prefetch(() => [inArea(AREA.records, storeKey)]);
   }
 
-  /** The durable state. */
+  /** Returns the record as it is on disk, without the writes that are not yet synced. */
   get(storeKey: Uint8Array): MaybeRecord {
     return this.#store.synced(inArea(AREA.records, storeKey))?.record;
   }
 
-  /** Includes the writes in flight. */
+  /** Returns the record including the writes that are not yet synced. */
   latest(storeKey: Uint8Array): MaybeRecord {
     return this.#store.latest(inArea(AREA.records, storeKey))?.record;
   }
 
   /**
-   * Runs `change` at once on the latest state. `undefined` removes the record and its actor.
-   * Resolves when the result is durable.
+   * Applies `change` synchronously to the latest record, and resolves when the result is durable. If
+   * `change` returns undefined, the record and its actor are removed.
    */
   update(storeKey: Uint8Array, change: (record: MaybeRecord) => MaybeRecord): Promise<void> {
     try {
@@ -106,9 +110,10 @@ export class RecordStore {
   }
 
   /**
-   * As `update`, for a change that assigns dots.
-   * @param seen the writer's context
-   * @throws synchronously if nothing was changed
+   * Like `update`, but for a write that this node coordinates. `change` also receives the actor under
+   * which it may create new versions.
+   * @param seen the version vector that the writer has read
+   * @throws synchronously if the write is refused, in which case nothing was changed
    */
   originate(
     storeKey: Uint8Array,

@@ -1,4 +1,8 @@
-/** Reads and stores single records on any node, including this one. Both ends of the protocol. */
+/**
+ * Implements both ends of the peer calls that read and store single quorum records. Operations for the
+ * same peer are batched, and those for this node run directly. A *holder* is one of a key's replicas,
+ * and *siblings* are a key's concurrent values.
+ */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { compare, EMPTY } from "@titan/versions";
@@ -27,7 +31,7 @@ const READ_KIND = { record: 0, versions: 1, probe: 2 } as const;
 const MAX_RECORD_BYTES = DEFAULT_PEER_LIMITS.recordBytes - 4 * MAX_CALL_BYTES;
 
 export interface StoreRequest {
-  /** The holder for which the node stands in, or 0. */
+  /** The unreachable holder for which the receiver keeps the record as a hint, or 0 for none. */
   readonly hintFor: number;
   readonly storeKey: Uint8Array;
   readonly record: QuorumRecord;
@@ -39,7 +43,10 @@ interface ReadOptions {
   readonly omitValues?: boolean;
 }
 
-/** Only siblings from many sides of a partition can add up to this size. */
+/**
+ * Throws if a record is too large for a peer call. That happens only when siblings from many sides of a
+ * network partition have been merged.
+ */
 export function checkRecordSize(record: QuorumRecord, outcome: Outcome = "not-applied"): void {
   if (sizeOfRecord(record) <= MAX_RECORD_BYTES) return;
   const message =

@@ -1,7 +1,10 @@
 /**
- * The state of a store between a salvage and its refill by the other replicas. A salvage can revert
- * a key to a value whose tombstone has been collected everywhere. Such a value was stored before
- * the latest fence, so everything that old stays hidden, and is replaced or removed.
+ * Tracks the recovery of a corrupt quorum store. A *salvage* keeps the entries that are still readable,
+ * and the other replicas then *refill* the store, shard by shard.
+ *
+ * A salvage can revert a key to a deleted value whose tombstone has been garbage-collected everywhere.
+ * Such a value was stored before the cluster last raised its *fence*, the oldest map epoch that nodes
+ * accept. All entries stored under an older fence therefore stay hidden until the refill resolves them.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -13,7 +16,7 @@ export class Salvage {
   readonly #shards = new Set<number>();
   /** How many shards of the map `#shards` accounts for. */
   #shardCount = 0;
-  /** Defined until the salvage is over. It removes the durable marker. */
+  /** Removes the file that marks the store as salvaged. It is undefined unless a salvage is active. */
   #end: (() => Promise<void>) | undefined;
   #fence = 0;
   readonly #self: number;
@@ -26,7 +29,7 @@ export class Salvage {
     this.#placement = placement;
   }
 
-  /** The shards that await their refill. A child inherits that from its parent. */
+  /** The shards that await their refill, including any that have since been split off them. */
   get shards(): Set<number> {
     const { shards } = this.#map.current;
     for (; this.#shardCount < shards.length; this.#shardCount += 1) {
@@ -40,7 +43,7 @@ export class Salvage {
     return this.#end !== undefined;
   }
 
-  /** A shard without another replica keeps what it has. */
+  /** Marks the shards for a refill, except those without another replica, which keep their data. */
   begin(end: () => Promise<void>): void {
     const { shards, quorumFence = 0 } = this.#map.current;
     this.#end = end;

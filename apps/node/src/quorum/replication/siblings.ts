@@ -1,4 +1,7 @@
-/** Which siblings a client sees, and how many a key may have. */
+/**
+ * Decides which *siblings*, the concurrent values of a key in a quorum keyspace, a client sees, and
+ * limits their number and size.
+ */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { UNCONFIRMED_TIME } from "../../model/time/expiry-clock.js";
@@ -10,12 +13,18 @@ export const MAX_QUORUM_VALUE_BYTES = 16 * 1024 * 1024;
 /** Expired siblings are stored until cleanup, up to this multiple of the sibling limit. */
 const STORED_SIBLINGS_FACTOR = 16;
 
-/** A clock that no other node has confirmed expires nothing. */
+/**
+ * Returns the time with which expiry times are compared. A clock reading that no other node has
+ * confirmed is not used to expire values.
+ */
 export function expiryTime(clock: QuorumDeps["clusterClock"]): number {
   return clock.expiry?.nowMs() ?? (clock.isGuess ? -Infinity : clock.nowMs());
 }
 
-/** For the values that a read is about to return. @throws KvError `QUORUM_UNAVAILABLE` */
+/**
+ * Fails a read if this node's clock is unconfirmed and one of the values may have expired.
+ * @throws KvError `QUORUM_UNAVAILABLE`
+ */
 export function assertUnexpired(
   { expiry, isGuess }: QuorumDeps["clusterClock"],
   values: readonly QuorumValue[],
@@ -38,7 +47,7 @@ export function isLive({ expiresAtMs }: QuorumValue, nowMs: number): boolean {
   return expiresAtMs === undefined || expiresAtMs > nowMs;
 }
 
-/** The values are compared too, so a client that reuses an id loses no write. */
+/** Detects a retry by its write ID. Values are compared too, so a reused ID loses no write. */
 export function isSameWrite(a: QuorumValue, b: QuorumValue): boolean {
   return (
     a.writeId.length > 0 &&

@@ -1,4 +1,7 @@
-/** The keys of the quorum store (docs/formats/quorum.md). */
+/**
+ * Builds and parses the keys of the quorum store (docs/formats/quorum.md). A record key consists of the
+ * *token* (the 64-bit hash that selects the shard), the keyspace number and the user's key.
+ */
 
 import { tokenOf } from "@titan/ring";
 import { KEYSPACE_PREFIX_BYTES } from "../../model/kv/keyspace.js";

@@ -1,6 +1,11 @@
 /**
- * Group commit for records and hints. A change is visible to `latest` at once, so updates of a key
- * need no lock. One batch is synced at a time, while the next one collects changes.
+ * Stores the records and hints of quorum keyspaces, with group commit. One batch is synced at a time,
+ * while the next one collects changes. A change is visible to `latest` at once, so updates of a key
+ * need no lock.
+ *
+ * A corrupt store is *salvaged*: its readable entries are kept, but the older ones stay hidden until
+ * the other replicas have *refilled* it (`salvage.ts`). An *actor* is an ID under which this node
+ * appears in a record's version vector (`actors.ts`).
  */
 
 import {
@@ -46,7 +51,7 @@ const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 const MAX_KEY_OVERHEAD_BYTES = 16;
 const INDEX_PAGE_KEYS = 1024;
 const HIDDEN_PAGE = { keys: 256, bytes: 1024 * 1024 };
-/** Beside the store, from before a salvage until its refill. */
+/** A file next to the store, which is created before a salvage and removed after the refill. */
 const SALVAGE_MARKER = "quorum-salvaged";
 const ACTORS_KEY = Uint8Array.of(AREA.actors);
 const SYNC = { sync: "always" } as const;
@@ -78,7 +83,7 @@ interface SyncedStoreDeps {
   readonly random: Random;
   readonly openEngine: (onIndexDamage: () => void) => Promise<QuorumEngine>;
   readonly salvage: Salvage;
-  /** The map's fence, which is stored with each entry. */
+  /** Returns the oldest cluster map epoch that is still accepted. It is stored with each entry. */
   readonly fence: () => number;
   /** Runs before each batch is written. */
   readonly beforeCommit: () => Promise<void>;
@@ -110,7 +115,7 @@ export async function openQuorumEngine(
   });
   try {
     if (await wasSalvaged(path, fileSystem)) {
-      // A record may have reverted to an older state, whose actor would reuse dots.
+      // A record may have reverted to an older state, whose actor would reuse version counters.
       await engine.batch([{ type: "delete", key: ACTORS_KEY }], SYNC);
       await restoreIndex(engine);
     }
@@ -127,7 +132,10 @@ export async function openQuorumEngine(
   }
 }
 
-/** An index entry is written only with the first version of its record, which a salvage may lose. */
+/**
+ * Recreates missing entries of the scan index. Such an entry is written only with the first version of
+ * its record, so a salvage can lose it while it keeps a later version.
+ */
 async function restoreIndex(engine: ShardStore): Promise<void> {
   const prefix = Uint8Array.of(AREA.records);
   for (let gt: Uint8Array | undefined = prefix; gt !== undefined; ) {
@@ -238,8 +246,8 @@ export class SyncedStore {
   }
 
   /**
-   * Resolves when the result of `change` is durable, even if it is the unchanged input.
-   * @throws synchronously if nothing was changed
+   * Applies `change`, and resolves when its result is durable, even if that is the unchanged input.
+   * @throws synchronously if the update is refused, in which case nothing was changed
    */
   update(
     key: Uint8Array,
@@ -288,7 +296,7 @@ export class SyncedStore {
     }
   }
 
-  /** The first call starts the journal. */
+  /** Reads the journal of changed keys, for a continuous backup. The first call starts the journal. */
   async readJournal(after: Uint8Array, maxBytes: number): Promise<JournalPage> {
     const journal = (this.#journal ??= new Journal(this.#openEngine(), this.#deps.random));
     journal.isWanted = true;

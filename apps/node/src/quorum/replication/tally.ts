@@ -1,4 +1,7 @@
-/** Counts the responses to one operation, and settles as soon as the result is certain. */
+/**
+ * Computes how many replicas a quorum read or write needs, and counts their responses. A `Tally`
+ * settles as soon as the quorum is reached or has become impossible.
+ */
 
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { countOf } from "../../model/map/alter.js";
@@ -101,7 +104,10 @@ export function quorumFailure(
   return new KvError({ code, message, metadata }, { cause });
 }
 
-/** Repeats `attempt` when a fence interrupts it. Each attempt must read its data again. */
+/**
+ * Repeats `attempt` if a node refuses it for an outdated cluster map epoch. Each attempt must read its
+ * data again.
+ */
 export async function acrossEpochs<Result>(
   deadline: Deadline,
   attempt: () => Promise<Result>,
@@ -116,7 +122,7 @@ export async function acrossEpochs<Result>(
 }
 
 export class Tally {
-  /** Its errors have the outcome "not-applied", which a writer must correct. */
+  /** Resolves at the quorum. Its errors have the outcome "not-applied", which a writer must correct. */
   readonly done: Promise<void>;
   readonly #requirements: readonly Requirement[];
   readonly #succeeded: number[] = [];

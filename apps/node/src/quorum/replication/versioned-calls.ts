@@ -1,4 +1,8 @@
-/** The calls on quorum keyspaces, with siblings and contexts. All failures are `KvError`s. */
+/**
+ * Implements the versioned calls on quorum keyspaces. A read returns a key's concurrent values
+ * (*siblings*) and a *context*, a token that a later write passes to replace exactly those values. All
+ * failures are `KvError`s.
+ */
 
 import type { VersionVector } from "@titan/versions";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
@@ -40,11 +44,14 @@ import { routeWrite } from "./write-routing.js";
 export type { Versions };
 
 const MAX_WRITE_ID_BYTES = 48;
-/** Reserved: a put with a restored value's id would reveal whether their values are equal. */
+/**
+ * The prefix of the write IDs of restored values. Clients may not use it, because a put with such an ID
+ * would reveal whether its value equals the restored one.
+ */
 const RESTORE_ID = Buffer.from("restore ");
 const OPEN_WAIT_MS = 100;
 
-/** A retry has the same id but a later expiry time. */
+/** Whether `stored` comes from the same write. A retry has the same ID but a later expiry time. */
 function isCopyOf(stored: QuorumValue, written: QuorumValue): boolean {
   if (stored === written) return true;
   if (written.writeId.length > 0) return isSameWrite(stored, written);
@@ -267,7 +274,8 @@ export class VersionedCalls implements VersionedKeys {
     }
     const { r = quorum.r, w = quorum.w } = given;
     const { replicationFactor } = this.#parts.map.current;
-    // The keyspace's are not checked: a backup reads more replicas than a factor that is falling.
+    // Check only the request's own levels. A backup sets the keyspace's level above the replication
+    // factor while that factor is being lowered.
     if (given.r !== undefined) checkLevel("r", r, replicationFactor);
     if (given.w !== undefined) checkLevel("w", w, replicationFactor);
     return { r, w, sloppy: quorum.sloppy };

@@ -1,6 +1,7 @@
 /**
- * Under load, a holder that the quorum does not wait for receives its writes in fewer, larger calls.
- * That ends as soon as a write needs its acknowledgement.
+ * Decides which replicas (*holders*) may receive a quorum write after a short delay. Under load, a
+ * holder whose acknowledgements arrive after the quorum gets its writes in fewer, larger calls. The
+ * delay ends as soon as a write needs that holder's acknowledgement.
  */
 
 import { type Requirement, unmet } from "./tally.js";
@@ -16,7 +17,10 @@ export class WritePacer {
   #wasBusy = false;
   #isBusy = false;
 
-  /** Call `end` when the write has settled. @returns the holders that can wait */
+  /**
+   * Registers a write. Call `end` when it has settled.
+   * @returns the holders whose copies may be delayed
+   */
   begin(requirements: readonly Requirement[], holders: readonly number[]): readonly number[] {
     this.#inFlight += 1;
     this.#isBusy ||= this.#inFlight >= MIN_WRITES_IN_FLIGHT;

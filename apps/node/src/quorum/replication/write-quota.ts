@@ -1,4 +1,7 @@
-/** Reserves room in a keyspace's quota for a write, from before it starts until its holders have it. */
+/**
+ * Computes how much of a keyspace's quota a quorum write needs. That amount is reserved from before the
+ * write starts until the key's replicas have stored it.
+ */
 
 import { EMPTY, remove, type VersionVector } from "@titan/versions";
 import type { RequestScope } from "../../model/request-scope.js";
@@ -24,7 +27,7 @@ interface Write {
   readonly values: readonly QuorumValue[];
 }
 
-/** What a write would add to this node's record now. */
+/** Returns the keys and bytes that the write would add, given this node's current record. */
 export function growthOfWrite(store: RecordStore, { storeKey, seen, values }: Write): Usage {
   const before = recordOf(store, storeKey);
   const kept = seen === undefined ? EMPTY : remove(before, seen);

@@ -1,6 +1,8 @@
 /**
- * Takes a write to a holder that can assign its dot. A write is sent to only one, since a second dot
- * could revive it after a delete. To avoid a slow holder, it goes to the first that answers a probe.
+ * Routes a quorum write to one of the key's replicas (*holders*), which coordinates it and assigns its
+ * version. Only one holder is asked, because a second version of the same write could revive the value
+ * after a delete. This node coordinates if it is a writable holder. Otherwise, the first writable
+ * holder to answer a probe does, which avoids slow nodes.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -72,7 +74,10 @@ export function serveWrites(parts: QuorumParts): void {
   }
 }
 
-/** If no holder is writable, any is chosen: it may have recovered, and otherwise reports why not. */
+/**
+ * Returns the first holder that reports being writable. If none does, it returns any that responded:
+ * that holder may have recovered, and otherwise fails the write with the specific error.
+ */
 async function chooseHolder(
   { calls, clock, epochs, peers }: QuorumParts,
   holders: readonly number[],

@@ -1,6 +1,7 @@
 /**
- * Shares one reader of each shard's history among all watches. A watch that has caught up joins the
- * feed as a *member*, and receives only the changes of its own keys.
+ * Shares one reader of each shard's change history among all watches on this node. That reader is the
+ * shard's *feed*. A watch that has caught up joins the feed as a *member*, and receives only the
+ * changes of the keys that it watches.
  */
 
 import { SpanTree, type TextSpan } from "@titan/kv-common";
@@ -9,20 +10,23 @@ import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 import { lockName } from "../../shard/state/lock-index.js";
 import type { HistoryReader } from "./history-reader.js";
 
-/** What one watch reads of one shard. */
+/** The part of a watch that follows one shard. */
 export interface HistoryFeedMember {
   readonly shard: number;
-  /** The revision up to which it has read everything. */
+  /** The revision up to which the member has read all changes. */
   readonly at: number;
-  /** Takes changes of its keys. @returns false when it has no room; it then leaves the feed */
+  /**
+   * Receives changes of the watched keys.
+   * @returns false if the member cannot accept them, in which case it leaves the feed
+   */
   take(changes: readonly ShardChange[], progress: number): boolean;
-  /** Called when its membership ends, with the error if the feed had a defect. */
+  /** Called when the membership ends. `failure` is set if the feed threw an unexpected error. */
   leave(failure?: { readonly error: unknown }): void;
 }
 
 /** The keys of a watch, and its members by shard. */
 export interface HistoryFeedSubscription {
-  /** Its store keys; undefined if it has none. */
+  /** The watched range of store keys, or undefined if the range is empty. */
   readonly span: TextSpan | undefined;
   readonly members: readonly HistoryFeedMember[];
 }
@@ -40,7 +44,7 @@ export class HistoryFeeds {
     this.#reader = reader;
   }
 
-  /** It must be called before a member joins. */
+  /** Registers the key range of a watch. Call this before any of the watch's members joins a feed. */
   subscribe({ span, members }: HistoryFeedSubscription): void {
     if (span !== undefined) this.#subscriptions.add(span, members);
   }
@@ -50,7 +54,7 @@ export class HistoryFeeds {
     for (const member of members) this.#feeds.get(member.shard)?.dismiss(member);
   }
 
-  /** @returns undefined when the feed is ahead of `member`, which has to read on by itself */
+  /** @returns undefined if the feed is ahead of `member`, which must then catch up by itself */
   join(member: HistoryFeedMember): HistoryFeed | undefined {
     const { shard } = member;
     const known = this.#feeds.get(shard);
@@ -78,7 +82,7 @@ interface HistoryFeedDeps {
   readonly onEnd: () => void;
 }
 
-/** Keeps reading for as long as it has members. */
+/** The feed of one shard. It polls the shard's history for as long as it has members. */
 export class HistoryFeed {
   readonly #shard: number;
   readonly #deps: HistoryFeedDeps;
@@ -98,7 +102,7 @@ export class HistoryFeed {
     return this.#at;
   }
 
-  /** @returns false when the feed is further than the member */
+  /** @returns false if the feed has already passed the member's revision */
   admit(member: HistoryFeedMember): boolean {
     if (member.at < this.#at) return false;
     this.#members.add(member);

@@ -1,4 +1,11 @@
-/** Reads a shard's history at whichever replica answers, until one does. */
+/**
+ * Reads a shard's history of recent changes, for watches. The reader tries the shard's replicas in
+ * turn, and retries with backoff until one responds.
+ *
+ * It also notices splits, in which a *parent* shard hands half of its token range to a new *child*
+ * shard. If a replica knows of a split that this node does not, the reader first fetches the newer
+ * cluster map.
+ */
 
 import { equalJitterMs } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -14,9 +21,12 @@ import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";
 import { lastSplitOf } from "./lineage.js";
 
-/** What a call takes beside its wait. */
+/** The timeout of a call to a replica. A long poll adds the time for which it may wait for changes. */
 const CALL_MS = 2_000;
-/** A page ends with the revision that reaches 1 MiB. */
+/**
+ * The memory reserved for one page of changes. A replica ends a page only after the revision that
+ * brings it to 1 MiB, so a page can be larger than 1 MiB.
+ */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const MEMORY_WAIT_MS = 60_000;
 const BACKOFF = { baseMs: 20, maxMs: 500 };
@@ -28,7 +38,10 @@ type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 /** A shared request for a shard's current revision. */
 interface Probe {
   readonly revision: Promise<number | "locked" | undefined>;
-  /** Later callers need the next probe, since it must include what was written meanwhile. */
+  /**
+   * Whether the request has been sent. Later callers must use the next probe, because their result has
+   * to include the writes that were acknowledged in the meantime.
+   */
   hasBegun: boolean;
 }
 
@@ -43,7 +56,7 @@ export class HistoryReader {
     this.#deps = deps;
   }
 
-  /** It has every child of the shards whose answers have been returned. */
+  /** The current cluster map. It includes every split that precedes a response returned so far. */
   get map(): ClusterMap {
     return this.#deps.view.map;
   }
@@ -54,15 +67,15 @@ export class HistoryReader {
     return () => this.#splitListeners.delete(listener);
   }
 
-  /** Since when a shard has left the question for its revision unanswered, if it has. */
+  /** The time since which requests for the shard's revision have gone unanswered, if they have. */
   silentSinceMs(shard: number): number | undefined {
     return this.#silentSinceMs.get(shard);
   }
 
   /**
-   * A revision that includes whatever was acknowledged in `range` before the call, and every
-   * split that the map shows.
-   * @returns undefined when `signal` has fired
+   * Returns the shard's current revision. It includes every write to `range` that was acknowledged
+   * before this call, and every split in the cluster map.
+   * @returns undefined if `signal` has aborted
    */
   async now(shard: number, range: ShardRange, signal: AbortSignal): Promise<number | undefined> {
     for (let round = 0; !signal.aborted; round += 1) {
@@ -78,9 +91,10 @@ export class HistoryReader {
   }
 
   /**
-   * The changes after `from`, waiting up to `waitMs` for one; "compacted" if no replica has them.
-   * @param memory is reserved for the answer; the caller resizes it
-   * @returns undefined when `signal` has fired
+   * Returns the changes after revision `from`, and waits up to `waitMs` if there are none yet. The
+   * result is "compacted" if no responding replica still has that part of the history.
+   * @param memory the reservation for the response, which the caller resizes to what it keeps
+   * @returns undefined if `signal` has aborted
    */
   async read(
     shard: number,
@@ -96,7 +110,8 @@ export class HistoryReader {
         await this.#pause(round, signal);
         continue;
       }
-      // A split is no change, so a wait would not end at it, and its child waits for this answer.
+      // Do not long-poll from a revision before a split. A split changes no key, so it would not end
+      // the poll, and the watch cannot start on the child shard until this read has reached the split.
       const isBeforeSplit = from < lastSplitOf(this.map, shard);
       const call = { shard, from, waitMs: isBeforeSplit ? 0 : waitMs };
       const answer = await this.#ask(call, scope, isBeforeSplit ? from + 1 : from);
@@ -141,9 +156,9 @@ export class HistoryReader {
   }
 
   /**
-   * Asks one replica after the other, each once.
-   * @param atLeast the progress below which a replica lags, and has no news
-   * @returns undefined when none has answered
+   * Tries each replica once, in turn, and returns the first usable response.
+   * @param atLeast a response whose progress is below this revision is ignored, since its replica lags
+   * @returns undefined if no replica gave a usable response
    */
   async #ask(
     call: ChangesCall,

@@ -1,7 +1,10 @@
 /**
- * What splits mean for a watch. A shard's history has the changes of all keys that it owned at the
- * time, and its child's history continues from the revision of the split. So the changes of one key
- * are in order if a child is read only after its parent has been delivered up to that revision.
+ * Computes where a watch starts and stops reading shards that have split. In a split, a *parent* shard
+ * hands half of its token range to a new *child* shard.
+ *
+ * A shard's history has the changes of all keys that it owned at the time, and the child's history
+ * continues from the revision of the split. A watch therefore sees each key's changes in order if it
+ * reads a child only after it has delivered the parent's changes up to that revision.
  */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
@@ -14,8 +17,8 @@ export function lastSplitOf(map: ClusterMap, shard: number): number {
 }
 
 /**
- * For each shard that ever held watched keys, the revision up to which it did.
- * @param owners the shards that hold them now
+ * Maps each shard that has ever held watched keys to the last revision at which it held them.
+ * @param owners the shards that hold the keys now, which map to Infinity
  */
 export function ownershipOf(map: ClusterMap, owners: readonly number[]): Map<number, number> {
   const until = new Map(owners.map((shard) => [shard, Infinity]));
@@ -29,8 +32,9 @@ export function ownershipOf(map: ClusterMap, owners: readonly number[]): Map<num
 }
 
 /**
- * Where a watch begins in a shard that was split off `parent` at `splitAt`; undefined means now.
- * @param named the revision that the watch's position has for it
+ * Returns the revision at which a watch starts in a shard that was split off `parent` at revision
+ * `splitAt`. Undefined means the shard's current revision.
+ * @param named the start revision that the watch request gives for the child, if any
  */
 export function childStart(
   named: number | undefined,

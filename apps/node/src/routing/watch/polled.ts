@@ -1,8 +1,11 @@
-/** A source that is read without waiting, so that one loop can serve thousands of them. */
+/**
+ * Defines a source of items that is polled without blocking, so that one loop can serve thousands of
+ * sources, such as watches. `itemsOf` adapts a source to an async generator.
+ */
 
 import { onAbort } from "@titan/platform";
 
-/** It starts with the first `poll`, and must be stopped after that. */
+/** The first `poll` starts the source. From then on, the caller must eventually call `stop`. */
 export interface Polled<Item> {
   /** Called when `poll` may have something new. It must not poll synchronously. */
   onNews: () => void;
@@ -18,7 +21,7 @@ export async function* itemsOf<Item>(
   source: Polled<Item>,
   signal: AbortSignal,
 ): AsyncGenerator<Item, void, undefined> {
-  // The reader may never ask for the next item.
+  // Stop the source on abort, because the consumer may never resume this generator.
   const forget = onAbort(signal, () => {
     source.stop();
     source.onNews();

@@ -1,7 +1,10 @@
 /**
- * Follows one shard for one watch. It reads by itself until it has caught up with the shard's feed,
- * and again whenever it is too slow for the feed. What it holds is bounded: the rest waits in the
- * shard's history, for as long as that remembers it.
+ * Follows the changes of one shard for one watch, and buffers them until the watch takes them.
+ *
+ * The shard's *feed* is a reader that all up-to-date watches on this node share (`history-feed.ts`).
+ * This class reads the shard's history by itself until it has caught up with the feed, and again
+ * whenever the watch is too slow for the feed. Its buffer is bounded: further changes stay in the
+ * shard's history until they are read or compacted away.
  */
 
 import type { Reservation } from "../../model/memory-budget.js";
@@ -27,25 +30,25 @@ export interface ShardWatchReaderDeps {
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
   readonly memory?: Reservation | undefined;
-  /** Called when there is something to take, or the shard reader has begun. */
+  /** Called when the shard reader has buffered something, or when `hasBegun` becomes true. */
   readonly onNews: (shardReader: ShardWatchReader) => void;
 }
 
-/** What waits to be taken may grow to this size before the shard reader leaves the feed. */
+/** When its buffer has reached either limit, the shard reader leaves the feed. */
 const MAX_BUFFERED = { changes: 1_024, bytes: 256 * 1024 } as const;
 /** The first wait for a replica that has not yet applied the revision at which a watch began. */
 const LAG_WAIT_MS = 20;
 
 export class ShardWatchReader implements HistoryFeedMember {
   readonly shard: number;
-  /** Whether the watch's position has no revision for the shard. */
+  /** Whether the reader starts at the shard's current revision, because none was given. */
   readonly beginsNow: boolean;
-  /** The revision after which it begins; undefined until "now" is known. */
+  /** The revision after which reading starts. With `beginsNow`, it is undefined until fetched. */
   start: number | undefined;
   /** Up to this revision the shard has held some of the watch's keys. */
   ownUntil = Infinity;
   readonly #deps: ShardWatchReaderDeps;
-  /** The revision up to which all is read and taken; undefined until "now" is known. */
+  /** The revision up to which the watch has taken all changes. It is undefined while `start` is. */
   #at: number | undefined;
   #buffered: ShardHistory | undefined;
   #bufferedBytes = 0;
@@ -65,7 +68,10 @@ export class ShardWatchReader implements HistoryFeedMember {
     this.#memory = deps.memory?.part();
   }
 
-  /** The shard has no more changes for the watch, and is followed only to keep its position current. */
+  /**
+   * Whether the shard holds none of the watched keys from here on. Such a shard is followed only so
+   * that progress events report a current revision for it.
+   */
   get isBystander(): boolean {
     return this.ownUntil <= (this.progress ?? Number.MAX_SAFE_INTEGER);
   }
@@ -75,7 +81,9 @@ export class ShardWatchReader implements HistoryFeedMember {
     return this.#hasBegun;
   }
 
-  /** Everything up to here has been taken; undefined: it is not known yet where to begin. */
+  /**
+   * The revision up to which the watch has taken all changes, or undefined while `start` is unknown.
+   */
   get progress(): number | undefined {
     if (this.#feed === undefined || this.#buffered !== undefined) return this.#at;
     return Math.max(this.at, this.#feed.at);
@@ -89,7 +97,7 @@ export class ShardWatchReader implements HistoryFeedMember {
     return this.#buffered;
   }
 
-  /** Takes what waits; the shard is read on from there. */
+  /** Empties the buffer once the watch has taken its changes, so that reading continues after them. */
   release(): void {
     if (this.#buffered?.type !== "changes") return;
     this.#at = this.#buffered.progress;
@@ -118,10 +126,11 @@ export class ShardWatchReader implements HistoryFeedMember {
     let waitMs = 0;
     if (this.#at === now) this.#begin();
     while (!signal.aborted) {
-      // The feed wakes only for changes, so it would report a revision without any seconds late,
-      // and clients that catch up wait for progress to reach `now`.
+      // Stay out of the feed until revision `now` is reached. The feed wakes only for changes, so it
+      // would take seconds to report a revision that changed no key, and a client that is catching up
+      // waits for its progress to reach `now`.
       const isBehind = this.at < now;
-      // After leaving a feed it reads alone, because a new feed would stop at the same revision.
+      // After leaving a feed, read a page directly: a new feed would stop at the same revision.
       if (this.#hasBegun && !isBehind && (await this.#followFeed())) waitMs = 0;
       if (signal.aborted) return;
       const nextWaitMs = await this.#readPage(waitMs, isBehind, signal);
@@ -131,9 +140,10 @@ export class ShardWatchReader implements HistoryFeedMember {
   }
 
   /**
-   * Reads a page and waits until it is taken. As a part of `run`, it would leave the page in that
-   * function's variables, uncounted, during the next wait.
-   * @returns how long the next read may wait; undefined if there is none
+   * Reads a page and waits until the watch has taken it. This is a separate method so that the page can
+   * be garbage-collected afterwards. A variable in `run` would keep it alive during the next wait,
+   * outside the memory budget.
+   * @returns how long the next read may wait for changes, or undefined if reading must stop
    */
   async #readPage(
     waitMs: number,
@@ -157,7 +167,7 @@ export class ShardWatchReader implements HistoryFeedMember {
     const changes = answer.changes.filter((change) => this.#deps.isMeant(change));
     if (changes.length === 0) this.#at = answer.progress;
     else this.#buffer({ ...answer, changes });
-    // The changes may be views of the whole page.
+    // Account for the whole page, since the kept changes may be views of its buffer.
     this.#memory?.resize(changes.length === 0 ? 0 : bytesOf(answer.changes));
     this.#begin();
     await this.#taken(signal);
@@ -166,7 +176,7 @@ export class ShardWatchReader implements HistoryFeedMember {
 
   take(changes: readonly ShardChange[], progress: number): boolean {
     const buffered = this.#buffered;
-    // Outside the feed, it finds out by itself how much of the history is left.
+    // If a needed value is gone, leave the feed. A direct read then finds how much history is left.
     if (changes.some((change) => change.isValueGone && this.#needsValue(change))) return false;
     const bytes = (buffered === undefined ? 0 : this.#bufferedBytes) + bytesOf(changes);
     if (this.#memory?.hasRoom(bytes) === false) return false;
@@ -191,7 +201,10 @@ export class ShardWatchReader implements HistoryFeedMember {
     this.#wake();
   }
 
-  /** Stays in the feed until that ends and all is taken. @returns false if the feed is ahead */
+  /**
+   * Joins the feed, and waits until the membership has ended and the buffer is empty.
+   * @returns false if the reader could not join, because the feed is ahead of it
+   */
   async #followFeed(): Promise<boolean> {
     this.#feed = this.#deps.feeds.join(this);
     if (this.#feed === undefined) return false;

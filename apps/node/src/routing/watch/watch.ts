@@ -1,8 +1,13 @@
 /**
- * Reports the changes in a key range across all shards. Each shard is read from any replica that
- * responds. Each read starts where the last one ended, so no change is missed or repeated when
- * leaders change. A slow reader whose history is gone gets a `compacted` event. A new shard is
- * followed from its split (`lineage.ts`).
+ * Implements a watch, which reports the changes in a key range across all shards.
+ *
+ * Each shard is read from any replica that responds. Each read starts where the last one ended, so no
+ * change is missed or repeated when leaders change. A consumer that falls behind the retained history
+ * gets a `compacted` event.
+ *
+ * When a *parent* shard splits, the new *child* shard is followed from the revision of the split
+ * (`lineage.ts`). A *bystander* is a shard that holds none of the watched keys. It is followed only so
+ * that progress events have a revision for every shard.
  */
 
 import { isWithin, type KeyBounds } from "@titan/kv-common";
@@ -21,21 +26,21 @@ import { ShardWatchReader, type ShardWatchReaderDeps } from "./shard-watch-reade
 export interface WatchRequest extends KeyBounds {
   readonly keyspace: number;
   /**
-   * Changes after these revisions, by shard. A shard that is not named starts at its split from one
-   * that is, and otherwise now.
+   * For each shard, the revision after which changes are reported. An unlisted shard that was split off
+   * a listed one starts at that split. Any other unlisted shard starts at its current revision.
    */
   readonly from: ReadonlyMap<number, number>;
   /** The longest time between two progress events; 0 means the default. */
   readonly progressIntervalMs: number;
   /** The values of changes are not needed. @default false */
   readonly keysOnly?: boolean;
-  /** Changes that wait to be taken are reserved as parts of it. */
+  /** The memory reservation to which buffered changes are charged. */
   readonly memory?: Reservation | undefined;
 }
 
 /** Events are in order within each shard, and for each key. */
 export type WatchEvent =
-  /** Everything of that shard up to `progress` has been reported with this event. */
+  /** With this event, all changes of the shard up to revision `progress` have been reported. */
   | {
       readonly type: "changes";
       readonly shard: number;
@@ -43,10 +48,10 @@ export type WatchEvent =
       readonly progress: number;
     }
   | { readonly type: "progress"; readonly progress: ReadonlyMap<number, number> }
-  /** The last event: history of these shards is gone; a watch can start from there. */
+  /** The final event: these shards lack the needed history. A new watch can start at `oldest`. */
   | { readonly type: "compacted"; readonly oldest: ReadonlyMap<number, number> };
 
-/** Ends after a `compacted`, or by throwing. */
+/** A watch ends after a `compacted` event, or when `poll` throws. */
 export type Watch = Polled<WatchEvent>;
 
 export interface WatchDeps {
@@ -57,11 +62,14 @@ export interface WatchDeps {
 
 const DEFAULT_PROGRESS_MS = 10_000;
 const MIN_PROGRESS_MS = 100;
-/** After this time, a watch with known positions begins without the shards that are silent. */
+/** After this time, a watch begins despite unresponsive shards, if it knows their start revisions. */
 const MAX_BEGIN_MS = 2_000;
-/** A watch does not wait for a shard without any of its keys once that is silent for this long. */
+/** A starting watch stops waiting for a bystander that has been unresponsive for this long. */
 const BYSTANDER_MS = 1_000;
-/** Progress without changes wakes nobody, so a child looks at its parent's at these intervals. */
+/**
+ * The bounds of the interval at which a waiting child checks its parent's progress. Polling is needed
+ * because a parent that advances without changes sends no notification.
+ */
 const PARENT_CHECK_MS = { min: 5, max: 500 } as const;
 
 /** A child that is not read until its parent has been delivered up to their split. */
@@ -79,9 +87,9 @@ export class ShardWatch implements Watch {
   readonly #request: WatchRequest;
   readonly #table: ShardTable;
   readonly #each: ShardWatchReaderDeps;
-  /** By shard. */
+  /** The reader of each shard, indexed by shard number. */
   readonly #shardReaders: ShardWatchReader[] = [];
-  /** By shard, a revision from before the watch began there. */
+  /** For each shard, a revision that precedes the watch's start: that of its last split, or 0. */
   readonly #floors: number[] = [];
   /** Parents come before their children. */
   readonly #waiting = new Map<ShardWatchReader, Waiting>();
@@ -91,7 +99,7 @@ export class ShardWatch implements Watch {
   #failure: { readonly error: unknown } | undefined;
   readonly #end = sharedController();
   #startedMs: number | undefined;
-  /** Undefined until the first progress, which says that the watch has begun. */
+  /** When the next progress event is due. Undefined until the first, which announces the start. */
   #progressAtMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
   #forgetSplits: (() => void) | undefined;
@@ -196,7 +204,8 @@ export class ShardWatch implements Watch {
       this.#waiting.delete(child);
       this.#run(child);
       this.#parentCheckMs = PARENT_CHECK_MS.min;
-      // A position that names the child does not need the parent's history any more.
+      // Report progress at once. A client that resumes with a revision for the child no longer needs
+      // the parent's history for the child's keys.
       if (this.#progressAtMs !== undefined) this.#progressAtMs = nowMs;
     }
   }
@@ -224,7 +233,10 @@ export class ShardWatch implements Watch {
     });
   }
 
-  /** A silent bystander is at its floor, so that a watch of other keys from there misses nothing. */
+  /**
+   * Returns the revision reached in each shard. A bystander that has not responded is reported at its
+   * entry in `#floors`, so that a watch of other keys that starts from these revisions misses nothing.
+   */
   #progress(): ReadonlyMap<number, number> {
     const running = this.#shardReaders.filter((shardReader) => !this.#waiting.has(shardReader));
     return new Map(
@@ -240,7 +252,7 @@ export class ShardWatch implements Watch {
     return oldest;
   }
 
-  /** Takes what has waited for longest. */
+  /** Takes the changes that have been buffered the longest. */
   #next(): WatchEvent | undefined {
     const shardReader = this.#ready.shift();
     if (shardReader === undefined) return undefined;
@@ -263,7 +275,7 @@ export class ShardWatch implements Watch {
   }
 }
 
-/** When to look again whether a watch begins: as long as it has not, its shard readers wake it. */
+/** Returns when to check again whether a watch can begin. Its shard readers may wake it earlier. */
 function nextBeginMs(nowMs: number, startedMs: number): number {
   const nextMs = [BYSTANDER_MS, MAX_BEGIN_MS].find((afterMs) => nowMs - startedMs < afterMs);
   return nextMs === undefined ? nowMs + MAX_BEGIN_MS : startedMs + nextMs;
