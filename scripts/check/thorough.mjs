@@ -48,7 +48,6 @@ const PARTS = {
       onNewerNode(only("test:long", "bitcask")),
       onNewerNode(only("test:long", "sim")),
       onNewerNode(["//#test:differential"]),
-      ["//#test:frameworks"],
       withArguments(["//#install-check"], "npm-tarballs"),
       ["//#pack-check"],
     ],
@@ -60,7 +59,12 @@ const PARTS = {
       onNewerNode(except("test:thorough", "node", "sim")),
       ...(given.includes("--deployment") ? DEPLOYMENT.map((task) => [task]) : []),
     ],
-    background: [onNewerNode(only("test:thorough", "sim")), ["//#install-check"], ["//#test:site"]],
+    background: [
+      onNewerNode(only("test:thorough", "sim")),
+      ["//#install-check"],
+      ["//#test:frameworks"],
+      ["//#test:site"],
+    ],
   },
 };
 if (part !== undefined && !Object.hasOwn(PARTS, part)) {
