@@ -117,6 +117,18 @@ test("while all nodes respond, a move needs only room for the finished replica",
   expect(lackWith({ room: { diskBytes: 999 } })).toContain("disk space");
 });
 
+test("removing a silent node lifts the margin for rebuilds", () => {
+  const cluster = clusterOf({ hosts: "abcd" });
+  lose(cluster, [4]);
+  const facts = reporting(cluster, () => ({ room: { diskBytes: 1_000 } }))();
+  const move = { shard: 0, add: 1, remove: 4 };
+  expect(lackOfRoom(facts, move)).toContain("disk space");
+  const nodes = facts.map.nodes.map((node) =>
+    node.number === 4 ? { ...node, state: "draining" as const } : node,
+  );
+  expect(lackOfRoom({ ...facts, map: { ...facts.map, nodes } }, move)).toBeUndefined();
+});
+
 test("the first node of a zone that returns does not make the others removable", () => {
   const cluster = clusterOf({ hosts: "abcdef", zones: "xxyyzz" });
   const delay = new RemovalDelay();

@@ -1,9 +1,9 @@
 /**
  * Checks that nodes have the disk space and the memory for a new replica, before it is copied.
  *
- * While a node is silent, replicas move without an operator, so a copy needs room for the worst case.
- * Otherwise, as in a join or a leave, it needs only room for the finished replica. For example, a shard
- * of 4 GiB needs 9 GiB to be rebuilt, and 4 GiB to be moved.
+ * While a node is silent and is not leaving, replicas move without an operator, so a copy needs room
+ * for the worst case. Otherwise, as in a join or a leave, it needs only room for the finished replica.
+ * For example, a shard of 4 GiB needs 9 GiB to be rebuilt automatically, and 4 GiB to be moved.
  */
 import { formatSize } from "@titan/platform";
 import { nodeOf } from "../../model/map/cluster-map.js";
@@ -37,7 +37,7 @@ export function lackOfRoom(
   if (add === undefined) return undefined;
   const [node, report] = [nodeOf(map, add), reports?.get(add)];
   if (node === undefined || report === undefined) return undefined;
-  const isOutage = silentNodes(facts).length > 0;
+  const isOutage = silentNodes(facts).some(({ state }) => state === "active");
   let { diskBytes, memoryBytes } = sizeOf(facts, shard);
   for (const other of [...copiesUnderWay(facts), ...recentCopies, ...beside]) {
     const receiver = other.add === undefined ? undefined : nodeOf(map, other.add);
