@@ -34,7 +34,7 @@ async function updateInTwoRounds(update: (change: () => string) => Promise<unkno
   await second;
 }
 
-test("each round of updates is intercepted in the context of one of its members", async () => {
+test("interceptors of batched updates run in the async context of one of the batch's callers", async () => {
   const { client, seenBy } = start();
   await updateInTwoRounds((change) => client.update("k", change));
   expect(seenBy("get")).toEqual(["ada", "grace"]);
@@ -74,7 +74,7 @@ test("a snapshot that has to wait is opened in its caller's context", async () =
   expect(seenBy("openSnapshot")).toEqual(callers);
 });
 
-test("the logger sees a call's context for its retry, and the opener's for a connection", async () => {
+test("retries are logged in the caller's async context, and connections in the client creator's", async () => {
   const { server, client, seenBy } = start();
   server.failNext();
   await Promise.all([context.run("ada", () => client.get("k")), server.advance(1_000)]);

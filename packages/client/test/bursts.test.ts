@@ -81,7 +81,7 @@ test("each write of a burst has its own commit and result", async () => {
   expect(await finish(client.getMany(["k199", "k200"]))).toEqual(["v", undefined]);
 });
 
-test("a conflict in a burst repeats only the call that has it", async () => {
+test("a conflict among concurrent writes retries only the conflicting call", async () => {
   const { write } = counting();
   const other = server.client();
   let arrived = 0;
@@ -133,7 +133,7 @@ test("writes that are stuck on a failed shard do not hold back the others of the
   expect(commits).toBe(10);
 });
 
-test("a queue that does not move fails as a whole, and names both causes", async () => {
+test("queued transactions time out when the server is down, naming both overload and failures", async () => {
   const client = server.client();
   server.stop();
   const burst = times(1_000, () => client.transaction(create("k")).catch((error) => error));

@@ -33,7 +33,7 @@ describe("values and keys", () => {
     expect(await client.getEntry("key")).toBeUndefined();
   });
 
-  test("an empty value is a value", async () => {
+  test("an empty string is stored and read back", async () => {
     await client.put("empty", "");
     expect(await client.get("empty")).toBe("");
   });
@@ -43,7 +43,7 @@ describe("values and keys", () => {
     expect(await client.getEntry("key")).toMatchObject({ ttlMs: 1_234 });
   });
 
-  test("bytes come back as they were, whatever they are", async () => {
+  test("arbitrary bytes are read back unchanged", async () => {
     const bytes = client.withValues("bytes");
     await bytes.put(Uint8Array.of(0xff, 0), Uint8Array.of(0x80, 0, 0xff));
     expect([...((await bytes.get(Uint8Array.of(0xff, 0))) ?? [])]).toEqual([0x80, 0, 0xff]);
@@ -66,7 +66,7 @@ describe("values and keys", () => {
     await expect(json.put("key", undefined as unknown as JsonValue)).rejects.toThrow(TypeError);
   });
 
-  test("a codec of one's own is used for every value", async () => {
+  test("a custom codec encodes and decodes every value", async () => {
     const dates = client.withValues({
       name: "date",
       encode: (value: Date) => Buffer.from(value.toISOString()),

@@ -116,7 +116,7 @@ describe("status", () => {
   });
 });
 
-describe("orders", () => {
+describe("admin commands", () => {
   test("reach the cluster", async () => {
     expect(await client.admin.leave("n2")).toEqual({ replicas: 5 });
     await client.admin.stay("n2");

@@ -44,7 +44,7 @@ test("the interceptors of a commit run in the async context of its caller", asyn
   expect(contexts).toEqual(new Map(KEYS.map((key) => [key, key])));
 });
 
-test("a commit that was stuck does not make the client hold back a late one", async () => {
+test("one slow commit does not stop the client from sending another close to its deadline", async () => {
   const { clock } = server.ports;
   const client = server.client({
     timeoutMs: 10_000,

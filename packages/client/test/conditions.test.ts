@@ -71,7 +71,7 @@ test(`JSON equality ignores formatting and field order only (TITAN_SEED=${seed})
   expect(equals(deep, ` ${deep}`)).toBe(true);
 });
 
-test("a write between the evaluation in the client and its transaction is noticed", async () => {
+test("txn notices a write made after the client evaluated a condition but before the commit", async () => {
   const { server, client } = start();
   let calls = 0;
   const db = server.client({
@@ -89,7 +89,7 @@ test("a write between the evaluation in the client and its transaction is notice
   expect([succeeded, calls, await client.get(key)]).toEqual([false, 2, '"2"']);
 });
 
-test("a value beside a revision is compared for every type, with one warning", async () => {
+test("a condition with a revision and a value compares the value for every type, and warns once", async () => {
   vi.resetModules();
   const server = (await import("../src/testing/index.js")).createTestServer();
   onTestFinished(() => server.close());
@@ -134,7 +134,7 @@ test("a rounded number does not match, but the entry that was read does", async 
   }
 });
 
-test("an entry that the SDK returned stands for its revision after it is edited", async () => {
+test("an entry returned by the SDK matches by revision as a condition, even after it is edited", async () => {
   const db = start().client.view<{ n: number; at?: number }>({ values: "json" });
   const readers = [
     () => db.getEntry(key),
@@ -233,24 +233,27 @@ test.each([
   ["json", (n: number): unknown => n],
   ["bytes", (n: number): unknown => Uint8Array.of(n)],
   ["string", (n: number): unknown => String(n)],
-] as const)("an edited copy of a %s entry stands for its revision (%#)", async (values, make) => {
-  const db = start().client.view({ values }) as TitanClient<unknown>;
-  const edited = async (n: number) => ({
-    ...structuredClone((await db.getEntry(key))!),
-    value: make(n),
-  });
-  await db.put(key, make(0), { ttlMs: 600_000 });
-  const first = await edited(1);
-  const swap = () => db.cas(key, { expected: first, value: first.value });
-  expect([(await swap()).applied, (await swap()).applied]).toEqual([true, false]);
-  const second = await edited(2);
-  const txn = () => db.txn({ if: [second], then: [{ type: "put", key, value: second.value }] });
-  expect([(await txn()).succeeded, (await txn()).succeeded]).toEqual([true, false]);
-  const counted = { ...(await db.increment("counter")) };
-  expect((await db.cas("counter", { expected: counted, remove: true })).applied).toBe(true);
-});
+] as const)(
+  "an edited copy of a %s entry matches by revision as a condition (%#)",
+  async (values, make) => {
+    const db = start().client.view({ values }) as TitanClient<unknown>;
+    const edited = async (n: number) => ({
+      ...structuredClone((await db.getEntry(key))!),
+      value: make(n),
+    });
+    await db.put(key, make(0), { ttlMs: 600_000 });
+    const first = await edited(1);
+    const swap = () => db.cas(key, { expected: first, value: first.value });
+    expect([(await swap()).applied, (await swap()).applied]).toEqual([true, false]);
+    const second = await edited(2);
+    const txn = () => db.txn({ if: [second], then: [{ type: "put", key, value: second.value }] });
+    expect([(await txn()).succeeded, (await txn()).succeeded]).toEqual([true, false]);
+    const counted = { ...(await db.increment("counter")) };
+    expect((await db.cas("counter", { expected: counted, remove: true })).applied).toBe(true);
+  },
+);
 
-test("other fields of a condition are ignored, unless they could be meant as one", async () => {
+test("unknown fields of a condition are ignored, unless they look like an intended comparison", async () => {
   const { client } = start();
   const { revision } = await client.put(key, "a");
   const holds = async (fields: object) =>

@@ -123,18 +123,21 @@ describe("a frozen node", () => {
     },
   );
 
-  test.each([500, 1_000])("leaves a read of %i ms the time to ask another", async (timeoutMs) => {
-    const client = clientOf();
-    await client.put("k", "v");
-    freeze(transport.sent.at(-1));
-    await clock.advanceAsync(10);
-    await Promise.allSettled(NODES.slice(1).map((address) => client.status(address)));
-    const read = watched(client.get("k", { timeoutMs }));
-    await clock.advanceAsync(timeoutMs);
-    expect(read.end).toBe("done");
-  });
+  test.each([500, 1_000])(
+    "leaves a read with a timeout of %i ms enough time to try another node",
+    async (timeoutMs) => {
+      const client = clientOf();
+      await client.put("k", "v");
+      freeze(transport.sent.at(-1));
+      await clock.advanceAsync(10);
+      await Promise.allSettled(NODES.slice(1).map((address) => client.status(address)));
+      const read = watched(client.get("k", { timeoutMs }));
+      await clock.advanceAsync(timeoutMs);
+      expect(read.end).toBe("done");
+    },
+  );
 
-  test("fails no read, even together with a second one", async () => {
+  test("fails no read, even if a second node is frozen too", async () => {
     const client = clientOf();
     transport.reply = (to) => (to === "c:7420" ? { found: true } : "silence");
     const read = watched(client.get("k"));
@@ -143,30 +146,33 @@ describe("a frozen node", () => {
     expect(transport.sent).toEqual(NODES);
   });
 
-  test.each([0, 1])("costs a scan half of its time, after %i delivered pages", async (reported) => {
-    const client = clientOf({ timeoutMs: 4_000 });
-    await Promise.allSettled(NODES.map((address) => client.status(address)));
-    const page = (key: string, cursor: string) =>
-      ScanResponse.fromPartial({
-        entries: [{ key: Buffer.from(key) }],
-        cursor: Buffer.from(cursor),
-      });
-    transport.pages = async function* (address, signal) {
-      if (address !== "a:7420") return yield page("b", "");
-      await new Promise<void>((resolve) => clock.schedule(10, resolve));
-      if (reported === 1) yield page("a", "b");
-      await once(signal, "abort");
-      throw failure(1);
-    };
-    const keys: string[] = [];
-    const scan = watched(
-      (async () => {
-        for await (const { key } of client.scan()) keys.push(key);
-      })(),
-    );
-    await clock.advanceAsync(2_100);
-    expect([scan.end, keys]).toEqual(["done", reported === 1 ? ["a", "b"] : ["b"]]);
-  });
+  test.each([0, 1])(
+    "delays a scan by half of its timeout, after %i delivered pages",
+    async (reported) => {
+      const client = clientOf({ timeoutMs: 4_000 });
+      await Promise.allSettled(NODES.map((address) => client.status(address)));
+      const page = (key: string, cursor: string) =>
+        ScanResponse.fromPartial({
+          entries: [{ key: Buffer.from(key) }],
+          cursor: Buffer.from(cursor),
+        });
+      transport.pages = async function* (address, signal) {
+        if (address !== "a:7420") return yield page("b", "");
+        await new Promise<void>((resolve) => clock.schedule(10, resolve));
+        if (reported === 1) yield page("a", "b");
+        await once(signal, "abort");
+        throw failure(1);
+      };
+      const keys: string[] = [];
+      const scan = watched(
+        (async () => {
+          for await (const { key } of client.scan()) keys.push(key);
+        })(),
+      );
+      await clock.advanceAsync(2_100);
+      expect([scan.end, keys]).toEqual(["done", reported === 1 ? ["a", "b"] : ["b"]]);
+    },
+  );
 
   test("a late response is still accepted", async () => {
     const client = clientOf({ endpoints: ["a"] });
@@ -184,8 +190,8 @@ describe("a frozen node", () => {
   });
 });
 
-describe("a connection is not given up as silent", () => {
-  test("for a call that got its turn a moment ago", async () => {
+describe("a connection is not dropped as unresponsive", () => {
+  test("when its pending call has only just left the queue", async () => {
     const client = clientOf({ endpoints: ["a"], maxConcurrentCalls: 1 });
     let answer = (_given: { found: boolean }): void => {};
     const late = new Promise<{ found: boolean }>((resolve) => {

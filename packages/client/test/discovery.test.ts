@@ -127,7 +127,7 @@ describe("a client", () => {
     expect(transport.open).toBe(0);
   });
 
-  test("still asks a node for the shards that it leads when it has no leader for another one", async () => {
+  test("keeps routing a node's other shards to it after it reports NO_LEADER for one shard", async () => {
     transport.map = () => clusterMap({ leaders: [2, 2] });
     const client = await settledClient();
     expect(await destinations(client)).toEqual(["n2:7420", "n2:7420"]);
@@ -164,7 +164,7 @@ describe("a client", () => {
     expect(transport.sent).toEqual(["n1:7420"]);
   });
 
-  test("asks another node when a leader fails, and that one again when it is said to lead", async () => {
+  test("avoids a failed leader until a leader hint names it again", async () => {
     const client = await settledClient();
     transport.map = () => clusterMap({ leaders: [1, 0] });
     const reply = transport.reply;
@@ -183,7 +183,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
   });
 
-  test("continues with the nodes of the map when all that it was given are gone", async () => {
+  test("uses discovered nodes when all configured endpoints are gone", async () => {
     const client = await settledClient();
     transport.cut("n1:7420");
     transport.map = () => clusterMap({ leaders: [2, 3], nodes: [2, 3], epoch: 2 });
@@ -227,7 +227,7 @@ describe("a client", () => {
     await Promise.allSettled([hung, probe]);
   });
 
-  test("finds out by reads whether a node still is silent, at the cost of a second each", async () => {
+  test("probes an unresponsive node with reads, each delayed by at most a second", async () => {
     const client = await settledClient();
     const reply = transport.reply;
     transport.reply = (address) => (address === "n2:7420" ? "silence" : reply(address));

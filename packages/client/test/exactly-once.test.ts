@@ -73,7 +73,7 @@ describe("a write", () => {
     expect(await client.increment("n")).toMatchObject({ value: 3 });
   });
 
-  test("finds room in another session when one is slow", async () => {
+  test("opens a second session when a slow write fills the first session's window", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], { ...ONCE, maxConcurrentCalls: 2 });
     let isFirst = true;

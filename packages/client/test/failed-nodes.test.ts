@@ -142,14 +142,14 @@ test("no write probes a frozen node, which gets calls again once it answers", as
   expect(world.sent.at(-1)).toBe("put n1");
 });
 
-test("a busy client leaves a node that is cut off, though it answers", async () => {
+test("a busy client switches away from a node that responds but is partitioned from its cluster", async () => {
   const { client, world, within } = await start();
   world.cutOff.add("n1");
   for (let n = 0; n < 25; n++) await within(100, client.put("k", "v"));
   expect([world.sent[0], world.sent.at(-1)]).toEqual(["put n1", "put n2"]);
 });
 
-test("a node that answers calls is not left because its probes are slow", async () => {
+test("a client keeps using a node that answers calls, even if its health probes are slow", async () => {
   const { client, world, within } = await start();
   world.probeMs = 900;
   for (let n = 0; n < 100; n++) expect(await within(50, client.put("k", "v"))).toBe("done");
@@ -167,7 +167,7 @@ test("a node that is cut off is used without delay if no other can be reached", 
   }
 });
 
-test("a shard that a partition leaves with the minority is still reached there", async () => {
+test("a shard on the minority side of a partition is still called on that side", async () => {
   const { server, client, world, within } = await start();
   Object.assign(world, { members: [1, 2, 3, 4, 5], epoch: 2 });
   world.cutOff.add("n1").add("n2");
@@ -178,7 +178,7 @@ test("a shard that a partition leaves with the minority is still reached there",
   expect(world.sent).toEqual(["put n1", "put n1", "createKeyspace n3"]);
 });
 
-test("a watch moves from a frozen node long before its progress is due", async () => {
+test("a watch switches away from a frozen node long before its next progress event is due", async () => {
   const { server, client, world, within } = await start();
   const watch = client.watch({ key: "k" });
   await watch.next();
@@ -202,7 +202,7 @@ test.each([
   expect(await within(300, client.get("k"))).toBe("done");
 });
 
-test("an idle client asks seldom, holds no timer, and stops asking a cluster that is gone", async () => {
+test("an idle client probes rarely, holds no timer, and stops probing an unreachable cluster", async () => {
   const { server, client, world } = await start();
   await server.advance(200_000);
   world.probes = 0;

@@ -68,7 +68,7 @@ describe("a node that is down", () => {
 });
 
 describe("a host that accepts connections and never answers", () => {
-  test("alone, it makes calls fail within their deadline, unapplied", async () => {
+  test("makes calls fail as not applied within their deadline if it is the only endpoint", async () => {
     const hole = await openBlackhole();
     afterTest(() => hole.close());
     const client = clientOf([hole.endpoint], { timeoutMs: 200 });
@@ -78,7 +78,7 @@ describe("a host that accepts connections and never answers", () => {
     });
   });
 
-  test("beside a node that works, it costs no call its deadline", async () => {
+  test("makes no call time out if another endpoint works", async () => {
     const hole = await openBlackhole();
     afterTest(() => hole.close());
     const node = await startNode();
@@ -104,7 +104,7 @@ describe("a server that does not answer in time", () => {
     expect(node.count("put")).toBe(1);
   });
 
-  test("the reason that it gave before is not lost", async () => {
+  test("the timeout error includes the reason for which an earlier attempt failed", async () => {
     const node = await startNode();
     const arrived = gate();
     node.misbehave = () => {
@@ -230,7 +230,7 @@ describe("a connection that is cut", () => {
     expect(await client.get("k")).toBe("v");
   });
 
-  test("a put whose caller allows it is sent again, and says unknown if that fails too", async () => {
+  test("a put with retryUnknown is resent, and has an unknown outcome if the retries fail too", async () => {
     const node = await startNode();
     node.misbehave = () => {
       node.kill();
@@ -351,7 +351,7 @@ describe("answers that say to try again", () => {
     expect(node.count("put")).toBe(3);
   });
 
-  test("a hint beyond the deadline ends the call at once", async () => {
+  test("a call fails immediately if the server's retry delay exceeds its deadline", async () => {
     const node = await startNode();
     node.misbehave = () => {
       throw titanError(Status.RESOURCE_EXHAUSTED, "OVERLOADED", { retryMs: 20_001 });
@@ -360,7 +360,7 @@ describe("answers that say to try again", () => {
     expect(node.count("get")).toBe(1);
   });
 
-  test("a node that is stopping is left for another", async () => {
+  test("the client switches to another node when one is shutting down", async () => {
     const [a, b] = [await startNode(), await startNode()];
     a.misbehave = () => {
       throw titanError(Status.UNAVAILABLE, "NOT_SERVING", { outcome: "not-applied", retryMs: 1 });

@@ -85,7 +85,7 @@ test("Valibot's fallback does not replace a valid date", () => {
   return expectRoundTrips(schema, date(1), date(2), date(2).toJSON());
 });
 
-test("a schema that converts a date gets it as given, also beside a codec", async () => {
+test("a schema that converts a Date receives the original Date, even if another field has a codec", async () => {
   let count = 0;
   const id = z.number().default(() => ++count);
   const { things } = await open(z.object({ id, due, at: iso.nullable().catch(null) }));
@@ -154,12 +154,15 @@ test.each<[Data, unknown]>([
   [z.object({ b: z.number().optional() }), { toJSON: () => ({ b: 1 }) }],
   [z.record(z.string(), z.string()).catch({}), { b: "x", c: undefined }],
   [z.record(z.string(), z.coerce.string()), { b: "x", c: undefined }],
-])("an update stores the JSON of what the schema does not convert: %#", async (field, a) => {
-  const { things } = await open(withId({ a: field.optional() }));
-  await things.put({ id: 1 });
-  await things.update(1, (old: Data) => ({ ...old, a }));
-  expect((await things.get(1)).a).toEqual(JSON.parse(JSON.stringify(a)));
-});
+])(
+  "an update stores a value as plain JSON if the schema does not convert it: %#",
+  async (field, a) => {
+    const { things } = await open(withId({ a: field.optional() }));
+    await things.put({ id: 1 });
+    await things.update(1, (old: Data) => ({ ...old, a }));
+    expect((await things.get(1)).a).toEqual(JSON.parse(JSON.stringify(a)));
+  },
+);
 
 test("a put applies a transform from a date to a date", async () => {
   const midnight = z.date().transform((at) => toDate(toDay(at)));
@@ -186,7 +189,7 @@ test("a lookup accepts the input of a codec that normalizes", async () => {
   expect(await things.by.a.get("AB")).toEqual({ id: 1, a: "ab" });
 });
 
-test("euros beside another codec are never divided again", async () => {
+test("a codec that divides by 100 is not applied twice when another field also has a codec", async () => {
   const a = z.codec(z.number(), z.number(), { decode: (n) => n / 100, encode: (n) => n * 100 });
   const { things, bare, view } = await open(withId({ a, at: millis }));
   const message = "a: the codec's input and output cannot be told apart";
@@ -214,7 +217,7 @@ test("a date that equals its fallback is stored in the codec's form", async () =
   await expectRoundTrips(schema, date(1), date(2), date(2).getTime());
 });
 
-test("the refusal of a salted codec names the cause", async () => {
+test("a codec that encodes a value differently each time is refused with that explanation", async () => {
   let salt = 0;
   const a = z.codec(z.string(), z.number(), {
     decode: parseFloat,
@@ -225,7 +228,7 @@ test("the refusal of a salted codec names the cause", async () => {
   await expect(view.put("k", { id: 1, a: 1 })).rejects.toThrow("differently each time");
 });
 
-test("an update takes an ambiguous text for an input, as a put does, and warns", async () => {
+test("an update decodes an ambiguous string as codec input, as a put does, and warns", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   onTestFinished(() => warn.mockRestore());
   const { things, view } = await open(withId({ a: textCodec(decodeURI, encodeURI) }));

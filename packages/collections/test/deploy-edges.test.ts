@@ -14,7 +14,7 @@ const WithDefault = z.object({ id: z.number(), mail: z.string().default("none") 
 
 beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue());
 
-test("a check works without room for its keys, and still finds duplicates", async () => {
+test("a migration's dry run finds duplicates even if it cannot store its temporary keys", async () => {
   const { db } = await openStore();
   const view = db.view({ values: "string" });
   const transaction = view.transaction.bind(view);
@@ -39,7 +39,7 @@ test("a check works without room for its keys, and still finds duplicates", asyn
 });
 
 test.each([true, false])(
-  "a check works without room in the definition (build: %s)",
+  "a migration's dry run works near the definition's size limit (build: %s)",
   async (build) => {
     const db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 160 });
     const older = await openCollection(db, "c", { key: "id" });
@@ -64,7 +64,7 @@ test("a read stores a generated default that only some array items lack", async 
   expect(await newer.get(1)).toEqual(await newer.get(1));
 });
 
-test("the keys of a check hold JSON", async () => {
+test("the temporary keys of a migration's dry run have JSON values", async () => {
   const { db, dump } = await openStore();
   await (await openCollection(db, "c", { key: "id" })).put({ id: 1 });
   await openCollection(db, "c", { key: "id", migrations: [same], build: false });
@@ -72,7 +72,7 @@ test("the keys of a check hold JSON", async () => {
   expect(rows.map(([, value]) => JSON.parse(value))).toMatchObject([{ done: 1 }, 0]);
 });
 
-test("a version that never builds gets the indexes that others complete", async () => {
+test("a program opened with build: false can query indexes that other programs have built", async () => {
   const { db } = await openStore();
   await (await openCollection(db, "c", BY_MAIL)).put({ id: 1, mail: "A", n: 1 });
   const lazy = { ...BY_MAIL, migrations: [lower], build: false };
@@ -84,14 +84,17 @@ test("a version that never builds gets the indexes that others complete", async 
   expect(await users.by.mail.count({ prefix: ["a"] })).toBe(1);
 });
 
-test.each([undefined, "none"])("a new default without build, beside the value %s", async (mail) => {
-  const { db } = await openStore();
-  await (await openCollection(db, "c", BY_MAIL)).put({ id: 1, mail });
-  const users = await openCollection(db, "c", { ...BY_MAIL, schema: WithDefault, build: false });
-  const count = db.transaction((tx) => users.in(tx).by.mail.count(), { readOnly: true });
-  expect(await count.catch(({ code }) => code)).toBe(mail ? 1 : "COLLECTION_INDEX_NOT_READY");
-  expect(await users.by.mail.deleteMany({ prefix: ["none"] })).toBe(1);
-});
+test.each([undefined, "none"])(
+  "with build: false, deleteMany finds a new default (stored value: %s)",
+  async (mail) => {
+    const { db } = await openStore();
+    await (await openCollection(db, "c", BY_MAIL)).put({ id: 1, mail });
+    const users = await openCollection(db, "c", { ...BY_MAIL, schema: WithDefault, build: false });
+    const count = db.transaction((tx) => users.in(tx).by.mail.count(), { readOnly: true });
+    expect(await count.catch(({ code }) => code)).toBe(mail ? 1 : "COLLECTION_INDEX_NOT_READY");
+    expect(await users.by.mail.deleteMany({ prefix: ["none"] })).toBe(1);
+  },
+);
 
 test("an older version can write a form that only its migration makes indexable", async () => {
   const { db } = await openStore();

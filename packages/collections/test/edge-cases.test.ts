@@ -29,7 +29,7 @@ async function connect() {
   return client;
 }
 
-test("startsWith holds beside an equal bound, and infinite bounds select all numbers", async () => {
+test("startsWith works with an equal gte bound, and infinite bounds select all numbers", async () => {
   const things = await openCollection(await openStore(), "things", BY_A);
   await things.putMany([true, -1e300, 1e300, "Bern", "Chur"].map((a, id) => ({ id, a })));
   expect(await things.by.a.count({ startsWith: "Ber", gte: "Ber" })).toBe(1);
@@ -55,7 +55,7 @@ test("pages of an array index take few scans, and the last one has no cursor", a
   expect(scans).toBeLessThan(20);
 });
 
-test("a loop that raises the indexed value meets each record once", async () => {
+test("iterate yields each record once, even if the loop increases the indexed value", async () => {
   const things = await openCollection(await openStore(), "things", BY_A);
   await things.putMany(range(120).map((id) => ({ id, a: id })));
   const met: unknown[] = [];
@@ -101,7 +101,7 @@ test("update drops a field that the schema has renamed, and keeps unknown ones",
   expect(await old.get(1)).toEqual({ id: 1, title: "new", unknown: 1 });
 });
 
-test("a path through an array needs []", async () => {
+test("a put is refused if an index path crosses an array without []", async () => {
   const indexes = { name: { fields: ["a.name"] } } as const;
   const things = await openCollection(await openStore(), "things", { ...BARE, indexes });
   await expect(things.put({ id: 1, a: [{ name: "x" }] })).rejects.toMatchObject(
@@ -109,7 +109,7 @@ test("a path through an array needs []", async () => {
   );
 });
 
-test("an entry beyond the store's key limit changes nothing, and fails a build", async () => {
+test("an index entry over the key size limit fails a put without changes, and fails a build", async () => {
   const db = await openStore({ maxKeyBytes: 100 });
   const things = await openCollection(db, "things", BY_A);
   const long = { id: 1, a: "x".repeat(100) };
@@ -156,7 +156,7 @@ test("an independent call can run within the function of update", async () => {
   expect(await things.update(1, change)).toEqual({ id: 1, a: 1 });
 });
 
-test("the entry of a record that was deleted directly is no duplicate", async () => {
+test("a stale unique index entry of a directly deleted record does not block an insert", async () => {
   const db = await openStore();
   const things = await openCollection(db, "things", UNIQUE_A);
   await things.put({ id: 1, a: 1 });
@@ -187,7 +187,7 @@ test("a store without key order is refused before anything is written", async ()
   expect(db.has("things#definition")).toBe(false);
 });
 
-test("the largest safe integer is a limit", async () => {
+test("list accepts Number.MAX_SAFE_INTEGER as its limit", async () => {
   const things = await openCollection(await openStore(), "things", BARE);
   await things.put({ id: 1 });
   expect((await things.list({ limit: Number.MAX_SAFE_INTEGER })).items).toEqual([{ id: 1 }]);
@@ -216,7 +216,7 @@ test("update drops an array that the schema has renamed", async () => {
   expect(await old.get(1)).toEqual({ id: 1, tags: ["b"], unknown: ["x"] });
 });
 
-test("a failed build quotes records only in a key that expires", async () => {
+test("a failed index build stores record values from its error only in a key that expires", async () => {
   const db = await openStore();
   const things = await openCollection(db, "things", BARE);
   await things.putMany([1, 2].map((id) => ({ id, a: "private" })));
@@ -228,7 +228,7 @@ test("a failed build quotes records only in a key that expires", async () => {
   }
 });
 
-test("putMany returns to large steps after some large records", async () => {
+test("putMany returns to large batches after a few large records", async () => {
   const db = await openStore({ maxBatchBytes: 100_000, maxValueBytes: 70_000 });
   const view = db.view({ values: "string" });
   const transactions = vi.spyOn(view, "transaction");
@@ -238,7 +238,7 @@ test("putMany returns to large steps after some large records", async () => {
   expect(transactions.mock.calls.length).toBeLessThan(50);
 });
 
-test("an entry that was stored under a higher key limit is not left behind", async () => {
+test("a record is not deleted if its index entry exceeds a key limit that was since lowered", async () => {
   const fileSystem = new MemoryFileSystem();
   const db = await openStore({}, fileSystem);
   await (await openCollection(db, "things", BY_A)).put({ id: 1, a: "x".repeat(100) });

@@ -13,7 +13,7 @@ test("a page reads the definition and its records, but not the values of its ent
   expect(reads() - before).toBe(11);
 });
 
-test("an entry with a wrong ID of the same length leads to its record, and verify reports it", async () => {
+test("a query finds a record whose index entry has a wrong ID of equal length; verify reports it", async () => {
   const { db, orders } = await openShop(5);
   await db.put(CITY_ENTRY, "#n:a2");
   expect((await orders.by.city.list(CITY)).items).toEqual([orderOf(1)]);
@@ -22,7 +22,7 @@ test("an entry with a wrong ID of the same length leads to its record, and verif
   );
 });
 
-test("a wrong ID of another length, or in a unique index, fails the page", async () => {
+test("a query fails on an index entry with a wrong ID of another length, or in a unique index", async () => {
   const { db, orders } = await openShop(5);
   await db.put(CITY_ENTRY, "#n:b22");
   await db.put(CODE_ENTRY, "#n:a2");
@@ -30,7 +30,7 @@ test("a wrong ID of another length, or in a unique index, fails the page", async
   await expect(orders.by.code.list()).rejects.toMatchObject(INCONSISTENT);
 });
 
-test("a client ignores the hint, and reads the value of each entry", async () => {
+test("a query through a client reads each index entry's value, and fails if it is wrong", async () => {
   const { db } = await openStore("test server");
   const orders = await openCollection(db, "orders", SHOP);
   await orders.put(orderOf(1));
@@ -40,7 +40,7 @@ test("a client ignores the hint, and reads the value of each entry", async () =>
 });
 
 test.each([1, 16, 256])(
-  "%i busy readers let the event loop turn every 256 pages",
+  "%i busy readers yield to the event loop every 256 pages",
   async (readers) => {
     const { orders } = await openShop(5);
     let [pages, pagesAtTurn, longest] = [0, 0, 0];

@@ -37,7 +37,7 @@ test("an insert is one request, and an update two", async () => {
   expect(await sent(() => users.insert({ id: 4 }))).toEqual(["get", "commit"]);
 });
 
-test("an existing key or value is a duplicate, and a caller's callback does not get past it", async () => {
+test("an existing key or unique value fails a write before the transaction's callback continues", async () => {
   const { db, users } = await start();
   const duplicate = { code: "COLLECTION_DUPLICATE" };
   await expect(users.insert({ id: 1, email: "new" })).rejects.toMatchObject(duplicate);
@@ -56,14 +56,14 @@ test("an existing key or value is a duplicate, and a caller's callback does not 
   expect((await users.list()).items).toEqual([{ id: 1, email: "ada" }]);
 });
 
-test("a refusal of the guessed writes is not reported in place of the duplicate", async () => {
+test("inserting an oversized record under an existing key reports the duplicate, not the size", async () => {
   const { users } = await start();
   const large = { id: 1, text: "x".repeat(2 ** 20) };
   await expect(users.insert(large)).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
   await expect(users.insert({ ...large, id: 2 })).rejects.toMatchObject({ outcome: "not-applied" });
 });
 
-test("a transaction whose attempts are counted does not guess", async () => {
+test("a transaction with maxAttempts: 1 succeeds although the cached definition is outdated", async () => {
   const { server, db, users } = await start();
   await openCollection(server.client(), "users", {
     key: "id",
@@ -81,7 +81,7 @@ test("a write with a remembered definition maintains an index that another clien
   expect(await newer.by.age.count()).toBe(1);
 });
 
-test("putMany guesses while it finds only new records", async () => {
+test("putMany skips its read request until it encounters an existing record", async () => {
   const { users, sent } = await start();
   await users.putMany([{ id: 2 }]);
   expect(await sent(() => users.putMany([{ id: 3 }]))).toEqual(["commit"]);

@@ -104,7 +104,7 @@ test("a migration keeps an indexed field that a schema of zod 3 does not declare
   expect(await older.get(1)).toMatchObject({ id: 1, phone: "555 0100" });
 });
 
-test("the refusal of a codec of zod/mini names that limit", async () => {
+test("a zod/mini codec is refused with an error that names zod/mini", async () => {
   await using db = await Bitcask.open(":memory:");
   const at = mini.codec(mini.number(), mini.date(), {
     decode: (ms) => new Date(ms),

@@ -76,7 +76,7 @@ test("case is ignored beyond ASCII, in arrays and in dates", async () => {
 });
 
 test.each(["includeMissing", "ignoreCase"])(
-  "%s needs format 2 until it is dropped",
+  "an index with %s keeps the collection at format 2 until it is dropped",
   async (name) => {
     const db = await openStore();
     const format = async () => JSON.parse((await db.get("things#definition")) as string).format;

@@ -24,36 +24,41 @@ async function openLimited(backend: string): Promise<Db> {
 }
 
 describe.each(["store", "server"])("on a %s", (backend) => {
-  test.each([200, 1025, 100_000])("a string of %i characters finds nothing", async (length) => {
-    const db = await openLimited(backend);
-    const schema = z.object({ id: z.string().toLowerCase(), name: z.string().toLowerCase() });
-    const users = await openCollection(db, "users", { ...OPTIONS, schema });
-    const records = ["%", "m", "z"].map((id) => ({ id, name: id }));
-    await users.putMany(records);
-    const text = "m".padEnd(length, "M");
-    const lookUp = async (view: ReturnType<typeof users.in>): Promise<void> => {
-      expect(await view.get(text)).toBeUndefined();
-      expect(await view.getMany([text, "m"])).toEqual([undefined, records[1]]);
-      expect(await view.delete(text)).toBe(false);
-      expect(await view.update(text, (old) => old)).toBeUndefined();
-      expect(await view.by.name.get(text)).toBeUndefined();
-      for (const index of [view, view.by.name]) {
-        expect((await index.list({ prefix: [text] })).items).toEqual([]);
-        expect(await index.count({ startsWith: text })).toBe(0);
-        expect(await index.deleteMany({ prefix: [text] })).toBe(0);
-        expect([await index.count({ lte: text }), await index.count({ gt: text })]).toEqual([2, 1]);
-      }
-      await view.put({ id: "z", name: "zed" });
-    };
-    await db.transaction((tx) => lookUp(users.in(tx)));
-    await lookUp(users);
-    const id = text.toLowerCase();
-    const watch = users.watch({ key: id });
-    expect((await watch.next()).value).toMatchObject({ type: "progress" });
-    await watch.return?.();
-    await expect(users.update(id, () => ({ id, name: "new" }))).rejects.toThrow(/limit|at most/);
-    expect(await users.verify()).toMatchObject({ records: 3, problems: [] });
-  });
+  test.each([200, 1025, 100_000])(
+    "a lookup by a string of %i characters finds no record",
+    async (length) => {
+      const db = await openLimited(backend);
+      const schema = z.object({ id: z.string().toLowerCase(), name: z.string().toLowerCase() });
+      const users = await openCollection(db, "users", { ...OPTIONS, schema });
+      const records = ["%", "m", "z"].map((id) => ({ id, name: id }));
+      await users.putMany(records);
+      const text = "m".padEnd(length, "M");
+      const lookUp = async (view: ReturnType<typeof users.in>): Promise<void> => {
+        expect(await view.get(text)).toBeUndefined();
+        expect(await view.getMany([text, "m"])).toEqual([undefined, records[1]]);
+        expect(await view.delete(text)).toBe(false);
+        expect(await view.update(text, (old) => old)).toBeUndefined();
+        expect(await view.by.name.get(text)).toBeUndefined();
+        for (const index of [view, view.by.name]) {
+          expect((await index.list({ prefix: [text] })).items).toEqual([]);
+          expect(await index.count({ startsWith: text })).toBe(0);
+          expect(await index.deleteMany({ prefix: [text] })).toBe(0);
+          expect([await index.count({ lte: text }), await index.count({ gt: text })]).toEqual([
+            2, 1,
+          ]);
+        }
+        await view.put({ id: "z", name: "zed" });
+      };
+      await db.transaction((tx) => lookUp(users.in(tx)));
+      await lookUp(users);
+      const id = text.toLowerCase();
+      const watch = users.watch({ key: id });
+      expect((await watch.next()).value).toMatchObject({ type: "progress" });
+      await watch.return?.();
+      await expect(users.update(id, () => ({ id, name: "new" }))).rejects.toThrow(/limit|at most/);
+      expect(await users.verify()).toMatchObject({ records: 3, problems: [] });
+    },
+  );
 });
 
 test("calls on a long key keep their order in a transaction", async () => {
@@ -86,22 +91,25 @@ test.each([
   ["a", { gte: 0 }, z.string()],
   [1, { lt: "" }, z.number()],
   [1, { lte: "\uffff" }, z.number()],
-])("a bound for an open end only warns in a read: %o, %o", async (name, query, type) => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const { db } = await openStore();
-  const schema = z.object({ id: z.number(), name: type });
-  for (const one of ["plain", "typed"])
-    await (await openCollection(db, one, OPTIONS)).put({ id: 1, name });
-  const plain = await openCollection(db, "plain", OPTIONS);
-  const typed = await openCollection(db, "typed", { ...OPTIONS, schema });
-  warn.mockClear();
-  for (const { by } of [plain, typed, await openCollection(db, "plain", OPTIONS)]) {
-    expect(await by.name.count(query)).toBe(1);
-    await expect(by.name.deleteMany(query)).rejects.toMatchObject(NOT_INDEXABLE);
-  }
-  expect(warn).toHaveBeenCalledTimes(2);
-});
+])(
+  "a bound that stands for an open end warns in count, and fails deleteMany: %o, %o",
+  async (name, query, type) => {
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const { db } = await openStore();
+    const schema = z.object({ id: z.number(), name: type });
+    for (const one of ["plain", "typed"])
+      await (await openCollection(db, one, OPTIONS)).put({ id: 1, name });
+    const plain = await openCollection(db, "plain", OPTIONS);
+    const typed = await openCollection(db, "typed", { ...OPTIONS, schema });
+    warn.mockClear();
+    for (const { by } of [plain, typed, await openCollection(db, "plain", OPTIONS)]) {
+      expect(await by.name.count(query)).toBe(1);
+      await expect(by.name.deleteMany(query)).rejects.toMatchObject(NOT_INDEXABLE);
+    }
+    expect(warn).toHaveBeenCalledTimes(2);
+  },
+);
 
 describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
   type User = { id: string; name: string };
@@ -115,16 +123,19 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
     z.string().toLowerCase().min(4).catch("home"),
     z.coerce.string().toLowerCase().min(4).catch("home"),
     z.string().transform((text) => (text.length < 4 ? "home" : text.toLowerCase())),
-  ])("a fallback is not another form of a key: %#", async (slug) => {
-    const users = await open((await openStore()).db, { id: slug, name: slug });
-    const home = await users.put({ id: "home", name: "home" });
-    expect(await users.getMany(["abc", "HOME"])).toEqual([undefined, home]);
-    expect(await users.by.name.get("abc")).toBeUndefined();
-    expect(await users.by.name.count({ prefix: ["abc"] })).toBe(0);
-    expect(await users.delete("abc")).toBe(false);
-  });
+  ])(
+    "a lookup by an invalid key does not find the record with the fallback key: %#",
+    async (slug) => {
+      const users = await open((await openStore()).db, { id: slug, name: slug });
+      const home = await users.put({ id: "home", name: "home" });
+      expect(await users.getMany(["abc", "HOME"])).toEqual([undefined, home]);
+      expect(await users.by.name.get("abc")).toBeUndefined();
+      expect(await users.by.name.count({ prefix: ["abc"] })).toBe(0);
+      expect(await users.delete("abc")).toBe(false);
+    },
+  );
 
-  test("a key is found although the empty string is another form of it", async () => {
+  test("a lookup normalizes its key, even if the empty string normalizes to the same key", async () => {
     const path = z.string().transform((text) => `/${text.split("/").filter(Boolean).join("/")}`);
     const pages = await open((await openStore()).db, { id: path, name: path });
     const root = await pages.put({ id: "/", name: "/" });
@@ -149,7 +160,7 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
     await expect(users.watch({ key: "a-b" }).next()).rejects.toMatchObject(KEY_CHANGED);
   });
 
-  test("misses do not use up a default that the stored records lack", async () => {
+  test("lookups that find nothing avoid calling the schema's default function", async () => {
     const { db } = await openStore();
     await (await openCollection(db, "users", OPTIONS)).put({ id: "a", name: "a" });
     const next = vi.fn<() => number>(() => 1);

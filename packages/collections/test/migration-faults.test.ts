@@ -22,16 +22,19 @@ async function withOldWriter(backend?: string) {
   return { ...store, old: await openCollection(store.db, "c", BARE) };
 }
 
-test.each([0, 1])("own writes show that a migration is unrepeatable: %i zeros", async (count) => {
-  const { db, old } = await withOldWriter();
-  await old.putMany(range(count).map((id) => ({ id, price: 0 })));
-  const items = await openCollection(db, "c", { ...BARE, migrations: [toCents] });
-  await items.put({ id: 1, price: 500 });
-  await expect(old.put({ id: 1, price: 500 })).rejects.toThrow("with its migrations");
-  const repair = await openCollection(db, "c", { ...BARE, migrations: [toCents], build: false });
-  await repair.update(1, (item) => ({ ...item, fixed: true }));
-  expect(await items.get(1)).toEqual({ id: 1, price: 500, fixed: true });
-});
+test.each([0, 1])(
+  "a new program's put reveals an unrepeatable migration (%i records of price 0)",
+  async (count) => {
+    const { db, old } = await withOldWriter();
+    await old.putMany(range(count).map((id) => ({ id, price: 0 })));
+    const items = await openCollection(db, "c", { ...BARE, migrations: [toCents] });
+    await items.put({ id: 1, price: 500 });
+    await expect(old.put({ id: 1, price: 500 })).rejects.toThrow("with its migrations");
+    const repair = await openCollection(db, "c", { ...BARE, migrations: [toCents], build: false });
+    await repair.update(1, (item) => ({ ...item, fixed: true }));
+    expect(await items.get(1)).toEqual({ id: 1, price: 500, fixed: true });
+  },
+);
 
 test.each([
   ["DECODE_FAILED", null],
@@ -68,24 +71,27 @@ test("an older record that cannot be migrated stops no query", async () => {
   expect((await users.verify()).problems).toMatchObject([{ type: "invalid-record" }]);
 });
 
-test.each(["store", "test server"])("an older record keeps its unique value: %s", async (name) => {
-  const { db, dump, old } = await withOldWriter(name);
-  const users = await openCollection(db, "c", LOGINS);
-  await old.putMany(range(130).map((id) => ({ id, email: `U${id}` })));
-  const user = (login: string) => ({ id: 500, email: login, login });
-  const duplicate = { code: "COLLECTION_DUPLICATE", key: 129 };
-  await expect(users.insert(user("u129"))).rejects.toMatchObject(duplicate);
-  await expect(db.transaction((tx) => users.in(tx).put(user("u129")))).rejects.toMatchObject(
-    duplicate,
-  );
-  await users.insert(user("free"));
-  expect(await dump("c#marker")).toHaveLength(30);
-  await users.put({ ...user("u129"), id: 129 });
-  expect(await users.by.login.count()).toBe(131);
-  expect(await users.verify()).toMatchObject({ problems: [] });
-});
+test.each(["store", "test server"])(
+  "the unique value of a record that is not yet migrated cannot be taken: %s",
+  async (name) => {
+    const { db, dump, old } = await withOldWriter(name);
+    const users = await openCollection(db, "c", LOGINS);
+    await old.putMany(range(130).map((id) => ({ id, email: `U${id}` })));
+    const user = (login: string) => ({ id: 500, email: login, login });
+    const duplicate = { code: "COLLECTION_DUPLICATE", key: 129 };
+    await expect(users.insert(user("u129"))).rejects.toMatchObject(duplicate);
+    await expect(db.transaction((tx) => users.in(tx).put(user("u129")))).rejects.toMatchObject(
+      duplicate,
+    );
+    await users.insert(user("free"));
+    expect(await dump("c#marker")).toHaveLength(30);
+    await users.put({ ...user("u129"), id: 129 });
+    expect(await users.by.login.count()).toBe(131);
+    expect(await users.verify()).toMatchObject({ problems: [] });
+  },
+);
 
-test("a transaction reads large marked records in steps, and refuses only what it would miss", async () => {
+test("a read-only query over large unmigrated records is refused only if it would miss one", async () => {
   const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await users.put({ id: -1, email: "a", login: "a" });
@@ -177,7 +183,7 @@ test.each([0, 1])(
   },
 );
 
-test("reads store what a migration generates before they show it", async () => {
+test("a read stores the values that a migration generates before it returns them", async () => {
   const { db, old } = await withOldWriter();
   const migrations: Migration[] = [(one) => ({ token: crypto.randomUUID(), ...one })];
   const links = await openCollection(db, "c", { ...BARE, migrations });
@@ -249,7 +255,7 @@ test("a read that stores a generated value does not show a later write", async (
   expect([first?.n, second?.n]).toEqual([0, 0]);
 });
 
-test("a time that a migration converts is not taken for a generated one", async () => {
+test("a timestamp that a migration converts is not mistaken for a generated value", async () => {
   const { db, old } = await withOldWriter();
   const convert: Migration = (one) => ({ ms: Date.parse(one.created), ...one });
   const notes = await openCollection(db, "c", { ...BARE, migrations: [convert] });
@@ -271,15 +277,18 @@ test.each([
     z.object({ id: z.number(), kind: z.literal("a"), state: z.string().default("open") }),
     z.object({ id: z.number(), kind: z.literal("b") }),
   ]),
-])("a record that rightly lacks an indexed field gets no marker: %#", async (schema) => {
-  const { db, dump } = await openStore();
-  const options = { ...BY_STATE, schema: schema as never } as typeof BY_STATE;
-  await openCollection(db, "c", options);
-  const tasks = await openCollection(db, "c", options);
-  const before = await dump();
-  await tasks.put({ id: 1, kind: "b" });
-  expect(await dump()).toHaveLength(before.length + 1);
-});
+])(
+  "a record that validly lacks an indexed field is not marked for indexing: %#",
+  async (schema) => {
+    const { db, dump } = await openStore();
+    const options = { ...BY_STATE, schema: schema as never } as typeof BY_STATE;
+    await openCollection(db, "c", options);
+    const tasks = await openCollection(db, "c", options);
+    const before = await dump();
+    await tasks.put({ id: 1, kind: "b" });
+    expect(await dump()).toHaveLength(before.length + 1);
+  },
+);
 
 test("build() reads few records if the schema declares no indexed default", async () => {
   const { db } = await openStore();
@@ -327,22 +336,25 @@ const RARE_DEFAULTS = [
 ];
 const BY_STATE = { ...BARE, indexes: { state: { fields: ["state"] } } } as const;
 
-test.each(RARE_DEFAULTS)("a default that only a late record has is indexed: %#", async (schema) => {
-  const { db } = await openStore();
-  const old = await openCollection(db, "c", BY_STATE);
-  await old.putMany([
-    ...range(20).map((id) => ({ id, kind: "a", state: "done" })),
-    { id: 20, kind: "b" },
-  ]);
-  const tasks = await openCollection(db, "c", {
-    ...BY_STATE,
-    schema: schema as never,
-  } as typeof BY_STATE);
-  await old.put({ id: 21, kind: "b" });
-  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
-});
+test.each(RARE_DEFAULTS)(
+  "a default is indexed even if none of the first records needs it: %#",
+  async (schema) => {
+    const { db } = await openStore();
+    const old = await openCollection(db, "c", BY_STATE);
+    await old.putMany([
+      ...range(20).map((id) => ({ id, kind: "a", state: "done" })),
+      { id: 20, kind: "b" },
+    ]);
+    const tasks = await openCollection(db, "c", {
+      ...BY_STATE,
+      schema: schema as never,
+    } as typeof BY_STATE);
+    await old.put({ id: 21, kind: "b" });
+    expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
+  },
+);
 
-test("opening reads few records for a schema without a description, and reads warn of the rest", async () => {
+test("with an opaque schema, opening samples a few records, and later reads warn of missed defaults", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);
   await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
@@ -361,7 +373,7 @@ test("opening reads few records for a schema without a description, and reads wa
   expect(warn).toHaveBeenCalledOnce();
 });
 
-test("a new index has the default that only a late record needs", async () => {
+test("a new index includes a default that only the last of 1,501 records needs", async () => {
   const { db, old } = await withOldWriter();
   await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
   await old.put({ id: 1_500, kind: "b" });
@@ -370,7 +382,7 @@ test("a new index has the default that only a late record needs", async () => {
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
 });
 
-test("a declared default is known before any record needs it, and build finds unmarked records", async () => {
+test("a declared default is indexed for later writes, and build() adds the records of 0.3.0", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);
   const tasks = await openCollection(db, "c", {
@@ -385,7 +397,7 @@ test("a declared default is known before any record needs it, and build finds un
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
 });
 
-test("a schema that declares no indexed default costs an open no pass over the records", async () => {
+test("opening does not scan all records if the schema declares no default for an indexed field", async () => {
   const { db, old, dump } = await withOldWriter();
   let reads = 0;
   const schema = z

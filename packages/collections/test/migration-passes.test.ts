@@ -6,14 +6,14 @@ import { openShop, RECORD, SHOP } from "./embedded-shop.js";
 const named = (up: Migration) => [{ name: "first", up, olderVersions: "allow" as const }];
 const WITH_CURRENCY = { ...SHOP, migrations: named((order) => ({ ...order, currency: "EUR" })) };
 
-test("a record is parsed once by the check and once by the migration", async () => {
+test("a record is parsed once in a migration's dry run and once in the migration itself", async () => {
   const { db } = await openShop(400);
   const parse = vi.spyOn(JSON, "parse");
   await openCollection(db, "orders", WITH_CURRENCY);
   expect(parse.mock.calls.filter(([text]) => text.includes('"x200"'))).toHaveLength(2);
 });
 
-test("a sweep does not fill the store's cache with its records", async () => {
+test("an index build does not fill the store's cache with the records that it scans", async () => {
   const { db } = await openShop(400);
   const indexes = { ...SHOP.indexes, both: { fields: ["city", "code"] } } as const;
   const orders = await openCollection(db, "orders", { key: "id", indexes });
@@ -22,7 +22,7 @@ test("a sweep does not fill the store's cache with its records", async () => {
   expect(db.stats().cache.misses).toBe(misses + 1);
 });
 
-test("a migration that changes its argument moves the entries of nested values", async () => {
+test("a migration that mutates its argument updates the index entries of nested values", async () => {
   const { db } = await openShop(0);
   const indexes = { city: { fields: ["address.city"] }, sku: { fields: ["items[].sku"] } } as const;
   const old = await openCollection(db, "carts", { key: "id", indexes });
@@ -38,7 +38,7 @@ test("a migration that changes its argument moves the entries of nested values",
     expect(await index.count({ prefix: ["new"] })).toBe(1);
 });
 
-test("a field named __proto__ stays a field", async () => {
+test("a migration keeps a field named __proto__ as an ordinary field", async () => {
   const { db } = await openShop(0);
   const fields = '"id":1,"__proto__":{"city":"c1"},"inner":[{"__proto__":null}]';
   await db.put(RECORD, `{${fields}}`);

@@ -104,7 +104,7 @@ test("an interrupted migration resumes, and reaches each record once", async () 
 });
 
 test.each(["store", "test server"])(
-  "migrations and queries may run at once: %s",
+  "concurrent opens and queries migrate each record only once: %s",
   async (backend) => {
     const { db } = await withOldWriter(backend);
     const old = await openCollection(db, "items", BARE);
@@ -175,7 +175,7 @@ test("a record keeps its version for as long as it keeps that version's fields",
   expect(await notes.get(1)).toEqual({ id: 1, title: "e", archived: true });
 });
 
-test("each of three versions finds the records of those before it", async () => {
+test("the third version of a program finds the records of both earlier versions by index", async () => {
   const { db, old } = await withOldWriter();
   const second = await openCollection(db, "notes", SLUGS);
   const third = await openCollection(db, "notes", {

@@ -48,8 +48,8 @@ async function withItems(count = 1, backend?: string) {
   return { ...store, deploy, older };
 }
 
-describe("a migration says what it is", () => {
-  test("it never sees the records of a fresh install, at any later start", async () => {
+describe("a named migration", () => {
+  test("is never run on records that were written with it from the start", async () => {
     const { db } = await openStore();
     const up = vi.fn(upperSku.up);
     for (const start of range(3)) {
@@ -62,7 +62,7 @@ describe("a migration says what it is", () => {
     expect(up).not.toHaveBeenCalled();
   });
 
-  test("it runs once in the check and once for the result, and once for a later record", async () => {
+  test("runs twice per existing record (dry run and write), and once per record added later", async () => {
     const { deploy, older } = await withItems(3);
     const up = vi.fn(addToken.up);
     const items = await deploy([allow("token", up)]);
@@ -73,7 +73,7 @@ describe("a migration says what it is", () => {
     expect(up).toHaveBeenCalledTimes(8);
   });
 
-  test("a list that contradicts the stored names is refused", async () => {
+  test("is refused if the list of migrations contradicts the stored names", async () => {
     const { deploy, dump } = await withItems();
     await deploy([upperSku]);
     await deploy([]);
@@ -88,7 +88,7 @@ describe("a migration says what it is", () => {
     });
   });
 
-  test("of two branches that are deployed at once, one is refused", async () => {
+  test("is refused in one of two programs that concurrently deploy different migrations", async () => {
     const { deploy } = await withItems();
     const results = await Promise.allSettled([deploy([upperSku]), deploy([addToken])]);
     expect(results.filter(({ status }) => status === "rejected")).toMatchObject([
@@ -96,30 +96,33 @@ describe("a migration says what it is", () => {
     ]);
   });
 
-  test.each(["store", "test server"])('"refuse" stops rollbacks and scripts: %s', async (name) => {
-    const { db, deploy, older, json } = await withItems(1, name);
-    await deploy([toCents]);
-    for (const call of [
-      () => deploy([]),
-      () => older.get(0),
-      () => older.getMany([0]),
-      () => older.list(),
-      () => older.count({ filter: () => true }),
-      () => older.by.price.count(),
-      () => older.insert(item(1)),
-      () => older.update(0, () => undefined),
-      () => older.delete(0),
-      () => older.watch({ initial: true }).next(),
-      () => db.transaction((tx) => older.in(tx).get(0)),
-    ])
-      await expect(call()).rejects.toMatchObject(code("DEFINITION_CHANGED", '"cents"'));
-    expect(await json("c#definition")).toMatchObject({ format: 3 });
-    await deploy([{ ...toCents, olderVersions: "allow" }]);
-    expect(await json("c#definition")).toMatchObject({ format: 2 });
-    expect(await older.get(0)).toMatchObject({ price: 400 });
-  });
+  test.each(["store", "test server"])(
+    'with olderVersions "refuse" rejects the calls of older programs: %s',
+    async (name) => {
+      const { db, deploy, older, json } = await withItems(1, name);
+      await deploy([toCents]);
+      for (const call of [
+        () => deploy([]),
+        () => older.get(0),
+        () => older.getMany([0]),
+        () => older.list(),
+        () => older.count({ filter: () => true }),
+        () => older.by.price.count(),
+        () => older.insert(item(1)),
+        () => older.update(0, () => undefined),
+        () => older.delete(0),
+        () => older.watch({ initial: true }).next(),
+        () => db.transaction((tx) => older.in(tx).get(0)),
+      ])
+        await expect(call()).rejects.toMatchObject(code("DEFINITION_CHANGED", '"cents"'));
+      expect(await json("c#definition")).toMatchObject({ format: 3 });
+      await deploy([{ ...toCents, olderVersions: "allow" }]);
+      expect(await json("c#definition")).toMatchObject({ format: 2 });
+      expect(await older.get(0)).toMatchObject({ price: 400 });
+    },
+  );
 
-  test('"allow" lets a rollback write beside a generated value, with one warning', async () => {
+  test('with olderVersions "allow" lets an older program write, with one warning', async () => {
     const { deploy } = await withItems();
     const { token } = (await (await deploy([addToken])).get(0))!;
     await (await deploy([], { schema: Item })).update(0, (old) => ({ ...old, price: 9 }));
@@ -131,7 +134,7 @@ describe("a migration says what it is", () => {
     ]);
   });
 
-  test("a name for a bare function lifts what probing has concluded, for good", async () => {
+  test("permanently lifts the ban on older writers that its unnamed form had caused", async () => {
     const { deploy, older } = await withItems();
     const bare = await deploy([addToken.up]);
     const before = await bare.get(0);
@@ -141,7 +144,7 @@ describe("a migration says what it is", () => {
     await older.putMany([item(0), item(1)]);
   });
 
-  test("a bare function is probed on each result, but only 40 times on written records", async () => {
+  test("an unnamed migration is tested for repeatability on each result, but only 40 times in puts", async () => {
     const { deploy } = await withItems(300);
     const up = vi.fn(upperSku.up);
     for (const id of range(30)) await (await deploy([up])).put(item(-1 - id));
@@ -174,7 +177,7 @@ describe("a query is right or refused", () => {
     expect(await items.by.price.deleteMany({ lt: 100 })).toBe(0);
   });
 
-  test("a migration that is corrected before its end deletes nothing by old values", async () => {
+  test("deleteMany never matches outdated values after an unfinished migration is edited", async () => {
     const { deploy } = await withItems(3);
     const times = (factor: number) =>
       refuse("cents", (old) => ({ ...old, price: old.price * factor }));
@@ -186,7 +189,7 @@ describe("a query is right or refused", () => {
     expect(await edited.by.sku.count()).toBe(3);
   });
 
-  test("a unique value belongs to the record that is going to have it", async () => {
+  test("an insert cannot take a unique value that another record will have once it is migrated", async () => {
     const { deploy, dump } = await withItems(3);
     const items = await deploy([upperSku], { build: false });
     await deploy([allow("upper", (old) => old)], { build: false });
@@ -200,7 +203,7 @@ describe("a query is right or refused", () => {
     expect(await dump("c#build")).toEqual([]);
   });
 
-  test("a query includes what an older version writes just before its instant", async () => {
+  test("a query includes what an older version writes just before the query's snapshot", async () => {
     const { db, older } = await withItems(5);
     const view = db.view({ values: "string" });
     const transaction = view.transaction.bind(view);
@@ -219,7 +222,7 @@ describe("a query is right or refused", () => {
     expect(await sku.deleteMany({ startsWith: "SKU" })).toBe(5);
   });
 
-  test("queries stop looking for markers once older writers have stopped", async () => {
+  test("queries stop looking for unmigrated records once older writers have stopped", async () => {
     const { deploy, older, json } = await withItems();
     const items = await deploy([upperSku]);
     await older.put(item(1));
@@ -229,7 +232,7 @@ describe("a query is right or refused", () => {
   });
 });
 
-describe("the check", () => {
+describe("the dry run before a migration", () => {
   test("resumes, and finds a duplicate of a record that an earlier process has checked", async () => {
     const { deploy, older, dump } = await withItems(1010);
     await older.put(item(1009, "Sku-0"));
@@ -266,7 +269,7 @@ describe("the check", () => {
     await expect(items.by.sku.count()).rejects.toMatchObject(code("INDEX_NOT_READY"));
   });
 
-  test("fails on a duplicate that an older version has written behind it", async () => {
+  test("fails on a duplicate that an older version has written into the range already checked", async () => {
     const { deploy, older } = await withItems(502);
     for (const _ of range(2))
       await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
@@ -274,7 +277,7 @@ describe("the check", () => {
     await expect(deploy([upperSku])).rejects.toMatchObject(code("DUPLICATE", "not begun"));
   });
 
-  test("ends after enough short starts, however much an older version has written behind it", async () => {
+  test("completes over several interrupted runs, even if an older version rewrites all records", async () => {
     const { deploy, older } = await withItems(1200);
     const start = () => {
       const limit = new AbortController();
@@ -348,28 +351,31 @@ describe("a migration stores what it returns", () => {
         ],
       },
     ],
-  ])("a %s one keeps the fields that the schema lacks", async (_, migration, converted) => {
-    const { deploy, json } = await withItems(0);
-    const given = { ...item(1), credit: 250, role: "owner", at: { city: "Bern" }, lines };
-    await (await deploy([])).put(given);
-    const schema = Item.extend({
-      sku: z.string().toUpperCase(),
-      role: z.enum(["user"]).catch("user"),
-      at: z.object({ city: z.string(), zip: z.string() }).catch({ city: "", zip: "" }),
-      plan: z.string().default("free"),
-      lines: Lines,
-    });
-    await deploy([migration], { schema, indexes: {} });
-    expect(await json("c#r#n:a1")).toEqual({
-      ...given,
-      ...converted,
-      sku: "SKU-1",
-      plan: "free",
-      "#version": 1,
-    });
-  });
+  ])(
+    "a %s migration keeps the fields that the schema does not declare",
+    async (_, migration, converted) => {
+      const { deploy, json } = await withItems(0);
+      const given = { ...item(1), credit: 250, role: "owner", at: { city: "Bern" }, lines };
+      await (await deploy([])).put(given);
+      const schema = Item.extend({
+        sku: z.string().toUpperCase(),
+        role: z.enum(["user"]).catch("user"),
+        at: z.object({ city: z.string(), zip: z.string() }).catch({ city: "", zip: "" }),
+        plan: z.string().default("free"),
+        lines: Lines,
+      });
+      await deploy([migration], { schema, indexes: {} });
+      expect(await json("c#r#n:a1")).toEqual({
+        ...given,
+        ...converted,
+        sku: "SKU-1",
+        plan: "free",
+        "#version": 1,
+      });
+    },
+  );
 
-  test("it is refused if the schema's order would separate items from their fields", async () => {
+  test("a migration is refused if the schema reorders array items that have undeclared fields", async () => {
     const { deploy } = await withItems(0);
     await (await deploy([])).put({ ...item(1), lines });
     const schema = Item.extend({

@@ -47,7 +47,7 @@ test.each<[string, (next: () => number) => unknown]>([
   }
 });
 
-test("a schema that does not declare its defaults is tried once in a process", async () => {
+test("a schema with undeclared defaults is tried on stored records only once per process", async () => {
   const { db, calls } = await withNotedCalls();
   const options = { ...BY_STATE, schema: Optional.transform((one) => one) };
   await (await openCollection(db, "c", options)).put({ id: 1 });
@@ -77,7 +77,7 @@ test("a new default of a unique index admits no duplicate, even without build", 
   await expect(tasks.insert({ id: 2 })).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
 });
 
-test("a program that may only read says what a writer has to do first", async () => {
+test("a read-only program's query fails with an explanation if a default is not yet stored", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   {
     await using db = await Bitcask.open("/db", { ports });

@@ -30,29 +30,36 @@ async function openWithSlowUpdate(options = {}) {
   return { rows, release };
 }
 
-test.each(["putMany", "insertMany"] as const)("%s releases what it has stored", async (method) => {
-  const { rows, release } = await openWithSlowUpdate();
-  const load = rows[method]([...FIRST_STEP, row(500, "held")]);
-  const unstored = rows.patch(500, { note: "later" });
-  const useStored = (id: number) =>
-    Promise.all([
-      rows.patch(id, { note: "later" }),
-      rows.insert(row(900, `${id + 1}`)).catch(({ code }) => code),
-      rows.deleteMany({ gte: id + 2, lte: id + 3 }),
-    ]);
+test.each(["putMany", "insertMany"] as const)(
+  "%s lets other calls write the records that it has already stored",
+  async (method) => {
+    const { rows, release } = await openWithSlowUpdate();
+    const load = rows[method]([...FIRST_STEP, row(500, "held")]);
+    const unstored = rows.patch(500, { note: "later" });
+    const useStored = (id: number) =>
+      Promise.all([
+        rows.patch(id, { note: "later" }),
+        rows.insert(row(900, `${id + 1}`)).catch(({ code }) => code),
+        rows.deleteMany({ gte: id + 2, lte: id + 3 }),
+      ]);
 
-  // The first calls are made before the step, and the others after it.
-  for (const id of [0, 10])
-    expect(await useStored(id)).toEqual([{ ...row(id), note: "later" }, "COLLECTION_DUPLICATE", 2]);
+    // The first calls are made before the step, and the others after it.
+    for (const id of [0, 10])
+      expect(await useStored(id)).toEqual([
+        { ...row(id), note: "later" },
+        "COLLECTION_DUPLICATE",
+        2,
+      ]);
 
-  expect(await isPending(Promise.race([load, unstored]))).toBe(true);
-  release();
-  await load;
-  expect(await unstored).toEqual({ ...row(500, "held"), note: "later" });
-  expect(await rows.verify()).toMatchObject({ records: 498, problemCount: 0 });
-});
+    expect(await isPending(Promise.race([load, unstored]))).toBe(true);
+    release();
+    await load;
+    expect(await unstored).toEqual({ ...row(500, "held"), note: "later" });
+    expect(await rows.verify()).toMatchObject({ records: 498, problemCount: 0 });
+  },
+);
 
-test("a record that putMany has twice is held until its last version is stored", async () => {
+test("a record that occurs twice in putMany blocks later writes until its last version is stored", async () => {
   const { rows, release } = await openWithSlowUpdate();
   const load = rows.putMany([...FIRST_STEP, row(0, "held"), row(1), row(2, "new")]);
   const later = [
@@ -71,7 +78,7 @@ test("a record that putMany has twice is held until its last version is stored",
   ]);
 });
 
-test("the end of a bulk call keeps the order of the writes that have passed it", async () => {
+test("writes that overtook a putMany stay in call order after the putMany finishes", async () => {
   const { rows, release } = await openWithSlowUpdate();
   const load = rows.putMany([...FIRST_STEP, row(500, "held")]);
   let finish!: (next: Row) => void;
@@ -86,7 +93,7 @@ test("the end of a bulk call keeps the order of the writes that have passed it",
   expect(await rows.get(0)).toEqual(row(0, "second"));
 });
 
-test("calls without a callback pass a full maxConcurrentTransactions", async () => {
+test("calls without a callback run even when maxConcurrentTransactions is reached", async () => {
   const { rows } = await openWithSlowUpdate({ maxConcurrentTransactions: 1 });
   await rows.putMany([row(1), row(2)]);
   expect(await rows.patch(1, { note: "new" })).toEqual({ ...row(1), note: "new" });

@@ -25,7 +25,7 @@ async function existing(records: object[], index?: object) {
 
 beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue().mockClear());
 
-test("a bare migration locks out older writers even if only a late record cannot be migrated twice", async () => {
+test("an unnamed migration locks out older writers even if only late records are unsafe to repeat", async () => {
   const { deploy } = await existing(range(200).map((id) => ({ id, off: id < 150 ? 0 : 4 })));
   const older = await deploy({ schema: z.object({ id: z.number(), off: z.number() }) });
   const up: Migration = (sale) => ({ currency: "EUR", ...sale, off: sale.off * 100 });
@@ -88,7 +88,7 @@ describe.each([
     expect(JSON.stringify(await older.getMany([0, 1]))).toBe('[{"id":0,"phone":""},{"id":1}]');
   });
 
-  test("keeps an indexed field that the schema does not declare, and warns only if it is bare", async () => {
+  test("keeps an undeclared indexed field, and warns only if the migration is unnamed", async () => {
     const records = range(3).map((id) => ({ id, password: "secret" }));
     const { deploy, older } = await existing(records, { fields: ["password"] });
     await deploy({ schema: z.object({ id: z.number() }), indexes: {}, migrations: [migration] });
@@ -142,7 +142,7 @@ describe("while a migration changes a unique index", () => {
     },
   );
 
-  test("get does not report a value as missing if the check's keys had to be deleted", async () => {
+  test("get fails instead of reporting a missing value if the dry run's keys were deleted", async () => {
     const { db, users } = await start(trim);
     await db.deleteRange({ prefix: "c#build##" });
     expect(await users.by.index.get("a")).toMatchObject({ id: 0 });
@@ -167,15 +167,18 @@ describe("before a new default is stored", () => {
     ["zod with a refinement", Account.refine(() => true)],
     ["Valibot", v.object({ id: v.number(), plan: v.exactOptional(v.string(), "free") })],
     ["ArkType", ArkAccount],
-  ])("a reader's query is answered if it excludes the constant (%s)", async (_, schema) => {
-    const count = await start(schema);
-    for (const query of [{ prefix: ["pro"] }, { gt: "free" }, { startsWith: "p" }])
-      expect(await count(query)).toBe(1);
-    for (const query of [{}, { prefix: ["free"] }, { lte: "free" }, { startsWith: "f" }])
-      expect(await count(query)).toBe(NOT_READY.code);
-  });
+  ])(
+    "a read-only query succeeds only if its range excludes the default (%s)",
+    async (_, schema) => {
+      const count = await start(schema);
+      for (const query of [{ prefix: ["pro"] }, { gt: "free" }, { startsWith: "p" }])
+        expect(await count(query)).toBe(1);
+      for (const query of [{}, { prefix: ["free"] }, { lte: "free" }, { startsWith: "f" }])
+        expect(await count(query)).toBe(NOT_READY.code);
+    },
+  );
 
-  test("the index's other fields and options count", async () => {
+  test("whether a query could match the default depends on all fields and options of the index", async () => {
     const index = { fields: ["id", "plan"], includeMissing: true, ignoreCase: true };
     const count = await start(Account, index);
     expect(await count({ prefix: [2, "PRO"] })).toBe(1);
@@ -194,7 +197,7 @@ describe("before a new default is stored", () => {
     expect(await (await start(schema))({ prefix: ["pro"] })).toBe(NOT_READY.code);
   });
 
-  test("a writer's query for another value does not wait for the sweep", async () => {
+  test("a writer's query for another value does not wait for the default to be backfilled", async () => {
     const { deploy, older } = await existing(
       range(1500).map((id) => ({ id })),
       { fields: ["plan"] },

@@ -129,7 +129,7 @@ test("the codecs and fallbacks of zod 4 are found at any depth", () => {
   });
 });
 
-test("the schema of another library is a single field, whatever properties it has", () => {
+test("a schema of an unknown library is treated as opaque, whatever properties it has", () => {
   const standard = {
     version: 1,
     vendor: "other",

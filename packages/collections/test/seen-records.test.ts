@@ -13,7 +13,7 @@ test("an iteration remembers every record, and mistakes none for another", () =>
   expect([countNew(), countNew()]).toEqual([COUNT, 0]);
 });
 
-test("at its limit, an iteration fails, unless it is in a transaction", () => {
+test("an iteration fails at its limit of remembered records, unless it is in a transaction", () => {
   const [alone, inTransaction] = [yieldedRecords(false, 2), yieldedRecords(true, 2)];
   expect(["a", "b", "a"].map((id) => alone.add(id))).toEqual([true, true, false]);
   expect(() => alone.add("c")).toThrow("cannot remember more than 2 records");

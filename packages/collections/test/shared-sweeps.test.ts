@@ -43,20 +43,23 @@ test("queries with different handles and deadlines migrate each record once", as
   expect(migration.runs).toBe(COUNT);
 });
 
-test.each([0, 1])("an abort of query %i fails no other, and they still share", async (aborted) => {
-  const { first, migration } = await deploy();
-  const controller = new AbortController();
-  migration.onRun = () => controller.abort();
-  const counts = range(6).map((at) =>
-    first
-      .count({ ...EURO, signal: at === aborted ? controller.signal : undefined })
-      .catch(({ code }) => code),
-  );
-  expect(await Promise.all(counts)).toEqual(
-    range(6).map((at) => (at === aborted ? "CLIENT_ABORTED" : COUNT)),
-  );
-  expect(migration.runs).toBeLessThanOrEqual(2 * COUNT);
-});
+test.each([0, 1])(
+  "aborting query %i fails no other query, and the rest share the migration work",
+  async (aborted) => {
+    const { first, migration } = await deploy();
+    const controller = new AbortController();
+    migration.onRun = () => controller.abort();
+    const counts = range(6).map((at) =>
+      first
+        .count({ ...EURO, signal: at === aborted ? controller.signal : undefined })
+        .catch(({ code }) => code),
+    );
+    expect(await Promise.all(counts)).toEqual(
+      range(6).map((at) => (at === aborted ? "CLIENT_ABORTED" : COUNT)),
+    );
+    expect(migration.runs).toBeLessThanOrEqual(2 * COUNT);
+  },
+);
 
 test("each query gets a bad record once, even if another's onError hangs or throws", async () => {
   const { older, first, migration } = await deploy();
@@ -72,24 +75,27 @@ test("each query gets a bad record once, even if another's onError hangs or thro
   expect(migration.runs).toBe(COUNT);
 });
 
-test.each(["timeoutMs", "maxWaitMs"])("%s bounds a follower's wait for a step", async (limit) => {
-  const [clock, shared] = [new ManualClock(), new SharedSweep()];
-  const leader = vi.fn((_onStep?: () => void) => never());
-  const own = vi.fn(async () => true);
-  void shared.run(clock, { timeoutMs: 60_000 }, leader);
-  const follower = shared.run(clock, { [limit]: 100 }, own);
-  for (const _ of range(5)) {
-    clock.advance(99);
-    await turns(1);
-    leader.mock.lastCall?.[0]?.();
-  }
-  expect(own).not.toHaveBeenCalled();
-  clock.advance(100);
-  await follower;
-  expect(own).toHaveBeenCalledOnce();
-});
+test.each(["timeoutMs", "maxWaitMs"])(
+  "%s limits how long a call waits for progress of another call's scan",
+  async (limit) => {
+    const [clock, shared] = [new ManualClock(), new SharedSweep()];
+    const leader = vi.fn((_onStep?: () => void) => never());
+    const own = vi.fn(async () => true);
+    void shared.run(clock, { timeoutMs: 60_000 }, leader);
+    const follower = shared.run(clock, { [limit]: 100 }, own);
+    for (const _ of range(5)) {
+      clock.advance(99);
+      await turns(1);
+      leader.mock.lastCall?.[0]?.();
+    }
+    expect(own).not.toHaveBeenCalled();
+    clock.advance(100);
+    await follower;
+    expect(own).toHaveBeenCalledOnce();
+  },
+);
 
-test("no call follows a leader that has stalled", async () => {
+test("a call runs its own scan instead of joining a shared scan that has stalled", async () => {
   const [clock, shared] = [new ManualClock(), new SharedSweep()];
   const own = vi.fn(async () => true);
   void shared.run(clock, {}, never);
@@ -101,12 +107,15 @@ test("no call follows a leader that has stalled", async () => {
 test.each([
   ["CLIENT_TIMEOUT", 1],
   ["CLIENT_PERMISSION_DENIED", 3],
-])("after the leader's %s, %i of three followers sweep", async (code, sweeps) => {
-  const [clock, shared] = [new ManualClock(), new SharedSweep()];
-  const own = vi.fn(async () => true);
-  const leader = shared.run(clock, { timeoutMs: 1 }, () => Promise.reject(failure(code)));
-  const followers = range(3).map(() => shared.run(clock, {}, own));
-  await expect(leader).rejects.toMatchObject({ code });
-  await Promise.all(followers);
-  expect(own).toHaveBeenCalledTimes(sweeps);
-});
+])(
+  "after a shared scan fails with %s, %i of three waiting calls run their own",
+  async (code, sweeps) => {
+    const [clock, shared] = [new ManualClock(), new SharedSweep()];
+    const own = vi.fn(async () => true);
+    const leader = shared.run(clock, { timeoutMs: 1 }, () => Promise.reject(failure(code)));
+    const followers = range(3).map(() => shared.run(clock, {}, own));
+    await expect(leader).rejects.toMatchObject({ code });
+    await Promise.all(followers);
+    expect(own).toHaveBeenCalledTimes(sweeps);
+  },
+);

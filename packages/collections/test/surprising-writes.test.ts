@@ -31,7 +31,7 @@ test.each(["store", "test server"])(
   },
 );
 
-test("patch keeps the hidden fields beside a derived one", async () => {
+test("patch keeps undeclared fields next to a field that the schema derives", async () => {
   const { db } = await openStore();
   const raw = await openCollection(db, "invoices", {
     key: "id",
@@ -53,21 +53,24 @@ test.each([
   [{}, 1],
   [{ address: {}, "address.city": "Bern" }, 1],
   [{ "address.city": "Bern" }, 0],
-])("dotted patches of %j give %i warnings", async (fields, count) => {
-  const warnings = captureWarnings();
-  const users = await openCollection((await openStore()).db, "users", { key: "id" });
-  for (const id of [1, 2]) {
-    await users.put({ id, ...fields });
-    expect(await users.patch(id, { "address.city": "Oslo" })).toEqual({
-      id,
-      ...fields,
-      "address.city": "Oslo",
-    });
-  }
-  expect(warnings()).toEqual(
-    Array(count).fill(expect.stringMatching(/"address.city".*use update/)),
-  );
-});
+])(
+  "patching a dotted field name into a record with %j gives %i warnings",
+  async (fields, count) => {
+    const warnings = captureWarnings();
+    const users = await openCollection((await openStore()).db, "users", { key: "id" });
+    for (const id of [1, 2]) {
+      await users.put({ id, ...fields });
+      expect(await users.patch(id, { "address.city": "Oslo" })).toEqual({
+        id,
+        ...fields,
+        "address.city": "Oslo",
+      });
+    }
+    expect(warnings()).toEqual(
+      Array(count).fill(expect.stringMatching(/"address.city".*use update/)),
+    );
+  },
+);
 
 test("a dotted patch gives a warning under a schema that accepts any field", async () => {
   const warnings = captureWarnings();

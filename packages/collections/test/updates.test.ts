@@ -130,7 +130,7 @@ describe.each([
   const changed = async (field: unknown, a: unknown, change: Change) =>
     (await updated(recordOf(field), { id: 1, n: 1, a }, (old) => ({ ...old, a: change(old.a) }))).a;
 
-  test.each(UNTOUCHED)("leaves the value behind %s", async (_, field, a) => {
+  test.each(UNTOUCHED)("keeps the stored value that is hidden by %s", async (_, field, a) => {
     for (const change of [
       (old: Data) => ({ ...old, n: 2 }),
       (old: Data) => Object.assign(old, { n: 2 }),
@@ -200,7 +200,7 @@ describe.each([
     expect(stored).toEqual({ old: "a", now: "a", n: 2 });
   });
 
-  test("follows items that are changed in place, however they move", async () => {
+  test("keeps the unknown fields of array items that are mutated and reordered", async () => {
     const seats = z.array(z.object({ seat: z.number(), job: z.string() }));
     const sorted = seats.transform((all) => all.toSorted((a, b) => a.job.localeCompare(b.job)));
     const stored = [
@@ -222,13 +222,13 @@ describe.each([
     expect(moved).toEqual([added, ...swapped.toReversed()]);
   });
 
-  test("takes an item whose id is changed in place for a new one", async () => {
+  test("treats an array item whose id is mutated as new, and drops its unknown fields", async () => {
     const items = z.array(z.object({ id: z.number() }));
     const replace: Change = ([item]) => [Object.assign(item, { id: 3 })];
     expect(await changed(items, [{ id: 1, x: 1 }], replace)).toEqual([{ id: 3 }]);
   });
 
-  test("follows items to other arrays, if their unknown fields fit there", async () => {
+  test("keeps the unknown fields of an item moved to another array, if that array allows them", async () => {
     const list = z.array(member);
     const lists = z.object({
       from: list,
@@ -264,7 +264,7 @@ describe.each([
     expect(await tidied(pair, [1, 2, null])).toEqual([1, 2, null]);
   });
 
-  test("follows a nested item whose change the schema transforms", async () => {
+  test("keeps the unknown fields of a nested item whose new value the schema transforms", async () => {
     const lists = z.array(z.object({ steps: z.array(z.object({ text: lower })) }));
     const stored = (text: string) => [
       {
@@ -282,14 +282,14 @@ describe.each([
     expect(await changed(lists, stored("a"), edit)).toEqual(stored("c"));
   });
 
-  test("follows copies that are reordered and renumbered", async () => {
+  test("keeps the unknown fields of items that are copied, reordered and renumbered", async () => {
     const ranking = z.array(z.object({ name: z.string(), rank: z.number() }));
     const stored = (...names: string[]) => names.map((name, rank) => ({ name, rank, x: name }));
     const reorder: Change = ([a, b]) => [b, a].map((item, rank) => ({ ...item, rank }));
     expect(await changed(ranking, stored("a", "b"), reorder)).toEqual(stored("b", "a"));
   });
 
-  test("settles defaults that vary", async () => {
+  test("stores generated defaults, such as the current time or a counter", async () => {
     let count = 0;
     const at = isoDate.default(() => new Date());
     const schema = recordOf(z.object({ at, serial: z.number().default(() => count++), role }));
@@ -308,7 +308,7 @@ describe.each([
 });
 
 test.each([openStore, connect])(
-  "update keeps the value behind a fallback that varies: %#",
+  "update keeps a stored value that a generated fallback hides: %#",
   async (open) => {
     let count = 0;
     const serial = z.number().catch(() => ++count);
@@ -373,7 +373,7 @@ test("update stores a transform's output in an indexed field, but no fallback", 
   expect(await bare.get(1)).toMatchObject({ n: 2, email: "ada@x", role: "owner" });
 });
 
-test("the exception of a zod transform is reported, and null is no date", async () => {
+test("put reports the exception of a zod transform, and refuses null for a date", async () => {
   const url = z.string().transform((text) => new URL(text).href);
   const schema = z.object({ id: z.number(), url: url.optional(), at: isoDate.optional() });
   const links = await openCollection(await openStore(), "links", { schema, key: "id" });
@@ -384,7 +384,7 @@ test("the exception of a zod transform is reported, and null is no date", async 
   await expect(links.put({ id: 1, at: null as never })).rejects.toThrow("at: ");
 });
 
-test("a watch resumes at its handledPosition, which a store refuses", async () => {
+test("a watch resumes from its handledPosition on a client, but not on an embedded store", async () => {
   const stopped = async (db: Data) => {
     const books = await openCollection(db, "books", { key: "id" });
     await using watch = books.watch();
@@ -404,7 +404,7 @@ test("a watch resumes at its handledPosition, which a store refuses", async () =
 });
 
 test.each([openStore, connect])(
-  "update keeps an untouched value whose output is taken: %#",
+  "update keeps an untouched value whose transformed form would be a duplicate: %#",
   async (open) => {
     const db: Data = await open();
     const indexes = { email: { fields: ["team", "email"], unique: true } } as const;

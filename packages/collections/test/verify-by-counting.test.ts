@@ -25,7 +25,7 @@ function duringScan(db: Db, action: (snapshot: Snapshot) => unknown) {
   return { snapshot: () => lookups.mock.contexts[0] as Snapshot };
 }
 
-test("each record of a consistent collection is parsed once", async () => {
+test("verify parses each record of a consistent collection once", async () => {
   const { orders } = await openShop(300);
   const parse = vi.spyOn(JSON, "parse");
   expect(await orders.verify()).toEqual(clean(300));
@@ -48,7 +48,7 @@ test.each<[string, (db: Db) => Promise<unknown>]>([
   ["a missing record", (db) => db.delete(RECORD)],
   ["invalid UTF-8", (db) => db.raw.put(RECORD, Uint8Array.of(0xff))],
   ["a TTL", (db) => db.put(CITY_ENTRY, "#n:a1", { ttlMs: 1e9 })],
-])("%s gets the same report as from the sweep of a disk index", async (_, damage) => {
+])("verify reports %s identically with a memory index and a disk index", async (_, damage) => {
   const reports = [];
   for (const index of ["memory", "disk"] as const) {
     const { db, orders } = await openShop(5, { index });
@@ -59,7 +59,7 @@ test.each<[string, (db: Db) => Promise<unknown>]>([
   expect(reports[0]).toEqual(reports[1]);
 });
 
-test("it sees a write that was called before it, but not awaited", async () => {
+test("verify sees an earlier write that was not awaited", async () => {
   const { db, orders } = await openShop(5);
   // A batch of this size is written in the thread pool.
   void db.batch([
@@ -69,14 +69,14 @@ test("it sees a write that was called before it, but not awaited", async () => {
   expect((await orders.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
 });
 
-test("a disk index takes no lasting snapshot", async () => {
+test("verify takes no long-lived snapshot of a store with a disk index", async () => {
   const { db, orders } = await openShop(5, { index: "disk" });
   const scan = duringScan(db, () => undefined);
   expect(await orders.verify()).toEqual(clean(5));
   expect(scan.snapshot()).toBeUndefined();
 });
 
-test("writes during the scan cause no report, and the snapshot is released", async () => {
+test("verify reports no problem for writes during its scan, and releases its snapshot", async () => {
   const { db, orders } = await openShop(600);
   let wasScanning: Promise<boolean> | undefined;
   const scan = duringScan(db, (snapshot) => {
@@ -87,7 +87,7 @@ test("writes during the scan cause no report, and the snapshot is released", asy
   expect([await wasScanning, scan.snapshot().isOpen]).toEqual([true, false]);
 });
 
-test("the sweep takes over if the snapshot is given up", async () => {
+test("verify still completes if its snapshot is released during the scan", async () => {
   const { db, orders } = await openShop(5);
   const evict = vi.fn((snapshot: Snapshot) => snapshot.release());
   duringScan(db, evict);
@@ -95,15 +95,18 @@ test("the sweep takes over if the snapshot is given up", async () => {
   expect(evict).toHaveBeenCalled();
 });
 
-test.each(["ABORTED", "CLOSED"])("it can end with %s, and releases the snapshot", async (code) => {
-  const { db, orders } = await openShop(600);
-  const abort = new AbortController();
-  const scan = duringScan(db, () => (code === "ABORTED" ? abort.abort() : db.close()));
-  await expect(orders.verify({ signal: abort.signal })).rejects.toMatchObject({
-    code: `BITCASK_${code}`,
-  });
-  expect(scan.snapshot().isOpen).toBe(false);
-});
+test.each(["ABORTED", "CLOSED"])(
+  "verify releases its snapshot when it fails with %s",
+  async (code) => {
+    const { db, orders } = await openShop(600);
+    const abort = new AbortController();
+    const scan = duringScan(db, () => (code === "ABORTED" ? abort.abort() : db.close()));
+    await expect(orders.verify({ signal: abort.signal })).rejects.toMatchObject({
+      code: `BITCASK_${code}`,
+    });
+    expect(scan.snapshot().isOpen).toBe(false);
+  },
+);
 
 test("a record that lacks a migration and its marker is reported", async () => {
   const { db } = await openShop(5);

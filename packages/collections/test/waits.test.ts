@@ -52,7 +52,7 @@ test("waiting deletions hold back only the writes of the records that they match
   expect((await rows.list()).items.map(({ id }) => id)).toEqual([1, 3, 4, 8, 9]);
 });
 
-test("a transaction's writes pass or follow a waiting deletion without a conflict", async () => {
+test("a transaction's writes run before or after a waiting deletion without a conflict", async () => {
   const { db, rows, release, finish, holdDeletions } = await open();
   const held = Promise.all([holdDeletions(), rows.by.group.deleteMany({ prefix: [1] })]);
   const insert = (id: number) =>
@@ -78,7 +78,7 @@ test("a timeout names the deletions that a call has waited for", async () => {
   await finish(held);
 });
 
-test("a write's own deadline covers its waits for all owners of a value", async () => {
+test("a write's timeoutMs includes its wait for the records that hold its unique value", async () => {
   const { server, rows, gate, release, finish } = await open();
   const { clock } = server.ports;
   const startMs = clock.monotonicMs();
@@ -93,7 +93,7 @@ test("a write's own deadline covers its waits for all owners of a value", async 
   await freed;
 });
 
-test("a putMany that is refused while it waits for an owner reports what it has written", async () => {
+test("a putMany that exceeds maxWaitMs waiting for a unique value reports what it has written", async () => {
   const { rows, gate, release, finish } = await open({ maxWaitMs: 100 });
   const slow = rows.update(0, () => gate);
   const records = [...range(500).map((at) => row(10 + at)), row(9, 9, "0")];
@@ -110,27 +110,30 @@ test("a putMany that is refused while it waits for an owner reports what it has 
 test.each([
   ["records", range(3).map((id) => row(id, 7))],
   ["values", range(3).map((id) => row(10 + id, 7, `${id}`))],
-])("held updates run one by one for an independent write that needs their %s", async (_, next) => {
-  const { db, rows, gate, release, finish } = await open({ maxConcurrentTransactions: 1 });
-  const events: string[] = [];
-  const outer = db.transaction(async () => {
-    await gate;
-    await rows.putMany(next, { independent: true });
-    events.push("written");
-  });
-  const other = rows.update(4, () => void events.push("other"));
-  const updates = [0, 0, 1, 2].map((id) =>
-    rows.update(id, async () => {
-      events.push("start");
-      await rows.get(id);
-      events.push("end");
-      return row(id, id, `moved ${id}`);
-    }),
-  );
+])(
+  "queued updates run one at a time to unblock an independent write that needs their %s",
+  async (_, next) => {
+    const { db, rows, gate, release, finish } = await open({ maxConcurrentTransactions: 1 });
+    const events: string[] = [];
+    const outer = db.transaction(async () => {
+      await gate;
+      await rows.putMany(next, { independent: true });
+      events.push("written");
+    });
+    const other = rows.update(4, () => void events.push("other"));
+    const updates = [0, 0, 1, 2].map((id) =>
+      rows.update(id, async () => {
+        events.push("start");
+        await rows.get(id);
+        events.push("end");
+        return row(id, id, `moved ${id}`);
+      }),
+    );
 
-  release();
-  await finish(Promise.all([outer, other, ...updates]));
+    release();
+    await finish(Promise.all([outer, other, ...updates]));
 
-  expect(events).toEqual([...updates.flatMap(() => ["start", "end"]), "written", "other"]);
-  expect((await rows.by.group.list({ prefix: [7] })).items).toEqual(next);
-});
+    expect(events).toEqual([...updates.flatMap(() => ["start", "end"]), "written", "other"]);
+    expect((await rows.by.group.list({ prefix: [7] })).items).toEqual(next);
+  },
+);

@@ -50,7 +50,7 @@ test("a default TTL that is set later stops the writes of an open collection", a
   expect(await users.verify()).toMatchObject({ records: 1, problems: [] });
 });
 
-test("a default TTL stops changes of indexes at once, but no reader", async () => {
+test("setting a default TTL immediately blocks index changes, but not reads", async () => {
   await client.admin.createKeyspace("indexed");
   const db = client.view({ keyspace: "indexed" });
   const options = { key: "id", indexes: { id: { fields: ["id"] } } } as const;

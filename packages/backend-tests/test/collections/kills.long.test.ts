@@ -39,76 +39,79 @@ const PLACES = {
   },
 };
 
-test.each(Object.entries(PLACES))("the indexes stay exact on a %s", async (_, start) => {
-  const { place, open, restart } = await start();
-  {
+test.each(Object.entries(PLACES))(
+  "indexes stay consistent with their records when processes are killed, on a %s",
+  async (_, start) => {
+    const { place, open, restart } = await start();
+    {
+      await using db = await open();
+      const users = await openCollection(db, "users", { key: "id" });
+      const user = (id: number) => ({
+        id,
+        email: `email-${id}`,
+        handle: `handle-${id}`,
+        tags: ["0"],
+        age: 1,
+      });
+      await users.putMany(Array.from({ length: RECORDS }, (_, id) => user(id)));
+      await openCollection(db, "users", {
+        key: "id",
+        indexes: { email: { fields: ["email"], unique: true } },
+      });
+    }
+    const counts: Record<string, number> = {};
+    const crashes: unknown[] = [];
+    const launch = (at: number) =>
+      fork(join(import.meta.dirname, "writer.mjs"), [at < 2 ? "old" : "new", place, `${RECORDS}`], {
+        execArgv: [],
+      })
+        .on("message", (what: string) => (counts[what] = (counts[what] ?? 0) + 1))
+        .on("exit", (code) => code !== null && crashes.push(code));
+    const writers: ChildProcess[] = [];
+    const kill = async (at: number) => {
+      if (writers[at]!.kill("SIGKILL")) await once(writers[at]!, "exit");
+    };
+    const killAll = async () => void (await Promise.all(writers.map((_, at) => kill(at))));
+    onTestFinished(killAll);
+    const more = async (what: string, count: number) => {
+      const goal = (counts[what] ?? 0) + count;
+      await expect
+        .poll(() => crashes.length > 0 || counts[what]! >= goal, { interval: 5 })
+        .toBe(true);
+      expect(crashes).toEqual([]);
+    };
+
+    // Writers pause while others start, so that the processor time goes to writes beside the build.
+    const startTogether = async (places: number[]) => {
+      for (const writer of writers) if (!writer.killed) writer.send("pause");
+      for (const at of places) writers[at] = launch(at);
+      await more("started", places.length);
+      for (const writer of writers) writer.send("resume");
+    };
+
+    await startTogether([0, 1]);
+    await more("wrote old", 20);
+    await startTogether([2, 3]);
+    // Two indexes take at least 20 steps, so these kills fall into the build.
+    for (let kills = 0; kills < MIN_KILLS; kills++) {
+      await more("step", 1);
+      const victims = [kills % 2, 2, 3];
+      await Promise.all(victims.map(kill));
+      if (kills === 3) await restart();
+      await startTogether(victims);
+    }
     await using db = await open();
     const users = await openCollection(db, "users", { key: "id" });
-    const user = (id: number) => ({
-      id,
-      email: `email-${id}`,
-      handle: `handle-${id}`,
-      tags: ["0"],
-      age: 1,
-    });
-    await users.putMany(Array.from({ length: RECORDS }, (_, id) => user(id)));
-    await openCollection(db, "users", {
-      key: "id",
-      indexes: { email: { fields: ["email"], unique: true } },
-    });
-  }
-  const counts: Record<string, number> = {};
-  const crashes: unknown[] = [];
-  const launch = (at: number) =>
-    fork(join(import.meta.dirname, "writer.mjs"), [at < 2 ? "old" : "new", place, `${RECORDS}`], {
-      execArgv: [],
-    })
-      .on("message", (what: string) => (counts[what] = (counts[what] ?? 0) + 1))
-      .on("exit", (code) => code !== null && crashes.push(code));
-  const writers: ChildProcess[] = [];
-  const kill = async (at: number) => {
-    if (writers[at]!.kill("SIGKILL")) await once(writers[at]!, "exit");
-  };
-  const killAll = async () => void (await Promise.all(writers.map((_, at) => kill(at))));
-  onTestFinished(killAll);
-  const more = async (what: string, count: number) => {
-    const goal = (counts[what] ?? 0) + count;
-    await expect
-      .poll(() => crashes.length > 0 || counts[what]! >= goal, { interval: 5 })
-      .toBe(true);
-    expect(crashes).toEqual([]);
-  };
+    const states = async () => (await users.indexes()).map(({ state }) => state);
+    await expect.poll(states, { timeout: 240_000 }).toEqual(["ready", "ready", "ready"]);
+    await Promise.all([more("wrote old", 20), more("wrote new", 20), more("duplicate", 5)]);
+    expect(await users.verify()).toMatchObject({ problems: [] });
+    await killAll();
 
-  // Writers pause while others start, so that the processor time goes to writes beside the build.
-  const startTogether = async (places: number[]) => {
-    for (const writer of writers) if (!writer.killed) writer.send("pause");
-    for (const at of places) writers[at] = launch(at);
-    await more("started", places.length);
-    for (const writer of writers) writer.send("resume");
-  };
-
-  await startTogether([0, 1]);
-  await more("wrote old", 20);
-  await startTogether([2, 3]);
-  // Two indexes take at least 20 steps, so these kills fall into the build.
-  for (let kills = 0; kills < MIN_KILLS; kills++) {
-    await more("step", 1);
-    const victims = [kills % 2, 2, 3];
-    await Promise.all(victims.map(kill));
-    if (kills === 3) await restart();
-    await startTogether(victims);
-  }
-  await using db = await open();
-  const users = await openCollection(db, "users", { key: "id" });
-  const states = async () => (await users.indexes()).map(({ state }) => state);
-  await expect.poll(states, { timeout: 240_000 }).toEqual(["ready", "ready", "ready"]);
-  await Promise.all([more("wrote old", 20), more("wrote new", 20), more("duplicate", 5)]);
-  expect(await users.verify()).toMatchObject({ problems: [] });
-  await killAll();
-
-  expect(await users.verify()).toMatchObject({ problems: [] });
-  const { items } = await users.list({ limit: RECORDS });
-  for (const field of ["email", "handle"]) {
-    expect(new Set(items.map((user) => user[field])).size).toBe(items.length);
-  }
-});
+    expect(await users.verify()).toMatchObject({ problems: [] });
+    const { items } = await users.list({ limit: RECORDS });
+    for (const field of ["email", "handle"]) {
+      expect(new Set(items.map((user) => user[field])).size).toBe(items.length);
+    }
+  },
+);

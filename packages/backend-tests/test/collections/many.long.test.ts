@@ -63,7 +63,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await at.count({ lt: date })).toBe(3);
   });
 
-  test("a coerced key finds its record, or a write says why not", async () => {
+  test("a read finds a record by a key that the schema coerces, and a write refuses that key", async () => {
     const schema = z.object({ id: z.coerce.number(), mail: z.string().toLowerCase() });
     const indexes = { mail: { fields: ["mail"], unique: true } } as const;
     const reopen = () => openCollection(db, "users", { schema, key: "id", indexes });
@@ -96,7 +96,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect([await things.clear(), await things.by.at.count()]).toEqual([4, 0]);
   });
 
-  test("onError skips the records that do not fit", async () => {
+  test("onError skips the records that do not match the schema", async () => {
     await (await open(db)).putMany(items(5));
     const schema = z.object({ id: z.number().refine((id) => id !== 1) });
     const things = await openCollection(db, "items", { schema, key: "id" });
@@ -152,7 +152,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   });
 });
 
-test("writes do not wait for a whole deletion, and one that fails spares nothing", async () => {
+test("writes need not wait for clear() to finish, and only committed ones survive it", async () => {
   const db = await openStore();
   const things = await open(db);
   await things.putMany(items(2100));
@@ -168,7 +168,7 @@ test("writes do not wait for a whole deletion, and one that fails spares nothing
   expect(ids((await things.list()).items)).toEqual([2097, 2099]);
 });
 
-test("text that is not ISO is no bound for dates", async () => {
+test("a date index refuses a string bound that is not in ISO format", async () => {
   const db = await openStore();
   const schema = z.object({ id: z.number(), at: z.coerce.date() });
   const dated = await openCollection(db, "items", { schema, key: "id", indexes });
@@ -210,7 +210,7 @@ test.each([undefined, z.string(), z.iso.datetime()])(
   },
 );
 
-test("a value that the field may hold keeps its result", async () => {
+test("a query accepts a value of any type that the indexed field may hold", async () => {
   const db = await openStore();
   const at = z.union([z.number().transform(Math.round), z.string()]);
   const schema = z.object({ id: z.number(), at });
@@ -222,7 +222,7 @@ test("a value that the field may hold keeps its result", async () => {
   await expect(mixed.by.at.deleteMany({ lt: new Date(0).toJSON() })).rejects.toThrow("numbers");
 });
 
-test("gte: null is no condition for a deletion", async () => {
+test("deleteMany refuses gte: null as its only condition", async () => {
   const indexes = { at: { fields: ["at"], includeMissing: true } } as const;
   const things = await openCollection(await openStore(), "items", { key: "id", indexes });
   await things.putMany([{ id: 1 }, { id: 2, at: 2 }]);
@@ -230,7 +230,7 @@ test("gte: null is no condition for a deletion", async () => {
   expect(await things.by.at.deleteMany({ gt: null })).toBe(1);
 });
 
-test("a record is found by the key that a later schema shows", async () => {
+test("get finds a record by its key as a newer schema converts it, but delete refuses that key", async () => {
   const db = await openStore();
   await (await openCollection(db, "items", { key: "id" })).put({ id: "7" });
   const schema = z.object({ id: z.coerce.number() });
@@ -239,7 +239,7 @@ test("a record is found by the key that a later schema shows", async () => {
   await expect(typed.delete(7)).rejects.toMatchObject({ ...code("KEY_CHANGED"), key: "7" });
 });
 
-test("a prefix in another form is refused only if it misses records", async () => {
+test("a prefix that the schema would convert is refused only if the query would miss records", async () => {
   const db = await openStore();
   const schema = z.object({
     id: z.number(),
@@ -325,7 +325,7 @@ test("a key that the schema derives from other fields finds no other record", as
   expect([await users.get("bob"), await users.delete("bob")]).toEqual([undefined, false]);
 });
 
-test("a cursor has its released form, and belongs to its bounds", async () => {
+test("a cursor keeps the format of release 0.3.0, and is refused with different bounds", async () => {
   const things = await open(await openStore());
   await things.putMany(items(8));
   // Release 0.3.0 gave this cursor after the second record.
@@ -369,7 +369,7 @@ test("a deletion needs a condition, spares a record that has changed, and can be
   expect(ids((await things.list()).items)).toEqual([3]);
 });
 
-test("insertMany returns generated keys, and an import continues without doubles", async () => {
+test("insertMany returns generated keys, and a failed import resumes without duplicates", async () => {
   const server = createTestServer();
   onTestFinished(() => server.close());
   let last = 0;
@@ -394,7 +394,7 @@ test("insertMany returns generated keys, and an import continues without doubles
   expect(await rows.count()).toBe(1021);
 });
 
-test("a source is read one step ahead, and closed after a failure", async () => {
+test("a bulk write reads its iterator one batch ahead, and closes it after a failure", async () => {
   const things = await open(await openStore());
   let isClosed = false;
   async function* source() {
@@ -424,7 +424,7 @@ test("a source is read one step ahead, and closed after a failure", async () => 
   expect(await things.by.at.count({ prefix: [-1] })).toBe(600);
 });
 
-test("only insertMany writes a generator beyond 32 MiB before its end", async () => {
+test("insertMany starts writing after 32 MiB of a generator, while putMany reads all of it first", async () => {
   const things = await open(await openStore());
   function* source() {
     for (const item of items(40)) yield { ...item, text: "x".repeat(MIB) };
@@ -437,7 +437,7 @@ test("only insertMany writes a generator beyond 32 MiB before its end", async ()
   expect([error.remaining?.length, await things.count()]).toEqual([9, 31]);
 });
 
-test("no step holds more than a bounded number of bytes", async () => {
+test("bulk operations read a bounded number of bytes in each transaction", async () => {
   const db = await openStore();
   const view = db.view({ values: "string" });
   const transaction = view.transaction.bind(view);

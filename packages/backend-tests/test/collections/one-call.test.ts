@@ -70,7 +70,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(transactions).not.toHaveBeenCalled();
   });
 
-  test("an iteration continues a page that was cut short, and a list has all of it", async () => {
+  test("iterate and list return all records when large values truncate a response", async () => {
     const files = await open(db, "files");
     const stored = items(12, "x".repeat(100_000));
     await files.putMany(stored);
@@ -108,7 +108,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     await expect(code.get("é0")).rejects.toMatchObject(failure("DECODE_FAILED"));
   });
 
-  test("a program's wrapper of a store sees the queries", async () => {
+  test("queries go through the transaction method of a Proxy that wraps the store", async () => {
     let count = 0;
     const wrap = (store: Db): Db =>
       new Proxy(store, {
@@ -138,7 +138,7 @@ test("after RESPONSE_TOO_LARGE, a client reads in a transaction", async () => {
 });
 
 test.skipIf(IS_QUICK)(
-  "a small message limit or a narrow grant leads to a transaction",
+  "a query falls back to a transaction under a small message limit or narrow permissions",
   async () => {
     const cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: 120_000 });
     onTestFinished(() => cluster.shutdown());

@@ -115,7 +115,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await rows.get(99)).toBeUndefined();
   });
 
-  test("a unique value passes to another record without an await in between", async () => {
+  test("an insert can reuse a unique value that an earlier, unawaited delete frees", async () => {
     const rows = await open("handover");
     await rows.putMany(range(40).map((id) => ({ id, slug: `${id}`, n: 0 })));
     await Promise.all(
@@ -210,7 +210,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect((await rows.list()).items).toEqual(fresh);
   });
 
-  test("clear follows other handles, and precedes transactions and new owners of values", async () => {
+  test("clear runs after earlier writes of other handles, and before later transactions and inserts", async () => {
     const db = view();
     const options = {
       schema: unchecked<Row>(),

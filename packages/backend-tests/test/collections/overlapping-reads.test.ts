@@ -30,7 +30,7 @@ async function start() {
   return { server, db, users, tripsOf };
 }
 
-test("mixed calls read together, and each sees exactly the earlier ones", async () => {
+test("concurrent calls in a transaction share reads, and each sees exactly the earlier calls", async () => {
   const { db, users, tripsOf } = await start();
   const work = () =>
     db.transaction(async (tx) => {
@@ -52,7 +52,7 @@ test("mixed calls read together, and each sees exactly the earlier ones", async 
   expect(await users.verify()).toMatchObject({ problemCount: 0, entries: 11 });
 });
 
-test("a read of a known record still ends after the reads before it", async () => {
+test("a read of a cached record still resolves after the reads that were called before it", async () => {
   const { db, users, tripsOf } = await start();
   const ended: number[] = [];
   await tripsOf(() =>
@@ -82,7 +82,7 @@ test("replacing 2,000 small records takes ten round trips", async () => {
   expect(await tripsOf(() => users.putMany(records))).toBe(10);
 });
 
-test("a node withholds a large record from a long read, and the step reads it again", async () => {
+test("putMany reads a large record again if the node omitted it from a bulk read", async () => {
   const timeoutMs = 120_000;
   const cluster = await TestCluster.start({
     nodes: 1,
@@ -121,7 +121,7 @@ test("a unique lookup sees the writes that were called before it", async () => {
   expect(results[2]).toEqual(second);
 });
 
-test("a transaction can start more lists than its client has scans", async () => {
+test("a transaction can run more concurrent lists than the client's limit on scans", async () => {
   const { db, users } = await start();
   const pages = await db.transaction((tx) =>
     Promise.all(idsUpTo(100).map(() => users.in(tx).list({ limit: 1 }))),

@@ -124,7 +124,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await users.verify()).toMatchObject(CLEAN);
   });
 
-  test("a duplicate is named and writes nothing, and one of concurrent claims wins", async () => {
+  test("a duplicate unique value is reported and writes nothing, and one concurrent put wins", async () => {
     const users = await open();
     const claims = await Promise.allSettled(range(6).map((id) => users.put({ id, email: "a" })));
     const owner = claims.findIndex(({ status }) => status === "fulfilled");
@@ -269,7 +269,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     }
   });
 
-  test("writes that overlap through two views give no unique value two owners", async () => {
+  test("concurrent writes through two views of a transaction cannot duplicate a unique value", async () => {
     const users = await open();
     const claim = (emails: string[]) =>
       db.transaction((tx) =>
@@ -336,7 +336,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await users.verify()).toMatchObject({ ...CLEAN, entries: 0 });
   });
 
-  test("a build resumes, sees writes meanwhile, and answers nothing before its end", async () => {
+  test("an index build resumes, includes concurrent writes, and serves no query until it is done", async () => {
     const old = await bare();
     await old.putMany(range(1100).map((id) => ({ id, email: `${id}` })));
     const indexes = { email: INDEXES.email };
@@ -471,7 +471,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await dump()).toEqual(before);
   });
 
-  test("a record is copied at the call", async () => {
+  test("put copies its record, so mutating the record afterwards has no effect", async () => {
     const notes = await openCollection(db, "notes", {
       schema: unchecked<{ id: number; tags: string[] }>(),
       key: "id",

@@ -40,7 +40,7 @@ async function load(name: string, count: number) {
   return items;
 }
 
-test("a migration and a build read no record or entry besides their listings", async () => {
+test("a migration and an index build scan records and entries without point reads", async () => {
   await load("{a}once", 20);
   const read: string[] = [];
   beforeCall = (method, key) => method.startsWith("get") && read.push(key);
@@ -53,21 +53,24 @@ test("a migration and a build read no record or entry besides their listings", a
   expect(await items.by.n.count({ prefix: [0] })).toBe(20);
 });
 
-test.each(["{a}changed", "changed"])("a build of %s sees writes after a listing", async (name) => {
-  const live = await load(name, 3);
-  const items = await openCollection(job, name, { ...INDEXED, build: false });
-  // The probe for a default TTL comes between the listing and the step.
-  beforeCall = async (method) => {
-    if (method !== "txn") return;
-    beforeCall = undefined;
-    await live.put({ id: 0, n: 9 });
-    await live.delete(1);
-  };
-  await items.build();
-  expect(await items.verify()).toMatchObject({ records: 2, entries: 2, problems: [] });
-});
+test.each(["{a}changed", "changed"])(
+  "an index build of %s includes writes made after it listed the records",
+  async (name) => {
+    const live = await load(name, 3);
+    const items = await openCollection(job, name, { ...INDEXED, build: false });
+    // The probe for a default TTL comes between the listing and the step.
+    beforeCall = async (method) => {
+      if (method !== "txn") return;
+      beforeCall = undefined;
+      await live.put({ id: 0, n: 9 });
+      await live.delete(1);
+    };
+    await items.build();
+    expect(await items.verify()).toMatchObject({ records: 2, entries: 2, problems: [] });
+  },
+);
 
-test("a deletion finishes although a record that stays changes before each commit", async () => {
+test("deleteMany finishes although a non-matching record changes before each commit", async () => {
   const live = await load("{a}busy", 12);
   const items = await openCollection(job, "{a}busy", PLAIN);
   let commits = 0;

@@ -35,7 +35,7 @@ test.each(["{}a", "{a}", "a{b}", "{a}{b}c", "{a#}b", "{a b}c", "{a", `{${"a".rep
 );
 
 test.each(IS_QUICK ? ["store"] : Object.keys(BACKENDS))(
-  "a collection moves to a tag by copying, on the %s",
+  "a collection can be copied to a name with a hash tag, on the %s",
   async (backend) => {
     const db = await start(backend);
     const from = await openCollection(db, "users", OPTIONS);
@@ -77,7 +77,7 @@ describe.skipIf(IS_QUICK)("in a cluster", () => {
     return { cluster, connect };
   }
 
-  test("a tagged collection needs no other shard", async () => {
+  test("a collection with a hash tag needs only the shard of that tag", async () => {
     const { cluster, connect } = await startCluster({ nodes: 3, shards: 6, replicationFactor: 1 });
     await cluster.settled();
     const db = connect();

@@ -34,45 +34,48 @@ describe.each(
     return backend.close;
   });
 
-  test.each(SEEDS)("calls that succeed in order succeed at once (TITAN_SEED=%i)", async (seed) => {
-    let state = seed;
-    const random = (bound: number) => {
-      state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-      return (state >>> 8) % bound;
-    };
-    const handles = [await open(`random${seed}`), await open(`random${seed}`)];
-    const model = new Map<number, Row>();
-    const withFreeSlug = (id: number): Row => {
-      model.delete(id);
-      const used = new Set([...model.values()].map(({ slug }) => slug));
-      const free = range(9).filter((slug) => !used.has(`${slug}`));
-      const row = { id, slug: `${free[random(free.length)]}` };
-      model.set(id, row);
-      return row;
-    };
-    const calls = range(60).map((at): Promise<unknown> => {
-      const [rows, id, kind] = [handles[random(2)]!, random(8), random(20)];
-      if (kind < 7) return rows[model.has(id) ? "put" : "insert"](withFreeSlug(id));
-      if (kind < 13) return rows.putMany(range(3).map(() => withFreeSlug(random(8))));
-      if (kind < 15) {
-        const row = { id, slug: `updated ${at}` };
+  test.each(SEEDS)(
+    "writes that succeed sequentially also succeed concurrently (TITAN_SEED=%i)",
+    async (seed) => {
+      let state = seed;
+      const random = (bound: number) => {
+        state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+        return (state >>> 8) % bound;
+      };
+      const handles = [await open(`random${seed}`), await open(`random${seed}`)];
+      const model = new Map<number, Row>();
+      const withFreeSlug = (id: number): Row => {
+        model.delete(id);
+        const used = new Set([...model.values()].map(({ slug }) => slug));
+        const free = range(9).filter((slug) => !used.has(`${slug}`));
+        const row = { id, slug: `${free[random(free.length)]}` };
         model.set(id, row);
-        return rows.update(id, async () => row);
-      }
-      const slug = model.get(id)?.slug ?? "none";
-      model.delete(id);
-      if (kind < 17) return rows.delete(id);
-      if (kind < 19) return rows.by.slug.deleteMany({ prefix: [slug] });
-      model.clear();
-      return rows.clear();
-    });
-    const ends = await Promise.allSettled(calls);
-    expect(ends.filter(({ status }) => status === "rejected")).toEqual([]);
-    const { items } = await handles[0]!.list();
-    expect(items).toEqual([...model.values()].sort((a, b) => a.id - b.id));
-  });
+        return row;
+      };
+      const calls = range(60).map((at): Promise<unknown> => {
+        const [rows, id, kind] = [handles[random(2)]!, random(8), random(20)];
+        if (kind < 7) return rows[model.has(id) ? "put" : "insert"](withFreeSlug(id));
+        if (kind < 13) return rows.putMany(range(3).map(() => withFreeSlug(random(8))));
+        if (kind < 15) {
+          const row = { id, slug: `updated ${at}` };
+          model.set(id, row);
+          return rows.update(id, async () => row);
+        }
+        const slug = model.get(id)?.slug ?? "none";
+        model.delete(id);
+        if (kind < 17) return rows.delete(id);
+        if (kind < 19) return rows.by.slug.deleteMany({ prefix: [slug] });
+        model.clear();
+        return rows.clear();
+      });
+      const ends = await Promise.allSettled(calls);
+      expect(ends.filter(({ status }) => status === "rejected")).toEqual([]);
+      const { items } = await handles[0]!.list();
+      expect(items).toEqual([...model.values()].sort((a, b) => a.id - b.id));
+    },
+  );
 
-  test("a write waits for the earlier writes of each owner, and not for later ones", async () => {
+  test("a write waits only for earlier writes of the records that hold its unique values", async () => {
     const [rows, other] = [await open("owners"), await open("owners")];
     await rows.putMany(rowsOf(3));
     const { gate, release } = createGate();
@@ -91,7 +94,7 @@ describe.each(
     expect(await rows.getMany([10, 11])).toEqual(rowsOf(2, 10));
   });
 
-  test("updates rotate values through a spare one", async () => {
+  test("concurrent updates can rotate unique values by way of a temporary value", async () => {
     const rows = await open("rotated");
     await rows.putMany(rowsOf(6));
     const rename = (id: number, slug: string) => rows.update(id, () => ({ id, slug }));
@@ -103,7 +106,7 @@ describe.each(
     expect((await rows.by.slug.list()).items.map(({ id }) => id)).toEqual([1, 2, 3, 4, 5, 0]);
   });
 
-  test("records that want each other's values both fail", async () => {
+  test("two concurrent puts that swap unique values both fail as duplicates", async () => {
     const rows = await open("crossed");
     await rows.putMany(rowsOf(2));
     const puts = [rows.put({ id: 0, slug: "1" }), rows.put({ id: 1, slug: "0" })];
@@ -123,7 +126,7 @@ describe.each(
     });
   });
 
-  test("a deletion that has given up waiting holds back no write", async () => {
+  test("a deletion that is aborted while it waits no longer blocks later writes", async () => {
     const rows = await open("abandoned");
     const { gate, release } = createGate();
     const slow = rows.update(0, () => gate.then(() => ({ id: 0, slug: "0" })));

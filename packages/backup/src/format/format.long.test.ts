@@ -44,7 +44,7 @@ function refused(parts: readonly Uint8Array[], code: string, encryptionKey?: str
   return assert.rejects(verifyBackup(stream(parts), { encryptionKey }), { code });
 }
 
-test("only the last attempt at a shard counts", async () => {
+test("readBackup returns only the entries of the last attempt to back up a shard", async () => {
   const found = [];
   for await (const { key, expiresAtMs } of readBackup(stream(await write()))) {
     found.push([Buffer.from(key).toString(), expiresAtMs]);
@@ -52,7 +52,7 @@ test("only the last attempt at a shard counts", async () => {
   expect(found).toEqual([["key 1.9", 1500]]);
 });
 
-test("a cut or a flipped bit is noticed in each part of each frame", async () => {
+test("truncation or a flipped bit is detected in each part of each frame", async () => {
   const parts = await write();
   const whole = Buffer.concat(parts);
   let start = 0;
@@ -73,14 +73,14 @@ test("frames cannot be dropped, added or taken from another backup", async () =>
   await refused([...parts, ...other], "BACKUP_CORRUPT");
 });
 
-test("other files and later versions are refused", async () => {
+test("a file that is not a backup, or has a newer format version, is refused", async () => {
   await refused([Buffer.from('{"key":"a"}\n')], "BACKUP_FORMAT");
   const later = Buffer.concat(await write()).subarray(0, HEADER_BYTES);
   later.writeUInt16BE(3, 8);
   await expect(verifyBackup(stream([later]))).rejects.toThrow(/version 3.*versions 1 to 2/);
 });
 
-test("an encrypted backup needs its key, and a corrected checksum hides no change", async () => {
+test("an encrypted backup needs its key, and tampering is detected despite a recomputed checksum", async () => {
   const parts = await write(KEY);
   await refused(parts, "BACKUP_KEY");
   await refused(parts, "BACKUP_KEY", `${KEY}!`);
@@ -96,7 +96,7 @@ test("an encrypted backup needs its key, and a corrected checksum hides no chang
   );
 });
 
-test("a chain that lacks a value does not verify", async () => {
+test("verification fails if an incremental backup needs a value that no backup in its chain has", async () => {
   const incremental = await write(undefined, { ...PLAN, id: "2", baseId: "1", level: 1 }, 9);
   const chain = [stream(await write()), stream(incremental)];
   await expect(verifyBackup(chain)).rejects.toThrow("in none of these backups");
@@ -136,7 +136,7 @@ test.each([
   [`${KEY}\n`, KEY],
   [`${KEY}\r\n`, KEY],
 ])(
-  "a backup with the key %j opens with another line end",
+  "a backup encrypted with the key %j opens if only the key's line ending differs",
   async (created, given) => {
     const { header } = await Frames.create(created);
     expect((await Frames.open(header, given, "it")).isEncrypted).toBe(true);
@@ -145,7 +145,7 @@ test.each([
   60_000,
 );
 
-test("a key with further white space is refused, since what it adds could not be read", async () => {
+test("an encryption key with two extra trailing newlines is refused as a different key", async () => {
   const { header } = await Frames.create(KEY);
   await expect(Frames.open(header, `${KEY}\n\n`, "it")).rejects.toThrow("another key");
 });

@@ -9,6 +9,9 @@ test.each([
   ["the check failed: timed out", [pin], "proved"],
   ["the node runs an older release", [pin, undefined], "proved"],
   ["", [pin, undefined], "proved"],
-])("without commits across shards, %j with the pins %j is %s", (unproved, pins, verdict) => {
-  expect(verdictOf({ ...found, unproved }, pins).verdict).toBe(verdict);
-});
+])(
+  "without cross-shard commits, rescued shards with %j and the pins %j get the verdict %s",
+  (unproved, pins, verdict) => {
+    expect(verdictOf({ ...found, unproved }, pins).verdict).toBe(verdict);
+  },
+);

@@ -29,7 +29,7 @@ async function open(options?: BitcaskOptions) {
 type Db = Awaited<ReturnType<typeof open>>["db"];
 
 test.each([false, true])(
-  "a burst outlasts the default deadline, with few calls running (readOnly: %s)",
+  "a burst of transactions may exceed the default timeout, and few run at once (readOnly: %s)",
   async (readOnly) => {
     const { db, clock, finish } = await open();
     const started: number[] = [];
@@ -53,7 +53,7 @@ test.each([false, true])(
   },
 );
 
-test("the time that the program takes to make its calls is not charged to the first ones", async () => {
+test("time spent synchronously starting transactions does not count toward their timeouts", async () => {
   const { db, clock, finish } = await open();
   let nowMs = clock.monotonicMs();
   const real = clock.monotonicMs.bind(clock);
@@ -67,19 +67,22 @@ test("the time that the program takes to make its calls is not charged to the fi
   expect(await db.get("k0")).toBe(1);
 });
 
-test.each([false, true])("callbacks can wait for all others (readOnly: %s)", async (readOnly) => {
-  const { db, finish } = await open();
-  let arrived = 0;
-  let release: () => void;
-  const barrier = new Promise<void>((resolve) => (release = resolve));
-  const meet = async (tx: { get(key: string): Promise<unknown> }) => {
-    if (++arrived === 1_000) release();
-    await barrier;
-    await tx.get("k");
-  };
-  await finish(times(1_000, () => db.transaction(meet, { readOnly })));
-  expect(arrived).toBe(1_000);
-});
+test.each([false, true])(
+  "1,000 transactions that all wait for each other complete (readOnly: %s)",
+  async (readOnly) => {
+    const { db, finish } = await open();
+    let arrived = 0;
+    let release: () => void;
+    const barrier = new Promise<void>((resolve) => (release = resolve));
+    const meet = async (tx: { get(key: string): Promise<unknown> }) => {
+      if (++arrived === 1_000) release();
+      await barrier;
+      await tx.get("k");
+    };
+    await finish(times(1_000, () => db.transaction(meet, { readOnly })));
+    expect(arrived).toBe(1_000);
+  },
+);
 
 test("callbacks that hang do not delay the others for long", async () => {
   const { db, clock, finish } = await open();
@@ -90,7 +93,7 @@ test("callbacks that hang do not delay the others for long", async () => {
   expect(new Set(await finish(hung, 100))).toEqual(new Set(["BITCASK_TIMEOUT"]));
 });
 
-test("callbacks that share a slow resource are not all started", async () => {
+test("400 transactions that share one slow resource complete without timing out", async () => {
   const { db, sleep, finish } = await open();
   let queue = Promise.resolve();
   const use = () => (queue = queue.then(() => sleep(30)));
@@ -128,7 +131,7 @@ test("read-only transactions wait when their snapshots reach the store's limit",
   for (const one of others) one.release();
 });
 
-test("holders of snapshots continue while all slots wait for one", async () => {
+test("transactions that have a snapshot continue while the other running ones wait for a snapshot", async () => {
   const { raw, db, sleep, finish } = await open();
   const others = Array.from({ length: 3_996 }, () => raw.snapshot());
   const read = () =>
@@ -137,7 +140,7 @@ test("holders of snapshots continue while all slots wait for one", async () => {
   for (const one of others) one.release();
 });
 
-test("idle callbacks with short deadlines of their own all start in time", async () => {
+test("3,000 sleeping transactions with a short timeoutMs all finish in time", async () => {
   const { db, sleep, finish } = await open();
   await finish(times(3_000, () => db.transaction(() => sleep(200), { timeoutMs: 500 })));
 });
@@ -153,7 +156,7 @@ async function writeRecord(db: Db, steps: (() => unknown)[], timeoutMs?: number)
   }
 }
 
-test("a write outlasts a slow or hung write of its record, but not a series of hung ones", async () => {
+test("a write survives one slow or hung write of its record, but times out behind several hung ones", async () => {
   const { db, clock, sleep, finish } = await open();
   const quick = () => writeRecord(db, [() => 1]);
   const hung = () => writeRecord(db, [never]).catch(({ message }) => message as string);
@@ -166,7 +169,7 @@ test("a write outlasts a slow or hung write of its record, but not a series of h
   expect(clock.monotonicMs() - startMs).toBeLessThan(11_000);
 });
 
-test("writes that their callers end do not fail the rest of a record's queue", async () => {
+test("writes that reach their own timeout do not fail the other queued writes of the record", async () => {
   const { db, sleep, finish } = await open();
   const slow = (index: number) =>
     index === 6 || index === 7
@@ -175,19 +178,19 @@ test("writes that their callers end do not fail the rest of a record's queue", a
   await finish(times(12, slow), 100);
 });
 
-test("callbacks that share a pool of slow connections are not all started", async () => {
+test("600 transactions that share a pool of slow connections complete without timing out", async () => {
   const { db, sleep, finish } = await open();
   const pool = Array.from({ length: 10 }, () => Promise.resolve());
   const use = (at: number) => (pool[at] = pool[at]!.then(() => sleep(200)));
   await finish(times(600, (index) => db.transaction(() => use(index % 10))));
 });
 
-test("the steps of a large write do not queue behind the calls that wait for it", async () => {
+test("the later transactions of a bulk write do not queue behind the calls that wait for it", async () => {
   const { db } = await open();
   await Promise.all([writeRecord(db, [tick, tick]), times(300, () => writeRecord(db, [() => 1]))]);
 });
 
-test("an explicit deadline and a signal cover the wait, and the callback never runs", async () => {
+test("timeoutMs and an abort signal end a queued transaction before its callback runs", async () => {
   const { db, finish } = await open();
   const hung = times(1_000, () => db.transaction(never).catch(() => {}));
   const stop = new AbortController();
@@ -218,7 +221,7 @@ test("a write that is aborted in the queue fails at once, even behind a hung wri
   await finish(hung, 100);
 });
 
-test("a timeout after conflicts names the overload, but only in a burst", async () => {
+test("a timeout after conflicts mentions overload only if many calls are in flight", async () => {
   const { db, clock, finish } = await open();
   const lose = () =>
     db

@@ -23,7 +23,7 @@ test.each(CALLS)("1,000 concurrent calls of %s share one fsync", async (_, call)
   expect(db.stats().writes.syncs - before).toBe(1);
 });
 
-test.each(CALLS)("%s is refused by a store that cannot take it", async (_, call) => {
+test.each(CALLS)("%s is refused by an overloaded, closed or read-only store", async (_, call) => {
   const fixture = new StoreFixture();
   const refusal = (code: string) => ({ code, outcome: "not-applied" });
   const db = await fixture.open({ maxQueuedWrites: 1 });
@@ -53,7 +53,7 @@ test("deleteRange continues over many batches, and close waits for it", async ()
   expect([...(await fixture.open()).view().keysSync()]).toEqual(["other"]);
 });
 
-test("a hold outlasts a merge and a sweep of the holds, but not the process", async () => {
+test("entries held by take stay held after a merge and a cleanup, but not after a restart", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   const hold = { prefix: "job:", limit: 1000, holdMs: 10 };
@@ -67,7 +67,7 @@ test("a hold outlasts a merge and a sweep of the holds, but not the process", as
   expect(await (await fixture.open()).take(hold)).toHaveLength(1000);
 });
 
-test("holds beyond the limit are refused until others have ended", async () => {
+test("a take that would exceed maxHolds is refused until another hold ends", async () => {
   await using db = await new StoreFixture().open({ maxHolds: 10 });
   await db.putMany(jobs(11));
   const hold = { prefix: "job:", limit: 1000, holdMs: 10 };
@@ -92,7 +92,7 @@ test("ttlMs renews a counter, and a counter never leaves the safe integers", asy
   await expect(db.increment("n")).rejects.toMatchObject({ code: "BITCASK_NOT_A_COUNTER" });
 });
 
-test("ranges need an ordered store", async () => {
+test("take and deleteRange are refused by an unordered store", async () => {
   await using db = await new StoreFixture().open({ ordered: false });
   const refusal = { code: "BITCASK_UNORDERED", outcome: "not-applied" };
   await expect(db.take({ prefix: "" })).rejects.toMatchObject(refusal);

@@ -21,7 +21,7 @@ test.each(POLLS)("a loop of %s that writes nothing yields to the event loop", as
   expect(hasTurned).toBe(true);
 });
 
-test("calls that share a signal share one listener, which goes with the last of them", async () => {
+test("calls that share a signal share one listener, which is removed when the last call ends", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open();
   const { signal } = new AbortController();
@@ -37,7 +37,7 @@ test("calls that share a signal share one listener, which goes with the last of 
   expect(getEventListeners(signal, "abort")).toEqual([]);
 });
 
-test("a burst of takes from several ranges does not pass the taken keys again", async () => {
+test("concurrent takes from several ranges do not rescan the keys already taken", async () => {
   await using db = await new StoreFixture().open();
   const prefixes = Array.from({ length: 90 }, (_, index) => `${index % 3}:`);
   await db.putMany(prefixes.map((prefix, index) => ({ key: prefix + index, value: "" })));

@@ -24,7 +24,7 @@ test.each<[string, Start]>([
   ["a race", (inner) => Promise.race([tick().then(inner), new Promise(() => {})])],
   // oxlint-disable-next-line unicorn/no-thenable
   ["a lazy thenable", (inner) => ({ then: (ok, fail) => inner().then(ok, fail) })],
-])("a transaction from %s is refused, also beside a read", async (_, start) => {
+])("a nested transaction started from %s is refused, even during a read", async (_, start) => {
   const { db, count } = await open();
   await expect(db.transaction(() => start(count))).rejects.toMatchObject(MISUSED);
   const beside = db.transaction((tx) => Promise.all([tx.get("n"), start(count)]));
@@ -32,7 +32,7 @@ test.each<[string, Start]>([
   expect(db.getSync("n")).toBeUndefined();
 });
 
-test("a callback of another store or of an update does not hide the outer transaction", async () => {
+test("a nested transaction is refused even from within an update or another store's transaction", async () => {
   const [{ db, count }, other] = [await open(), await open()];
   await expect(db.transaction(() => other.db.transaction(count))).rejects.toMatchObject(MISUSED);
   const viaUpdate = db.transaction(() => db.update("u", () => count().then(() => 1)));
@@ -72,7 +72,7 @@ test("a listener that a callback triggers may run a transaction", async () => {
   expect(db.getSync("n")).toBe(1);
 });
 
-test("promises are not tracked once no callback runs", async () => {
+test("async context tracking is turned off when no transaction callback is running", async () => {
   const { db, count } = await open();
   const marks = async (): Promise<number> => {
     await tick();

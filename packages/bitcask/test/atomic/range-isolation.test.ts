@@ -30,7 +30,7 @@ test.each(
     transaction: (db) => db.transaction(async (tx) => tx.put("k9", (await tx.get("a")) ?? "")),
     deleteRange: (db) => db.deleteRange({ gt: "k1", lt: "m" }),
   }),
-)("a waiting %s delays no call on other keys", async (_, write) => {
+)("a %s that waits for a deleteRange delays no call on other keys", async (_, write) => {
   await using db = await filled();
   const waiting = Promise.all([db.deleteRange(DELETION), write(db)]);
 
@@ -84,7 +84,7 @@ test("a full disk refuses the waiting writes, and frees their keys", async () =>
   expect(db.stats().writes).toMatchObject({ queuedWrites: 0, queuedBytes: 0 });
 });
 
-test("calls that wait at a shared store's owner delay no other call of their member", async () => {
+test("calls that wait in a shared store's owner delay no other call of the same process", async () => {
   const { owner, follower } = await openPair({ maxBatchBytes: 1024 });
   await Promise.all(KEYS.map((key) => owner.put(key, "5")));
   let resume!: () => void;
@@ -119,7 +119,7 @@ test("sync() and a read-only transaction follow a waiting write, and hold back n
   await waiting;
 });
 
-test("transactions that wait for a deletion give up their slots", async () => {
+test("transactions that wait for a deleteRange let other transactions start", async () => {
   const fixture = new StoreFixture();
   await using db = await filled(fixture);
   const deleted = db.deleteRange(DELETION);
@@ -135,7 +135,7 @@ test("transactions that wait for a deletion give up their slots", async () => {
   await Promise.all([deleted, ...waiting]);
 });
 
-test("a member's commits that wait for another's deletion give up their slots after 100 ms", async () => {
+test("in a shared store, commits blocked by a deleteRange let other transactions start after 100 ms", async () => {
   const [directory, { clock }] = [newDirectory(), new StoreFixture()];
   const owner = await open(directory, { maxBatchBytes: 1024 });
   const member = await open(directory, { maxBatchBytes: 1024, ports: { clock } });

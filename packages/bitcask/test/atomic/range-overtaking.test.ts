@@ -64,7 +64,7 @@ test.each(
     "put within a callback": (db) => db.update("a", () => db.put("b", "1").then(() => "1")),
     sync: (db) => db.sync(),
   }),
-)("a later %s follows a waiting put", async (_, write) => {
+)("a later %s runs after a put that waits for a deleteRange", async (_, write) => {
   const db = await embedded();
   const earlier = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "new")]);
   await write(db);
@@ -72,7 +72,7 @@ test.each(
   await earlier;
 });
 
-test("the wait counts toward a caller's own deadline, but not toward a default one", async () => {
+test("waiting for a deleteRange counts toward an explicit timeout, but not the default one", async () => {
   const fixture = new StoreFixture();
   const db = await embedded(fixture);
   const earlier = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "new")]);
@@ -98,7 +98,7 @@ test("the wait counts toward a caller's own deadline, but not toward a default o
   expect((await withDefault).find(({ status }) => status === "rejected")).toBeUndefined();
 });
 
-test("reads do not wait, and an abort releases the writes in order", async () => {
+test("reads do not wait for a deleteRange, and aborting it releases the writes in order", async () => {
   const db = await embedded();
   const stop = new AbortController();
   const deletion = db.deleteRange({ prefix: "k", signal: stop.signal });
@@ -112,30 +112,36 @@ test("reads do not wait, and an abort releases the writes in order", async () =>
 test.each([
   ["beside", { prefix: "m" }, "old"],
   ["behind", { gte: "k9" }, "new"],
-])("a deletion keeps the order %s one that allows overtaking", async (_, bounds, cached) => {
-  const db = await embedded();
-  const earlier = Promise.all([
-    db.deleteRange({ prefix: "k", allowOvertaking: true }),
-    db.deleteRange(bounds),
-    db.put("k9", "new"),
-    db.put("m9", "new"),
-  ]);
-  await db.put("a", "");
-  expect([db.getSync("k9"), db.getSync("m9")]).toEqual([cached, "new"]);
-  await earlier;
-});
+])(
+  "a deleteRange keeps later writes in order when it runs %s one that allows overtaking",
+  async (_, bounds, cached) => {
+    const db = await embedded();
+    const earlier = Promise.all([
+      db.deleteRange({ prefix: "k", allowOvertaking: true }),
+      db.deleteRange(bounds),
+      db.put("k9", "new"),
+      db.put("m9", "new"),
+    ]);
+    await db.put("a", "");
+    expect([db.getSync("k9"), db.getSync("m9")]).toEqual([cached, "new"]);
+    await earlier;
+  },
+);
 
-test.each([false, true])("Level's clear() keeps the order (shared: %s)", async (shared) => {
-  await using db = await filled(new BitcaskLevel(newDirectory(), { ...OPTIONS, shared }));
-  const cleared = db.clear({ gte: "k", lt: "l" });
-  await db.put("a", "outside");
-  expect(await db.get("k9")).toBe("old");
+test.each([false, true])(
+  "Level's clear() keeps later writes in call order (shared: %s)",
+  async (shared) => {
+    await using db = await filled(new BitcaskLevel(newDirectory(), { ...OPTIONS, shared }));
+    const cleared = db.clear({ gte: "k", lt: "l" });
+    await db.put("a", "outside");
+    expect(await db.get("k9")).toBe("old");
 
-  const waiting = Promise.all([cleared, db.put("k9", "new")]);
-  await db.put("ready", "yes");
-  expect(await db.get("k9")).toBe("new");
+    const waiting = Promise.all([cleared, db.put("k9", "new")]);
+    await db.put("ready", "yes");
+    expect(await db.get("k9")).toBe("new");
 
-  await Promise.all([waiting, db.clear({ gte: "m" }), db.put("x", "last"), db.close()]);
-  await db.open();
-  expect(await db.values().all()).toEqual(["outside", "new", "last"]);
-});
+    await Promise.all([waiting, db.clear({ gte: "m" }), db.put("x", "last"), db.close()]);
+    await db.open();
+    expect(await db.values().all()).toEqual(["outside", "new", "last"]);
+  },
+);

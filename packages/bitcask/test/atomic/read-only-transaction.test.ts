@@ -22,7 +22,7 @@ describe.each([
   ["the owner of a shared store", async () => (await openPair()).owner],
   ["a follower", async () => (await openPair()).follower],
 ])("with %s", (_, openStore) => {
-  test("it runs once, sees earlier writes even unawaited, and none made while it runs", async () => {
+  test("a read-only transaction runs once, and sees all earlier writes but no later ones", async () => {
     const db = await openStore();
     const values = range(100).map((at) => String(100 + at));
     const written = values.map((value) => db.put(`k${value}`, value));
@@ -43,7 +43,7 @@ describe.each([
     expect([runs, ...seen]).toEqual([1, values, values.toReversed(), many, 199]);
   });
 
-  test("a write fails it, even if the callback catches the error", async () => {
+  test("a write fails a read-only transaction, even if the callback catches the error", async () => {
     const db = await openStore();
     await expect(db.transaction((tx) => tx.put("k", "v"), READ_ONLY)).rejects.toMatchObject(
       MISUSED,
@@ -56,7 +56,7 @@ describe.each([
   });
 });
 
-test("keys do not expire while it runs", async () => {
+test("keys do not expire within a read-only transaction", async () => {
   const { fixture, db } = await open();
   await db.put("k", "v", { ttlMs: 100 });
   const seen = await db.transaction(async (tx) => {
@@ -66,7 +66,7 @@ test("keys do not expire while it runs", async () => {
   expect(seen).toEqual([undefined, "v", ["v"]]);
 });
 
-test("it may read more than a transaction's limit, and yields to the event loop", async () => {
+test("a read-only transaction has no limit on reads, and yields to the event loop", async () => {
   const { db } = await open();
   const keys = range(101_000).map(String);
   let hasTurned = false;
@@ -77,7 +77,7 @@ test("it may read more than a transaction's limit, and yields to the event loop"
   expect(count).toEqual([101_000, true]);
 });
 
-test("its deadline and signal end it, and tx with it", async () => {
+test("a timeout or an abort ends a read-only transaction and invalidates its tx", async () => {
   const { fixture, db } = await open();
   let kept: Transaction | undefined;
   const stuck = db.transaction(
@@ -95,7 +95,7 @@ test("its deadline and signal end it, and tx with it", async () => {
   await expect(db.transaction(() => 1, { readOnly: 1 as never })).rejects.toThrow(TypeError);
 });
 
-test("it releases its snapshot, of which a store has at most 4,096", async () => {
+test("a read-only transaction releases its snapshot, and is refused if 4,096 are open", async () => {
   const { db, raw } = await open();
   const others = range(4_095).map(() => raw.snapshot());
   await expect(db.transaction(() => Promise.reject(new Error("no")), READ_ONLY)).rejects.toThrow(
@@ -108,7 +108,7 @@ test("it releases its snapshot, of which a store has at most 4,096", async () =>
   for (const one of others) one.release();
 });
 
-test("it works in a store that was opened read-only", async () => {
+test("a read-only transaction works in a store that was opened read-only", async () => {
   const { fixture, db, raw } = await open();
   await db.put("k", "v");
   await raw.close();
@@ -116,7 +116,7 @@ test("it works in a store that was opened read-only", async () => {
   expect(await reader.transaction(valuesOf, READ_ONLY)).toEqual(["v"]);
 });
 
-test("it fails rather than read newer data after the owner has changed", async () => {
+test("a read-only transaction fails if the owner of the shared store changes", async () => {
   const { owner, follower } = await openPair();
   const read = follower.transaction(async (tx) => {
     await owner.put("k", "new");
@@ -126,7 +126,7 @@ test("it fails rather than read newer data after the owner has changed", async (
   await expect(read).rejects.toMatchObject({ code: "BITCASK_SNAPSHOT_GONE" });
 });
 
-test("it fills and uses the cache, but never sees a later write there", async () => {
+test("a read-only transaction fills and uses the cache, but never sees a later write there", async () => {
   const { raw, db } = await open();
   await db.putMany([
     ["a", "\uFEFFé"],

@@ -63,7 +63,7 @@ test("callbacks that wait for I/O still overlap", async () => {
   expect(new Set(seen)).toEqual(new Set([50]));
 });
 
-test("transactions that fail or are aborted while queued pass their place on", async () => {
+test("transactions that fail or are aborted while queued do not block the rest of the queue", async () => {
   const db = await contended();
   const controller = new AbortController();
   const calls = Array.from({ length: 30 }, (_, index) =>
@@ -83,7 +83,7 @@ test("transactions that fail or are aborted while queued pass their place on", a
   expect(db.getSync("n")).toBe(10);
 });
 
-test("a transaction that polls a key which it has read does not keep its place", async () => {
+test("a transaction that keeps polling one key does not block later transactions", async () => {
   const db = await contended();
   let hasLaterRead = false;
   const earlier = db.transaction(async (tx) => {

@@ -92,7 +92,7 @@ describe.each<[string, InternalOptions]>([
     expect(await db.transaction((tx) => read(tx).then(() => add(tx)))).toBe(5);
   });
 
-  test("ranges merge stored, queued and own writes", async () => {
+  test("a range read in a transaction combines stored data, queued writes and its own writes", async () => {
     const { db } = await open(options);
     const random = new SeededRandom(2);
     const key = (): string => String(random.nextInt(200));
@@ -150,7 +150,7 @@ test.each<[TransactionRange, string, number]>([
   expect(await result).toBe(attempts);
 });
 
-test("an exception discards the writes, and counts only if its reads are current", async () => {
+test("an exception discards the writes, and is rethrown only if the reads are still current", async () => {
   const { db } = await open();
   const result = db.transaction(async (tx) => {
     const value = await add(tx);
@@ -231,7 +231,7 @@ test("readers of a key that was contended run concurrently again", async () => {
   expect(Math.max(...overlaps)).toBeGreaterThan(4);
 });
 
-test("a short deadline is not spent waiting for another's turn", async () => {
+test("a transaction with a short timeout commits although a hung one is ahead of it on the key", async () => {
   const { fixture, db } = await open();
   const first = db.transaction(add);
   const hung = db.transaction(async (tx) => (tx.attempt === 1 ? add(tx) : never()), {
@@ -272,7 +272,7 @@ test.each<[string, (tx: Tx) => Promise<unknown> | undefined]>([
   ["after a read", (tx) => tx.get("n")],
   ["after a scan", (tx) => collect(tx.entries())],
   ["after other work", () => tick()],
-])("nesting %s is refused, except on another store", async (_, before) => {
+])("a transaction nested %s is refused, unless it is on another store", async (_, before) => {
   const [{ db, raw }, other] = [await open(), await open()];
   const outer = db.transaction(async (tx) => {
     const wait = before(tx);
@@ -303,7 +303,7 @@ test("tx cannot be used afterwards, and an unawaited read commits nothing", asyn
   expect([...db.keysSync()]).toEqual([]);
 });
 
-test("a callback that hangs in its turn delays others briefly, and times out", async () => {
+test("a callback that hangs on a retry delays other transactions briefly, and times out", async () => {
   const { fixture, db } = await open();
   const first = db.transaction(add);
   const hung = db.transaction(async (tx) => (tx.attempt === 1 ? add(tx) : never()), {
@@ -406,7 +406,7 @@ test.each(["memory", "disk"] as const)(
   },
 );
 
-test("a kept expiry does not move, also for a queued value and after a power cut", async () => {
+test("keepTtl preserves the expiry time, also for a queued value and after a power cut", async () => {
   const { fixture, db } = await open();
   void db.put("n", 0, { ttlMs: 100 });
   for (let round = 1; round <= 3; round++) {

@@ -44,7 +44,7 @@ test("a plain put while the function runs makes it run again", async () => {
   expect(value).toBe(6);
 });
 
-test("undefined leaves the key, and is refused if the function changed its argument", async () => {
+test("returning undefined from update keeps the value, and is refused if the argument was mutated", async () => {
   const { raw } = await open();
   const put = raw.put("k", "abc");
   await expect(raw.update("k", (old) => void old?.fill(0))).rejects.toThrow("did not return");
@@ -85,7 +85,7 @@ test("a function that never returns times out, and holds nobody up", async () =>
   await expect(stuck).rejects.toMatchObject({ code: "BITCASK_TIMEOUT", outcome: "not-applied" });
 });
 
-test("a function that hangs on a retry loses its turn, and a signal ends it", async () => {
+test("an update that hangs on a retry stops blocking later updates, and can be aborted", async () => {
   const { fixture, db } = await open();
   const controller = new AbortController();
   const { signal } = controller;

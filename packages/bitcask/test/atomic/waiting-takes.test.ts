@@ -16,13 +16,13 @@ test("waiting takes are served in order, and the rest get nothing when time is u
   expect(await third).toEqual([]);
 });
 
-test("a put that is committed together with an empty attempt is not missed", async () => {
+test("a waiting take gets a put that was committed together with its first, empty attempt", async () => {
   await using db = await new StoreFixture().open();
   const [, taken] = await Promise.all([db.put("other", ""), db.take(WAIT), db.put("q", "")]);
   expect(taken).toHaveLength(1);
 });
 
-test("the end of a hold wakes a take, also when the one before it was aborted", async () => {
+test("a waiting take gets an entry whose hold expires, even if an earlier take was aborted", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open();
   await db.put("q", "");
@@ -38,7 +38,7 @@ test("the end of a hold wakes a take, also when the one before it was aborted", 
   expect(await next).toHaveLength(1);
 });
 
-test("closing ends the wait and leaves no timer", async () => {
+test("closing the store rejects waiting takes and leaves no timer", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   const asleep = db.take(WAIT);

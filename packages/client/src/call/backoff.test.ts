@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RetryBudget } from "./backoff.js";
 
-test("a budget allows its capacity at once, then one retry for ten successes", () => {
+test("a retry budget allows a burst up to its capacity, then one retry per ten successes", () => {
   const budget = new RetryBudget(3);
   expect([1, 2, 3, 4].map(() => budget.take())).toEqual([true, true, true, false]);
   for (let n = 0; n < 9; n++) budget.refill();

@@ -48,7 +48,7 @@ test("a caller that leaves the queue frees its place and gets no slot", async ()
   expect(limiter.load().waiting).toBe(0);
 });
 
-test("a call that ends leaves from anywhere in the line, and only while it waits", async () => {
+test("a cancelled call leaves the queue from any position, unless it already has a slot", async () => {
   const limiter = new CallLimiter(1, 10);
   limiter.tryAcquire();
   const clock = { monotonicMs: () => 0, schedule: () => nothing };

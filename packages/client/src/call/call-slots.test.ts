@@ -27,7 +27,7 @@ function takeAll(slots: CallSlots, shard: number): Slot[] {
   return Array.from({ length: LIMIT }, () => slots.tryAcquire(key)).filter((slot) => !!slot);
 }
 
-test("while the shards answer, they use all slots but the one for calls without a shard", () => {
+test("responsive shards may use all concurrency slots except one kept for calls without a shard", () => {
   const slots = open();
   const round = (first: number) =>
     keys.slice(first, first + LIMIT).flatMap((key) => slots.tryAcquire(key) ?? []);
@@ -37,13 +37,13 @@ test("while the shards answer, they use all slots but the one for calls without 
   expect([keyOf(0), undefined].map((key) => slots.tryAcquire(key))).toEqual([undefined, undefined]);
 });
 
-test("unresponsive shards cannot take the last healthy shard's share", () => {
+test("unresponsive shards cannot take the concurrency slots reserved for a healthy shard", () => {
   const slots = open();
   for (let shard = 1; shard < SHARDS; shard += 1) takeAll(slots, shard);
   expect(takeAll(slots, 0)).toHaveLength(SHARE);
 });
 
-test("a shard has a second share only until one of its calls fails", () => {
+test("a responsive shard may use twice its reserved slots, until one of its calls fails", () => {
   const slots = open();
   for (const slot of takeAll(slots, 0)) slot.release(true);
   const held = takeAll(slots, 0);
@@ -52,7 +52,7 @@ test("a shard has a second share only until one of its calls fails", () => {
   expect(takeAll(slots, 0)).toHaveLength(COMMON + SHARE);
 });
 
-test("a freed slot of the reserve goes to the waiting shard that holds the fewest", async () => {
+test("a freed reserved slot goes to the waiting shard that holds the fewest slots", async () => {
   const slots = open();
   for (let shard = 1; shard < SHARDS; shard += 1) {
     for (const slot of takeAll(slots, shard)) slot.release(true);
@@ -70,7 +70,7 @@ test("a freed slot of the reserve goes to the waiting shard that holds the fewes
   expect(granted).toEqual([0, 1]);
 });
 
-test("shards that stop answering together leave a slot to each of the others", async () => {
+test("when several shards stop responding, each other shard can still get a concurrency slot", async () => {
   const slots = open();
   const failing = shards.slice(1).map((_, at) => at + 1);
   for (const shard of failing) for (const slot of takeAll(slots, shard)) slot.release(true);
@@ -86,7 +86,7 @@ test("shards that stop answering together leave a slot to each of the others", a
   }
 });
 
-test("shards that are split off get shares of the same reserve", () => {
+test("shards created by a split get equal reserved slots within the same total limit", () => {
   const slots = new CallSlots(LIMIT, 100);
   const numbered = shards.map(({ start }, at) => ({
     start,

@@ -16,7 +16,7 @@ async function interrupted() {
   return { rig, follower, data };
 }
 
-test("a base continues after a failure of the target", async () => {
+test("a base backup resumes after a failure of the backup storage", async () => {
   const { rig, data } = await interrupted();
   rig.onCall = undefined;
   await rig.busy(6);
@@ -27,7 +27,7 @@ test("a base continues after a failure of the target", async () => {
 test.each([
   ["without a gap", false, ["full"]],
   ["as the parent of the base after a gap", true, ["full", "incremental"]],
-])("the next follower continues a base, %s", async (_name, hasGap, kinds) => {
+])("a new backup follower resumes an interrupted base backup, %s", async (_name, hasGap, kinds) => {
   const { rig, follower, data } = await interrupted();
   await follower.stop();
   rig.onCall = undefined;
@@ -40,7 +40,7 @@ test.each([
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a base starts over if the cluster has gone back since it began", async () => {
+test("a base backup restarts if the cluster was rolled back since the backup began", async () => {
   const { rig, follower, data } = await interrupted();
   await follower.stop();
   rig.onCall = undefined;
@@ -51,13 +51,13 @@ test("a base starts over if the cluster has gone back since it began", async () 
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a base that makes no progress is given up", async () => {
+test("a base backup that makes no progress is abandoned and its data is deleted", async () => {
   const { rig, data } = await interrupted();
   await rig.busy(10);
   expect(rig.objects.has(data)).toBe(false);
 });
 
-test("a second follower stops before it touches the base of the first", async () => {
+test("a second backup follower fails without touching the first one's base backup", async () => {
   const rig = new Rig();
   let proceed = (): void => {};
   const paused = new Promise<void>((resolve) => (proceed = resolve));

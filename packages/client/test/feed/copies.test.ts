@@ -28,7 +28,7 @@ test.each([
   ["busy", "primary:7420"],
   ["idle", "staging:7420"],
   ["idle", "primary:7420"],
-])("a copy adds nothing beside the follower of a %s cluster, at %s", async (kind, address) => {
+])("a clone cannot write to the running backup of a %s cluster, from %s", async (kind, address) => {
   const { rig, follower } = await followed();
   const copy = copyOf(rig, address);
   const pass = (seconds: number) =>
@@ -42,7 +42,7 @@ test.each([
 });
 
 test.each(["staging:7420", "primary:7420"])(
-  "a copy at %s is refused while the original's follower is down",
+  "a cluster's clone at %s cannot continue the backup while the original's follower is down",
   async (address) => {
     const { rig, follower } = await followed();
     const copy = copyOf(rig, address);
@@ -59,7 +59,7 @@ test.each(["staging:7420", "primary:7420"])(
   },
 );
 
-test("a cluster that has moved continues without a gap", async () => {
+test("a continuous backup has no gap after the cluster moves to another address", async () => {
   const { rig, follower } = await followed();
   await follower.stop();
   const moved = copyOf(rig, "elsewhere:7420");
@@ -70,7 +70,7 @@ test("a cluster that has moved continues without a gap", async () => {
   expect(await rig.restored("latest")).toEqual(moved.state());
 });
 
-test("an outdated list of nodes is mistaken for neither a copy nor a move", async () => {
+test("an outdated node list is not mistaken for a cloned or moved cluster", async () => {
   const { rig, follower } = await followed();
   await follower.stop();
   Object.assign(rig, { address: "former:7420", startedMs: rig.nowMs, epoch: 2, mapLag: 1 });
@@ -85,7 +85,7 @@ test("an outdated list of nodes is mistaken for neither a copy nor a move", asyn
 });
 
 test.each(["primary:7420", "elsewhere:7420"])(
-  "a cluster that is restarted from older disks at %s continues after a gap",
+  "a backup continues after a gap when the cluster restarts from older disks at %s",
   async (address) => {
     const { rig, follower } = await followed();
     const older = copyOf(rig, address);
@@ -111,7 +111,7 @@ async function displaced() {
   return { rig, copy, stray };
 }
 
-test("a follower warns while a former site answers, and continues, also after a restart", async () => {
+test("a backup follower warns but continues while the cluster's former address responds", async () => {
   const { copy, stray } = await displaced();
   copy.reachable.add("primary:7420");
   await copy.busy(9);
@@ -142,7 +142,7 @@ test("a machine that was abandoned after a move leaves the backup alone", async 
   expect(await copy.restored("latest")).toEqual(copy.state());
 });
 
-test("the original takes its backup back from a copy that cannot reach it", async () => {
+test("the original cluster takes its backup back from a clone that cannot reach it", async () => {
   const { rig, copy, stray } = await displaced();
   rig.reachable.add("staging:7420");
   await copy.busy(8);
@@ -154,7 +154,7 @@ test("the original takes its backup back from a copy that cannot reach it", asyn
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a move is final after a week", async () => {
+test("a week after a cluster moved, its backup continues even if the old address responds", async () => {
   const { rig, copy, stray } = await displaced();
   await stray.stop();
   await rig.clock.advanceAsync(7 * 24 * 3_600_000);
@@ -164,7 +164,7 @@ test("a move is final after a week", async () => {
   expect([next.error, next.progress?.isRestorable]).toEqual([undefined, true]);
 });
 
-test("a follower that loses to a running one reports no failure", async () => {
+test("a backup follower refused because another is running reports no failure to the cluster", async () => {
   const { rig } = await followed();
   const second = rig.follow();
   await rig.busy(10);
@@ -172,7 +172,7 @@ test("a follower that loses to a running one reports no failure", async () => {
   expect(rig.reports.filter(({ failed }) => failed)).toEqual([]);
 });
 
-test("a failed start leaves the report of a running follower", async () => {
+test("a backup follower that fails to start does not overwrite a running follower's report", async () => {
   const { rig } = await followed();
   const second = rig.follow({ prefix: "other/" });
   await rig.busy(1);
@@ -181,7 +181,7 @@ test("a failed start leaves the report of a running follower", async () => {
 });
 
 test.each([true, false])(
-  "a failed start is reported once if the target is known: %s",
+  "a follower's failed start is reported once, if the cluster knows its target: %s",
   async (isKnown) => {
     const { rig, follower } = await followed();
     await follower.stop();

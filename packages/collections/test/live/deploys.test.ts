@@ -16,26 +16,32 @@ const WITH_ROLE = z.object({ id: z.number(), role: z.string().default("member") 
 test.each([
   ["a migration", { migrations: [ADD_ROLE] }],
   ["an indexed default", { schema: WITH_ROLE }],
-])("a view shows an older program's records that need %s, and then rests", async (_, options) => {
-  const { db, observed, pass } = await openObserved();
-  const older = await openCollection(db, "users", { key: "id" });
-  await older.put({ id: 0 });
-  const newer = await openCollection(observed.db, "users", { ...BY_ROLE, ...(options as object) });
-  await using view = newer.by.role.live({ prefix: ["member"], reverse: true, limit: 1 });
-  await view.next();
-  for (let id = 1; id <= 12; id++) {
-    const waiting = nextItems(view);
-    expect(await isPending(waiting)).toBe(true);
-    await older.put({ id });
-    expect(await waiting).toEqual([{ id, role: "member" }]);
-  }
-  expect(await isPending(view.next())).toBe(true);
-  const { calls } = observed;
-  await pass(20);
-  expect(observed.calls).toBe(calls);
-});
+])(
+  "a live query shows an older program's records that need %s, and then stops reading",
+  async (_, options) => {
+    const { db, observed, pass } = await openObserved();
+    const older = await openCollection(db, "users", { key: "id" });
+    await older.put({ id: 0 });
+    const newer = await openCollection(observed.db, "users", {
+      ...BY_ROLE,
+      ...(options as object),
+    });
+    await using view = newer.by.role.live({ prefix: ["member"], reverse: true, limit: 1 });
+    await view.next();
+    for (let id = 1; id <= 12; id++) {
+      const waiting = nextItems(view);
+      expect(await isPending(waiting)).toBe(true);
+      await older.put({ id });
+      expect(await waiting).toEqual([{ id, role: "member" }]);
+    }
+    expect(await isPending(view.next())).toBe(true);
+    const { calls } = observed;
+    await pass(20);
+    expect(observed.calls).toBe(calls);
+  },
+);
 
-test("a marker that the reader can only partly settle does not keep it reading", async () => {
+test("a live query stops reading even if its schema can only partly index an older record", async () => {
   const { db, observed, pass } = await openObserved();
   const options = { key: "id", indexes: { role: { fields: ["role", "team"] } } } as const;
   const oldest = await openCollection(db, "users", { key: "id" });
@@ -53,7 +59,7 @@ test("a marker that the reader can only partly settle does not keep it reading",
   expect(observed.calls).toBe(calls);
 });
 
-test("a view waits for its index without polling, and ends when that is dropped", async () => {
+test("a live query waits for its index without polling, and fails when the index is dropped", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const { db, observed, pass } = await openObserved();
   await (await openCollection(db, "users", { key: "id" })).put({ id: 1, role: "admin" });
@@ -71,7 +77,7 @@ test("a view waits for its index without polling, and ends when that is dropped"
   await expect(view.next()).rejects.toThrow("has been dropped");
 });
 
-test("an older program's view lasts until a migration refuses that program", async () => {
+test("an older program's live query runs until a migration locks out older versions", async () => {
   const { db } = await openObserved();
   const older = await openCollection(db, "users", {
     key: "id",

@@ -38,7 +38,7 @@ async function openBusyView() {
   return { clock, orders, view, put };
 }
 
-test("a view rests four times as long as it has read, but only while writes keep coming", async () => {
+test("under continuous writes, a live query pauses for four times the duration of its last read", async () => {
   stopRealTime();
   const { clock, view, put } = await openBusyView();
   const page = nextIds(view);
@@ -56,7 +56,7 @@ test("a view rests four times as long as it has read, but only while writes keep
   expect(await nextIds(view)).toEqual([1, 2, 3, 4]);
 });
 
-test("a rest delays neither a quiet view nor a first page", async () => {
+test("the pause of a busy live query delays neither a quiet query nor a new query's first page", async () => {
   stopRealTime();
   const { orders, view, put } = await openBusyView();
   await using quiet = orders.live({ gte: 2 });
@@ -70,7 +70,7 @@ test("a rest delays neither a quiet view nor a first page", async () => {
   expect(await page).toEqual([1, 2]);
 });
 
-test("a rest ends although the clock stands still and the timers are fake", async () => {
+test("a live query resumes after its pause even with a stopped clock and fake timers", async () => {
   const { view, put } = await openBusyView();
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
@@ -81,7 +81,7 @@ test("a rest ends although the clock stands still and the timers are fake", asyn
 test.each([
   [5, 200],
   [30, 1000],
-])("%i queries that have each read for 10 ms rest for %i ms", async (count, restMs) => {
+])("%i live queries that have each read for 10 ms pause for %i ms", async (count, restMs) => {
   stopRealTime();
   const clock = new ManualClock();
   const rested: number[] = [];
@@ -101,7 +101,7 @@ test.each([
 test.each([
   [{}, false],
   [{ maxConcurrentWatches: 256 }, true],
-])("with %o and 256 watches, a view waits: %s", async (options, waits) => {
+])("with %o and 256 open watches, a new live query waits: %s", async (options, waits) => {
   const server = createTestServer({ clock: "stopped" });
   onTestFinished(() => server.close());
   const client = server.client(options);

@@ -30,7 +30,7 @@ test.each([
   expect(() => orders.live(query as never)).toThrow(message);
 });
 
-test("in(tx) refuses live(), and implementations of Index need none", async () => {
+test("live() is refused in a transaction, and is not part of the Index type", async () => {
   const { db, orders } = await openObserved();
   await db.transaction((tx) => {
     expect(() => orders.in(tx).live()).toThrow("cannot be part of a transaction");
@@ -39,7 +39,7 @@ test("in(tx) refuses live(), and implementations of Index need none", async () =
   expectTypeOf<Index<Order, [string]>>().not.toHaveProperty("live");
 });
 
-test("1,000 views of ten handles share a watch, and only those concerned read", async () => {
+test("1,000 live queries on ten handles share one watch, and only affected queries read again", async () => {
   const { db, observed, pass } = await openObserved();
   const { signal } = new AbortController();
   const views = [];
@@ -66,7 +66,7 @@ test("1,000 views of ten handles share a watch, and only those concerned read", 
   expect([observed.openWatches, getEventListeners(signal, "abort")]).toEqual([0, []]);
 });
 
-test("views of one query share a read, but no object", async () => {
+test("identical live queries share one read, but get separate result objects", async () => {
   const { observed, orders } = await openObserved();
   await orders.put({ ...ADA, tags: ["new"] });
   await using first = orders.by.customer.live();
@@ -121,7 +121,7 @@ test.each([
   [{ startsWith: "a" }, "a\uffff\uffff"],
   [{ startsWith: "a" }, "a\u{10ffff}"],
   [{ gte: "a.b#", lte: "a.b#" }, "a.b#"],
-])("the range %j notices %j", async (query, customer) => {
+])("a live query of the range %j shows a new record with the value %j", async (query, customer) => {
   const { orders } = await openObserved();
   await using view = orders.by.customer.live(query);
   await view.next();
@@ -129,7 +129,7 @@ test.each([
   expect(await nextIds(view)).toEqual([1]);
 });
 
-test("an undecodable record ends only the views that would show it", async () => {
+test("an undecodable record fails only the live queries that would show it", async () => {
   const { db, orders } = await openObserved();
   await using all = orders.live();
   await using low = orders.live({ lt: 5 });
@@ -156,7 +156,7 @@ test("each view's schema runs in the async context of its reader", async () => {
   ]);
 });
 
-test("a view recovers from a gap, and from further failures during its recovery", async () => {
+test("a live query recovers from lost watch events, and from further failures during recovery", async () => {
   const { observed, orders, pass } = await openObserved();
   await using view = orders.live();
   await view.next();
@@ -173,7 +173,7 @@ test("a view recovers from a gap, and from further failures during its recovery"
 test.each([
   Object.assign(failure("CLIENT_RESOURCE_EXHAUSTED"), { reason: "DISK_FULL" }),
   failure("BITCASK_DISK_FULL"),
-])("a view outlasts a full disk ($code)", async (error) => {
+])("a live query retries its read after a disk-full error ($code)", async (error) => {
   const { observed, orders } = await openObserved();
   await orders.put(ADA);
   observed.afterRead = vi.fn().mockRejectedValueOnce(error);
@@ -182,32 +182,38 @@ test.each([
   expect(observed.afterRead).toHaveBeenCalledTimes(2);
 });
 
-test.each(["afterRead", "beforeEvent"] as const)("failures (%s) are paced", async (hook) => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  const { observed, orders, pass } = await openObserved();
-  const refuse = vi.fn(() => Promise.reject(failure("CLIENT_OVERLOADED")));
-  observed[hook] = refuse;
-  const view = orders.live();
-  const waiting = view.next();
-  await pass(60);
-  expect(refuse.mock.calls.length).toBeLessThan(40);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("OVERLOADED"), expect.any(String)]]);
-  await view.return();
-  const { calls } = observed;
-  await pass(10);
-  expect([(await waiting).done, observed.calls, observed.openWatches]).toEqual([true, calls, 0]);
-});
+test.each(["afterRead", "beforeEvent"] as const)(
+  "a live query backs off after repeated failures (%s)",
+  async (hook) => {
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    const { observed, orders, pass } = await openObserved();
+    const refuse = vi.fn(() => Promise.reject(failure("CLIENT_OVERLOADED")));
+    observed[hook] = refuse;
+    const view = orders.live();
+    const waiting = view.next();
+    await pass(60);
+    expect(refuse.mock.calls.length).toBeLessThan(40);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("OVERLOADED"), expect.any(String)]]);
+    await view.return();
+    const { calls } = observed;
+    await pass(10);
+    expect([(await waiting).done, observed.calls, observed.openWatches]).toEqual([true, calls, 0]);
+  },
+);
 
-test.each(["CLIENT_PERMISSION_DENIED", "BITCASK_SYNC_FAILED"])("%s ends a view", async (code) => {
-  const { observed, orders } = await openObserved();
-  for (const hook of ["afterRead", "beforeEvent"] as const) {
-    observed[hook] = () => Promise.reject(failure(code));
-    await expect(orders.live().next()).rejects.toMatchObject({ code });
-    expect(observed.openWatches).toBe(0);
-  }
-});
+test.each(["CLIENT_PERMISSION_DENIED", "BITCASK_SYNC_FAILED"])(
+  "a live query fails with %s and closes its watch",
+  async (code) => {
+    const { observed, orders } = await openObserved();
+    for (const hook of ["afterRead", "beforeEvent"] as const) {
+      observed[hook] = () => Promise.reject(failure(code));
+      await expect(orders.live().next()).rejects.toMatchObject({ code });
+      expect(observed.openWatches).toBe(0);
+    }
+  },
+);
 
-test("a view outlasts a long outage, unless timeoutMs ends before its first page", async () => {
+test("a live query survives a long outage, unless timeoutMs expires before its first page", async () => {
   vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const server = createTestServer({ clock: "stopped" });
   onTestFinished(() => server.close());

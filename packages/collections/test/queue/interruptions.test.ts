@@ -83,7 +83,7 @@ async function setUp(backoffMs: number[]) {
 }
 
 test.each([1, 2, 3, 6])(
-  "with %i retries, only the job that crashes is a dead letter",
+  "with %i retries, only the job that crashes its process becomes a dead letter",
   async (retries) => {
     const { add, start, finish, log } = await setUp(range(retries));
     await add(faulty, ...healthy(20));
@@ -115,7 +115,7 @@ test("a crash in one queue makes no dead letter in another", async () => {
   expect([await finish(), log.succeeded]).toEqual([[], ["healthy"]]);
 });
 
-test("the stores and clients of a process isolate their jobs together", async () => {
+test("the stores and clients of one process share the state that isolates suspect jobs", async () => {
   await using first = await Bitcask.open(":memory:");
   await using second = new TitanClient(
     { endpoints: ["unused:1"] },
@@ -124,7 +124,7 @@ test("the stores and clients of a process isolate their jobs together", async ()
   expect(isolationOf(portsOf(first).clock)).toBe(isolationOf(portsOf(second).clock));
 });
 
-test("a last attempt that another job interrupts is repeated, and gives the true error", async () => {
+test("a last attempt that another job's crash interrupts is repeated, and records its own error", async () => {
   const { add, queue, start, finish } = await setUp([0]);
   await add({ name: "failing", ms: 800, failures: 9 });
   await queue.add(faulty, { delayMs: 1200 });
@@ -135,14 +135,14 @@ test("a last attempt that another job interrupts is repeated, and gives the true
   ]);
 });
 
-test("a job that crashes after several leases is found among longer ones", async () => {
+test("only the crashing job becomes a dead letter when all jobs run for several lease periods", async () => {
   const { add, start, finish } = await setUp([0]);
   await add({ ...faulty, ms: 3000 }, ...healthy(3, { ms: 5000 }));
   await start({ q: 4 });
   expect(await finish()).toMatchObject([{ job: { name: "faulty" }, error: UNFINISHED }]);
 });
 
-test("without retries, no job runs twice, and the error blames none", async () => {
+test("without retries, a crash reruns no job, and the error says another job may be the cause", async () => {
   const { add, start, finish, log } = await setUp([]);
   await add(faulty, ...healthy(1));
   await start({ q: 2 });
@@ -150,7 +150,7 @@ test("without retries, no job runs twice, and the error blames none", async () =
   expect([await finish(), log.crashes]).toMatchObject([[{ error }, { error }], 1]);
 });
 
-test("jobs still run together after one kill, and after failures", async () => {
+test("jobs still run concurrently after a single process crash and after handler failures", async () => {
   const { add, start, advance, log } = await setUp([0, 0, 0]);
   await add(...healthy(20, { ms: 500, failures: 3 }));
   const { crash } = await start({ q: 20 });
@@ -172,7 +172,7 @@ test("handlers that hang delay other jobs only for a limited time", async () => 
   expect(log.succeeded).toEqual(["later"]);
 });
 
-test("a job that a worker of 0.5.0 left without attempts runs alone, unclaimed until then", async () => {
+test("a job whose attempts a 0.5.0 worker used up is not claimed until it can run in isolation", async () => {
   const { db, settle } = await manualStore();
   const queue = await openQueue(db, "q", { leaseMs, backoffMs: [0] });
   const keys = ["1", "2"].map(
@@ -198,7 +198,7 @@ const statesOf = async (db: Db) =>
     (key) => ["waiting", "shared", "alone"][Number(key.at(-6))],
   );
 
-test("only one process waits for a job that has to run alone", async () => {
+test("only one process pauses its other work for a job that has to run in isolation", async () => {
   const { db, add, start, advance, log } = await setUp([0]);
   for (const _ of range(2)) {
     await start({ q: 1, other: 1 });
@@ -227,7 +227,7 @@ test("a queue with a long lease does not stall one with a short lease", async ()
   expect([worker.jobs(), await statesOf(db)]).toEqual([["job"], ["shared"]]);
 });
 
-test("a job is no longer alone once a second worker starts", async () => {
+test("a job is no longer recorded as running in isolation once a second worker starts", async () => {
   const { db, settle } = await manualStore();
   const queue = await openQueue(db, "q");
   await queue.add("job");
@@ -239,7 +239,7 @@ test("a job is no longer alone once a second worker starts", async () => {
   expect(await statesOf(db)).toEqual(["shared"]);
 });
 
-test("a job is not alone beside a handler that has lost its lease", async () => {
+test("a job is not recorded as isolated while a handler that lost its lease still runs", async () => {
   const { db, advance, settle } = await manualStore();
   const queue = await openQueue(db, "q", { leaseMs });
   await queue.add("job");
@@ -268,7 +268,7 @@ test("of two claims with the same token, only one succeeds", async () => {
   expect(workers.flatMap(({ jobs }) => jobs())).toEqual(["job"]);
 });
 
-test("a shorter backoffMs is named as the cause of a dead letter", async () => {
+test("a dead letter's error names backoffMs if shortening that option used up its retries", async () => {
   const { db, advance, settle } = await manualStore();
   const queue = await openQueue(db, "q", { backoffMs: [100] });
   await queue.add("job");
@@ -289,7 +289,7 @@ test.each([
   { retries: 0, fails: true, ends: "during", errors: ["Error: late"] },
   { retries: 2, fails: true, ends: "after", errors: ["Error: other"] },
 ])(
-  "with $retries retries, a handler that ends $ends an outage leaves the errors $errors",
+  "with $retries retries, a handler that ends $ends an outage leaves dead letters with $errors",
   async ({ retries, fails, ends, errors }) => {
     const { db, advance, settle } = await manualStore();
     let isDown = false;

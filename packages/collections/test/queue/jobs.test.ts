@@ -98,15 +98,18 @@ test.each([
   [4096, "e".repeat(500)],
   [100, `${"e".repeat(59)}…`],
   [20, "the store had no room for the error"],
-])("a job at a value limit of %i bytes becomes a dead letter", async (maxValueBytes, error) => {
-  const { db } = await manualStore({ maxValueBytes, maxKeyBytes: 200, maxBatchBytes: 6000 });
-  const queue = await openQueue(db, "q", { backoffMs: [0] });
-  const job = "j".repeat(maxValueBytes - 2);
-  await Promise.all(range(3).map(() => queue.add(job)));
-  await expect(queue.add(`${job}j`)).rejects.toMatchObject({ code: "BITCASK_VALUE_TOO_LARGE" });
-  await drain(queue, fail("e".repeat(500)), 3);
-  expect(await all(queue.deadLetters())).toMatchObject(range(3).map(() => ({ job, error })));
-});
+])(
+  "a failing job that fills the value limit of %i bytes can still become a dead letter",
+  async (maxValueBytes, error) => {
+    const { db } = await manualStore({ maxValueBytes, maxKeyBytes: 200, maxBatchBytes: 6000 });
+    const queue = await openQueue(db, "q", { backoffMs: [0] });
+    const job = "j".repeat(maxValueBytes - 2);
+    await Promise.all(range(3).map(() => queue.add(job)));
+    await expect(queue.add(`${job}j`)).rejects.toMatchObject({ code: "BITCASK_VALUE_TOO_LARGE" });
+    await drain(queue, fail("e".repeat(500)), 3);
+    expect(await all(queue.deadLetters())).toMatchObject(range(3).map(() => ({ job, error })));
+  },
+);
 
 test("queues and collections with similar names do not affect each other", async () => {
   const { db } = await manualStore();

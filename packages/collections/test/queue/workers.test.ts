@@ -55,7 +55,7 @@ test("an idle worker makes no calls, and wakes for a new job and after 2^32 ms",
   expect(worker.jobs()).toEqual(["now", "far"]);
 });
 
-test("a sleeping worker notices that its machine has slept", async () => {
+test("an idle worker runs a job that became due while its machine was suspended", async () => {
   const { queue, clock, advance, settle } = await setUp();
   await queue.add("job", { delayMs: 3_600_000 });
   const worker = startWorker(queue);
@@ -65,7 +65,7 @@ test("a sleeping worker notices that its machine has slept", async () => {
   expect(worker.jobs()).toEqual(["job"]);
 });
 
-test("eight jobs of a backlog share three calls, and the worker then waits for more", async () => {
+test("a worker drains a backlog with about three calls per eight jobs, then waits for more", async () => {
   const { queue, direct, link, settle } = await setUp();
   const worker = startWorker(queue, () => {}, { concurrency: 8 });
   await settle();
@@ -159,7 +159,7 @@ test.each(["applied", "not applied", "applied late"])(
   },
 );
 
-test("a worker that is cut off is told, and cannot change the job afterwards", async () => {
+test("a disconnected worker's signal is aborted, and the worker can no longer change the job", async () => {
   const { queue, direct, link, advance, settle } = await setUp({ backoffMs: [0, 60_000] });
   const { open, opened } = gate();
   await queue.add("job");
@@ -177,7 +177,7 @@ test("a worker that is cut off is told, and cannot change the job afterwards", a
   expect([loser.runs.length, await queue.count()]).toEqual([1, 1]);
 });
 
-test("after an outage of many leases, a worker does not repeat its own jobs", async () => {
+test("a worker does not repeat its own jobs after an outage that lasts several lease periods", async () => {
   const { queue, link, advance, settle } = await setUp();
   const gates = [gate(), gate()];
   for (const job of [0, 1]) await queue.add(job);
@@ -218,7 +218,7 @@ test("a worker that starts during an outage waits for its end", async () => {
   expect(worker.jobs()).toEqual(["job"]);
 });
 
-test("a job runs although a worker has died between its take and its claim", async () => {
+test("a job still runs if a worker died after taking its key but before claiming it", async () => {
   const { db, queue, advance } = await setUp();
   await queue.add("held");
   await queue.add("delayed", { delayMs: 100 });
@@ -289,7 +289,7 @@ test("a handler runs in the asynchronous context of its own call of work", async
   expect(seen).toEqual(new Set(["aa", "bb"]));
 });
 
-test("a claim that was refused for longer than a lease still gets a whole one", async () => {
+test("a job gets a full lease even if claiming it failed for longer than one lease period", async () => {
   const { queue, direct, link, advance } = await setUp({ backoffMs: [] });
   await direct.add("job");
   link.txn = () => Promise.reject(Object.assign(lostResponse(), { outcome: "not-applied" }));
@@ -307,7 +307,7 @@ test("a claim that was refused for longer than a lease still gets a whole one", 
 test.each([
   { code: "BITCASK_SYNC_FAILED" },
   { code: "CLIENT_FAILED_PRECONDITION", reason: "WRONG_CLUSTER" },
-])("a worker ends after %o", async (fields) => {
+])("a worker stops and rejects after a store error with %o", async (fields) => {
   const { queue, direct, link } = await setUp();
   await direct.add("job");
   const failure = Object.assign(new Error("failed"), fields);

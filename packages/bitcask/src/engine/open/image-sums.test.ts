@@ -3,21 +3,24 @@ import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { checkPieces } from "./image-sums.js";
 
-test.each([3, 200])("a flipped bit is found in each of %i pieces of one size", async (count) => {
-  const image = Buffer.from(Array.from({ length: count * 40 }, (_, at) => (at * at) % 251));
-  const sizes = new Float64Array(count).fill(40);
-  const sums = sizes.map((_, piece) => crc32(image.subarray(piece * 40, piece * 40 + 40)));
-  const handle = { read: async (into: Uint8Array) => image.copy(into) } as never;
-  const check = () => checkPieces({ handle, position: 0, sizes, sums }, () => {});
-  expect(await check()).toBeUndefined();
-  for (let at = 0; at < image.length; at += 39) {
-    image[at]! ^= 4;
-    expect(await check()).toBe("block checksum mismatch");
-    image[at]! ^= 4;
-  }
-});
+test.each([3, 200])(
+  "the checksums of an index image detect a flipped bit in each of %i equal-sized blocks",
+  async (count) => {
+    const image = Buffer.from(Array.from({ length: count * 40 }, (_, at) => (at * at) % 251));
+    const sizes = new Float64Array(count).fill(40);
+    const sums = sizes.map((_, piece) => crc32(image.subarray(piece * 40, piece * 40 + 40)));
+    const handle = { read: async (into: Uint8Array) => image.copy(into) } as never;
+    const check = () => checkPieces({ handle, position: 0, sizes, sums }, () => {});
+    expect(await check()).toBeUndefined();
+    for (let at = 0; at < image.length; at += 39) {
+      image[at]! ^= 4;
+      expect(await check()).toBe("block checksum mismatch");
+      image[at]! ^= 4;
+    }
+  },
+);
 
-describe("an image of more runs than buffers", () => {
+describe("verifying an index image that is larger than the read buffers", () => {
   const size = 400_000;
   const count = 21;
   const sound = randomBytes(count * size);
@@ -45,19 +48,19 @@ describe("an image of more runs than buffers", () => {
     }
   }
 
-  test("is checked in order, to its end", async () => {
+  test("reports progress in order, up to the end of the file", async () => {
     const progress: number[] = [];
     expect(await check(sound, undefined, progress)).toBeUndefined();
     expect(progress).toEqual([2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 21].map((n) => n * size));
   });
 
-  test.each([0, 2, 4, 7, 9, 11, 20])("has a flipped bit found in piece %i", async (piece) => {
+  test.each([0, 2, 4, 7, 9, 11, 20])("detects a flipped bit in block %i", async (piece) => {
     const image = Buffer.from(sound);
     image[piece * size]! ^= 1;
     expect(await check(image)).toBe("block checksum mismatch");
   });
 
-  test("is found to be cut short", async () => {
+  test("detects a truncated file", async () => {
     expect(await check(sound.subarray(0, 9 * size))).toBe("it is truncated");
   });
 
