@@ -1,4 +1,12 @@
-/** Keeps a standby up to date with a continuous backup. */
+/**
+ * Runs the *restorer*, the loop that keeps a *standby* (a read-only cluster) up to date with the
+ * continuous backup of a *primary* cluster, until it is stopped or the standby is promoted.
+ *
+ * The backup, or *feed*, is written by a *follower* process. It consists of full *base* backups and of
+ * *deltas* with the changes since. The standby's *moment* is the primary's time up to which it has
+ * applied everything. To write to the standby, a restorer claims a numbered *term*, which fences off
+ * earlier writers.
+ */
 
 import { backoffMs, checkOptions, reasonOf } from "@titan/platform";
 import type { GetStandbyResponse } from "@titan/proto";
@@ -60,7 +68,7 @@ const MAX_POLL_MS = 60_000;
 const BACKOFF = { baseMs: 250, maxMs: 10_000 };
 /** The restorer pauses for a share of the time that it has worked, so consistent reads can run. */
 const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
-/** How often it updates the quorum keyspaces. */
+/** The interval between updates of the quorum keyspaces, with and without new deltas. */
 const UPKEEP_MS = { busy: 3_000, idle: 20_000 };
 /** After this many polls without a new delta, the restorer polls less often. */
 const IDLE = { polls: 10, factor: 5, maxMs: 1_000 };
@@ -149,7 +157,8 @@ class Restorer {
       } else if (mayTakeOver || state.holder === "") heldTerm = await this.#claimTerm(state, feed);
       else throw mismatch("another restorer has taken over this standby: run only one");
       state = await this.#persist(() => readStandby(calls));
-      // It was refused, although nobody has claimed a later term.
+      // If this restorer was rejected although nobody has claimed a later term, the standby was rolled
+      // back, and the restorer may claim a term again.
       mayTakeOver = state.promotion === undefined && state.term <= heldTerm;
       if (mayTakeOver) await this.#warn(ROLLED_BACK);
     }
@@ -189,7 +198,7 @@ class Restorer {
         // A backup that was deleted or recreated looks like an idle one until it is reopened.
         if (failures + blocked > 0 || stalledPolls >= STALLED_POLLS) {
           stalledPolls = 0;
-          // A promotion must also end the waiting for a storage that is lost.
+          // Check the term first, so that a promotion ends the retries even if the storage is gone.
           if (await isReplaced()) return undefined;
           loader.use(await this.#openFeed());
         }

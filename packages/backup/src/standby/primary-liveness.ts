@@ -1,4 +1,11 @@
-/** Tells whether a primary is still running: by its backup, and by asking its nodes. */
+/**
+ * Checks that the primary cluster has stopped before its standby is promoted, so that the two never
+ * both accept writes. `checkSilent` tries to reach the primary's nodes, and `checkStopped` watches
+ * whether its continuous backup still grows.
+ *
+ * The *follower* is the process that writes that backup. At each interval it stores a *cut*: a
+ * consistent point in time across all shards, with the changes that lead up to it.
+ */
 
 import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import { type FeedStore, type IdleRecord, unlessDamaged } from "../continuous/feed-store.js";
@@ -9,7 +16,9 @@ import type { Probe } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import { readObject } from "../model/storage.js";
 
-/** A follower may still be storing its last cut, so what it writes at first does not count. */
+/**
+ * Writes to the backup are ignored for this long, since the follower may still be storing its last cut.
+ */
 const SETTLE_MS = 500;
 const QUIET = { intervals: 2.5, minMs: 2_500, maxMs: 15_000 };
 const POLL_MS = 250;
@@ -37,7 +46,7 @@ export async function checkSilent(calls: ClusterCalls, primary: Primary): Promis
   const { signal } = calls.options;
   const end = new AbortController();
   const cancel = onTimeoutOrAbort(calls.clock, PROBE_MS, signal, () => end.abort());
-  // A node that refuses this site's certificate must not pass for one that is down.
+  // Report each node's error, so that a rejected certificate is not mistaken for a stopped node.
   const failures = endpoints.map((address) => `${address}: no answer`);
   const ask = (address: string, at: number): Promise<string> =>
     askNode(probe, address, clusterId, end.signal).catch((error: unknown) => {

@@ -1,4 +1,13 @@
-/** Turns a standby into an ordinary cluster. Every step may be repeated after a crash. */
+/**
+ * Promotes a *standby*, a read-only cluster that applies the continuous backup of a *primary*, to an
+ * ordinary cluster. It checks that the primary has stopped, claims a new *term* (the exclusive right to
+ * write to the standby), applies the rest of the backup, and enables writes. It may be repeated after a
+ * crash at any point.
+ *
+ * The *follower* process writes the backup, or *feed*, and the *restorer* process applies it. A *cut*
+ * is a consistent point in time of the primary, a *delta* holds the changes between two cuts, and a
+ * *base* is a full backup. The standby's *moment* is the time up to which it has applied everything.
+ */
 
 import { checkOptions, onTimeoutOrAbort, reasonOf, unlessAborted } from "@titan/platform";
 import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/proto";
@@ -129,7 +138,7 @@ async function openRecorded(
 ): Promise<Source | undefined> {
   const { location, feedId } = positionOf(progress) ?? {};
   if (location === undefined || given?.feed.identity.id === feedId) return undefined;
-  // The backup there has been started anew.
+  // The location is the same but the ID differs, so a new backup has replaced the recorded one.
   if (given !== undefined && toRecorded(given.location) === location) return undefined;
   const skip = async (reason: string): Promise<undefined> => {
     await warn(`the standby has followed ${location}, which ${reason}`);
@@ -226,7 +235,7 @@ async function checkReached(calls: ClusterCalls, progress: StandbyProgress, last
   );
 }
 
-/** Changes nothing. */
+/** Opens the backup and checks that its primary is the right one and has stopped. It writes nothing. */
 async function inspect(job: Job, location: string | BackupStorage, state: GetStandbyResponse) {
   const { encryptionKey, signal, force } = job.options;
   const store = await openStore(location, { encryptionKey, signal }, "promote()");

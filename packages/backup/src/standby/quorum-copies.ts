@@ -1,6 +1,10 @@
 /**
- * Updates a standby's quorum keyspaces, beside the Raft keyspaces and never ahead of them. It applies
- * the deltas, and loads a base only if they omit changes, as those of an older release do.
+ * Updates a standby cluster's quorum (leaderless) keyspaces from a continuous backup. This runs
+ * concurrently with the update of the Raft keyspaces, but never gets ahead of it.
+ *
+ * A *cut* is a numbered point in time of the backup, a *delta* holds the changes between two cuts, and
+ * a *base* is a full backup. Normally only deltas are applied. A base is loaded if the deltas are
+ * damaged or omit changes of quorum keyspaces, as those written by an older release do.
  */
 
 import type { Feed } from "../continuous/feed.js";
@@ -18,7 +22,10 @@ import { pagesAt, standbyDifferences } from "./standby-differences.js";
 import type { StandbyLimits } from "./standby-limits.js";
 import type { StandbyTerm } from "./standby-term.js";
 
-/** Release 0.2.0 writes only the first two fields, and keeps the others until it loads a base. */
+/**
+ * Records how far the quorum keyspaces are updated. Release 0.2.0 writes only the first two fields, and
+ * preserves the others until it loads a base.
+ */
 export interface QuorumCopy {
   /** The base that was loaded. */
   readonly name: string;
@@ -42,14 +49,16 @@ interface Update {
 
 type Base = Pick<FeedBase, "name" | "from"> & { readonly manifest: { readonly startedAt: string } };
 
-/** Describes a base with the deltas through `cut`. */
+/** Returns the progress that results from loading `base` and applying the deltas up to `cut`. */
 export function copyOf(base: Base, cut: FeedCut): QuorumCopy {
   const throughMs = quorumThroughMs({ cut, base, throughMs: cut.timeMs });
   const [startedAt, isCurrent] = [new Date(throughMs).toISOString(), throughMs === cut.timeMs];
   return { name: base.name, from: base.from, applied: cut.sequence, startedAt, isCurrent };
 }
 
-/** Yields its progress. After an interruption, it may be repeated from any earlier progress. */
+/**
+ * Updates the keyspaces and yields the progress. It can be restarted from any progress that it yielded.
+ */
 export async function* updateQuorumCopy(
   term: StandbyTerm,
   update: Update,
@@ -127,7 +136,7 @@ async function load(
   }
 }
 
-/** Each page is a step, since a later one may have a newer state of the same key. */
+/** Writes the pages strictly in order, since a later page may have a newer state of the same key. */
 async function write(
   term: StandbyTerm,
   limits: StandbyLimits,

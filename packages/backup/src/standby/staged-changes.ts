@@ -1,4 +1,8 @@
-/** Keeps changes on this machine, so that losing the backup cannot leave them half applied. */
+/**
+ * Downloads changes from a backup to this machine before they are applied to a standby cluster, so that
+ * losing access to the backup cannot leave them half applied. A *step* is one stream of changes, such
+ * as those of one delta file.
+ */
 
 import { randomBytes } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
@@ -31,7 +35,7 @@ export async function withStaged(
     spool ??= { frames: await Frames.create(randomBytes(32)), file: await openSpool() };
     return appended(spool, await spool.frames.rewound().encode(bytes));
   };
-  // A function of its own, so that the reader does not keep the bytes in memory.
+  // This is a separate function, so that the returned closure does not keep `bytes` in memory.
   const appended = async ({ frames, file }: NonNullable<typeof spool>, frame: Buffer) => {
     const offset = fileBytes;
     fileBytes += frame.length;

@@ -1,4 +1,8 @@
-/** Gives a standby the access mode of its primary, or refuses the keys that it cannot protect. */
+/**
+ * Copies the access control settings of a primary cluster to its standby, and refuses to load protected
+ * keys into a standby that could not protect them. The settings come from the backup's *catalog*, which
+ * lists the primary's keyspaces, quotas and access rules.
+ */
 
 import type { StandbyCatalog } from "@titan/proto";
 import type { FeedCatalog } from "../continuous/types.js";
@@ -17,8 +21,8 @@ export function toStandbyCatalog(
 }
 
 /**
- * It changes nothing.
- * @returns warnings
+ * Checks, without changing anything, that the standby can protect the keys as the primary does.
+ * @returns warnings for the operator
  * @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed
  */
 export async function checkProtection(
@@ -32,7 +36,10 @@ export async function checkProtection(
   return protectionWarnings(settings, status);
 }
 
-/** It never lowers the mode. @returns a warning if the user has chosen to leave the standby open */
+/**
+ * Raises the standby's access mode to that of the primary. It never lowers the mode.
+ * @returns a warning if the user has chosen to leave the standby unprotected
+ */
 export async function followAccessMode(
   calls: ClusterCalls,
   { settings }: FeedCatalog,

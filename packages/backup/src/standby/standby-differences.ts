@@ -7,17 +7,18 @@ import type { RestoreSource, SourcePage } from "../restore/restore-source.js";
 import type { KeyChanges } from "../restore/stepped-writer.js";
 import type { StandbyTerm } from "./standby-term.js";
 
-/** The state at a cut. */
+/** Yields the backup's keys at one point in time, by merging a full backup with the later changes. */
 export function pagesAt(
   parts: Parts,
   keyspaces: readonly BackupKeyspace[],
 ): AsyncIterable<SourcePage> {
-  // As of time 0, no key has expired: only the primary decides that.
+  // Passing 0 as the current time keeps all keys, since only the primary decides when one expires.
   return fold(parts, { keyspaces, prefix: Buffer.alloc(0) }, 0);
 }
 
 /**
- * The changes apply once the standby has `keyspaces`, which it need not have yet.
+ * Yields the writes and deletions that make the standby's keys equal to `pages`. The standby need not
+ * have `keyspaces` yet, but they must be created before the changes are applied.
  * @param isEmpty whether to assume that the standby has no keys, instead of reading them
  */
 export async function* standbyDifferences(
@@ -28,15 +29,16 @@ export async function* standbyDifferences(
 ): AsyncGenerator<KeyChanges> {
   const { sources } = await calls.read("getStandby", { withNodes: true });
   const present = sources ? [] : (await calls.read("listKeyspaces", {})).keyspaces;
-  // A keyspace that the primary has dropped and created again is about to start empty. Older servers
-  // do not say which those are, so they get the unchanged keys too.
+  // Unchanged keys can be skipped only in keyspaces that keep their data. One that the primary has
+  // dropped and recreated is about to be emptied. Older servers do not report which those are, so they
+  // are sent the unchanged keys too.
   const staying = new Set(["default"]);
   const targets = keyspaces.map((saved) => {
     const { id, name, quorum } = saved;
     if (sources?.keyspaces.some((one) => one.id === id && one.name === name)) staying.add(name);
     const mayStay = present.some((one) => one.name === name && !one.quorum === !quorum);
     const exists = !isEmpty && (staying.has(name) || mayStay);
-    // The restorer writes to a majority, so a majority lists every key.
+    // Every key was written to a majority of replicas, so reading from any majority finds it.
     return { saved, name, exists, isDegraded: true };
   });
   const all = { prefix: Buffer.alloc(0), replaces: true, ttl: "deadline", isExact: true } as const;

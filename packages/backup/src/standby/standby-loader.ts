@@ -1,10 +1,19 @@
 /**
- * Brings a standby up to a continuous backup, one bounded piece at a time. Before it changes a key, it
- * records the cut that must be reached before the keys are consistent again. Deltas hold final values,
- * so after a crash any restorer repeats them from the recorded position.
- * Once the standby has a moment, all changes up to the next one are on this machine before the first
- * is written. For example, at cut 7 with a gap up to cut 20, it stages the differences between its keys
- * and cut 20, records `ready: 20`, writes them and records `applied: 20`. See docs/internals/standby.md.
+ * Applies the continuous backup (the *feed*) of a primary cluster to a standby cluster, in bounded
+ * batches.
+ *
+ * A *cut* is a numbered, consistent point in time of the primary. A *delta* holds the changes between
+ * two cuts, a *base* is a full backup, and a *catalog* lists the keyspaces and settings. The standby's
+ * *moment* is the time of its last consistent state. A *term* is one process's exclusive right to write
+ * to it.
+ *
+ * Before the loader changes any key, it records the cut at which the keys will be consistent again.
+ * Deltas hold final values, so after a crash they can be reapplied from the recorded position. Except
+ * during the first load, all changes of a batch are downloaded before the first is written.
+ *
+ * For example, the standby is at cut 7, and the deltas up to cut 20 are missing. The loader stores the
+ * differences between the standby's keys and cut 20 locally, records `ready: 20`, writes the
+ * differences, and records `applied: 20`. See docs/internals/standby.md.
  */
 
 import { resolve } from "node:path";
@@ -27,7 +36,7 @@ import { pagesAt, standbyDifferences } from "./standby-differences.js";
 import { StandbyLimits } from "./standby-limits.js";
 import { checkPrimary, type StandbyTerm, selectionWarning } from "./standby-term.js";
 
-/** Kept by the standby as JSON. */
+/** The loader's position in the backup. The standby stores it as JSON. */
 export interface Position {
   readonly feedId: string;
   /** The term that loaded the base, and the base's name. */
@@ -36,7 +45,7 @@ export interface Position {
   readonly applied?: number;
   /** The keys are consistent from this cut on. */
   readonly ready: number;
-  /** The time of that cut. A backup that is rolled back gives its number to another one. */
+  /** The time of the cut `ready`. It reveals a rolled-back backup, which reuses the numbers of cuts. */
   readonly readyMs: number;
   /** The primary's highest revision that is known. */
   readonly revision: number;
@@ -60,10 +69,10 @@ interface LoaderOptions {
   readonly onLoading?: () => unknown;
 }
 
-/** Deltas that are applied together. Consistent reads wait meanwhile. */
+/** Limits the deltas that are applied as one batch, during which consistent reads have to wait. */
 const BATCH = { deltas: 32, changes: 2048, bytes: 8 * 1024 * 1024 };
 const USUAL_QUORUM_LAG_MS = 10_000;
-/** A position has at most 4 KiB. */
+/** A longer location is not recorded, because the whole position must fit in 4 KiB. */
 const MAX_LOCATION_BYTES = 1_024;
 
 export function positionOf(progress: StandbyProgress | undefined): Position | undefined {
@@ -77,7 +86,7 @@ export class StandbyLoader {
   #feed: Feed;
   /** Whether `#feed` is known to have the cuts that the standby has. */
   #isSameTimeline = false;
-  /** These three may be ahead of the standby's record after a failed update, but never wrong. */
+  /** After a failed update, the next three fields may be newer than what the standby has recorded. */
   #position: Position | undefined;
   #momentMs: number;
   #copy: Position["copy"];
@@ -111,14 +120,16 @@ export class StandbyLoader {
     return this.#saved;
   }
 
-  /** Takes the backup as it is now, since it may have been started anew. @throws BackupError */
+  /** Switches to a reopened backup, which may have been recreated meanwhile. @throws BackupError */
   use(feed: Feed): void {
     checkPrimary(this.#saved, feed.identity);
     this.#feed = feed;
     this.#isSameTimeline = false;
   }
 
-  /** May be called again after any failure. */
+  /**
+   * Applies the next batch of deltas, or loads a base if needed. It may be retried after any failure.
+   */
   async advance(): Promise<Advance> {
     const position = this.#position;
     if (position?.applied === undefined || (await this.#hasDiverged(position)))
@@ -139,7 +150,7 @@ export class StandbyLoader {
     return "current";
   }
 
-  /** Updates the quorum keyspaces, unless that is under way. Deltas go on beside it. */
+  /** Starts an update of the quorum keyspaces unless one is running. `advance` may run concurrently. */
   copyQuorumKeyspaces(): Promise<void> {
     if (this.#copying === undefined) {
       const cancel = new AbortController();
@@ -297,7 +308,7 @@ export class StandbyLoader {
       await term.update({ ...this.#saved, partial, momentMs: this.#momentMs });
     }
     const writer = await term.openWriter();
-    // A delayed write of an earlier step must not land after the listing.
+    // Fence off delayed writes, which must not take effect after the standby's keys have been listed.
     await writer.fence();
     const begin = async (): Promise<void> => {
       if (isFirst) await this.#options.onLoading?.();
@@ -346,8 +357,8 @@ export class StandbyLoader {
     };
     if (!isNew && isDeepStrictEqual(progress, this.#saved)) return;
     if (isNew) {
-      // The update of the quorum keyspaces uses their names, which the new catalog may give to
-      // others.
+      // Stop a running update of the quorum keyspaces if they have changed. It addresses them by name,
+      // and a name may now belong to a different keyspace.
       const isSame = isDeepStrictEqual(quorumOf(catalog), quorumOf(this.#catalog));
       if (!isSame) await this.stopCopying();
       this.#catalog = undefined;
@@ -357,7 +368,7 @@ export class StandbyLoader {
     this.#saved = progress;
     for (const warning of warnings) await this.#options.warn(warning);
     if (!isNew) return;
-    // Access control comes before the first key that it protects.
+    // Enable access control before any key that it protects is written.
     const exposure = await followAccessMode(calls, catalog, this.#withAccess);
     if (exposure !== undefined) await this.#options.warn(exposure);
     this.#catalog = catalog;

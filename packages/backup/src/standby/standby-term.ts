@@ -1,4 +1,8 @@
-/** The right to write to a standby, which one restorer or promotion has at a time. */
+/**
+ * A *term* is the exclusive right to write to a standby cluster. It is held either by a *restorer*, the
+ * process that applies the primary's backup, or by a promotion. Terms are numbered, and the standby
+ * rejects the writes of a term as *superseded* once a later one has been claimed.
+ */
 
 import { randomHex } from "@titan/platform";
 import type { GetStandbyResponse, StandbyCatalog, StandbyProgress } from "@titan/proto";
@@ -23,7 +27,11 @@ export async function readStandby(calls: ClusterCalls): Promise<GetStandbyRespon
   );
 }
 
-/** A wrong location must not replace the standby's data. @throws BackupError `BACKUP_MISMATCH` */
+/**
+ * Checks that the backup comes from the standby's primary, so that a wrong location cannot replace the
+ * standby's data.
+ * @throws BackupError `BACKUP_MISMATCH`
+ */
 export function checkPrimary(progress: StandbyProgress | undefined, feed: FeedIdentity): void {
   if (progress === undefined || progress.primaryClusterId === feed.clusterId) return;
   throw mismatch(
@@ -72,12 +80,12 @@ export class StandbyTerm {
     };
   }
 
-  /** Lets a restorer that is waiting for a promotion go on. */
+  /** Gives up the term after a failed promotion, so that a waiting restorer can continue. */
   async release(): Promise<void> {
     await this.calls.write("claimStandby", { term: this.number + 1, holder: "", promoting: false });
   }
 
-  /** The term's one writer. A step of quorum keyspaces may run beside a step of Raft keyspaces. */
+  /** Returns the term's single writer, which may write quorum and Raft keyspaces concurrently. */
   async openWriter(): Promise<SteppedWriter> {
     if (this.#writer !== undefined) return this.#writer;
     const { nodes } = await this.calls.read("getStandby", { withNodes: true });
@@ -87,7 +95,7 @@ export class StandbyTerm {
     return this.#writer;
   }
 
-  /** @returns warnings */
+  /** Records the progress, and any new keyspaces and settings, in the standby. @returns its warnings */
   async update(progress: StandbyProgress, catalog?: StandbyCatalog): Promise<readonly string[]> {
     this.#sequence += 1;
     const order = { sequence: this.#sequence, confirmedSequence: this.#confirmedSequence };
@@ -97,7 +105,7 @@ export class StandbyTerm {
     return warnings;
   }
 
-  /** Deletes the keys of a keyspace, also while the standby refuses reads. */
+  /** Yields a deletion for each key of a keyspace. This works even while the standby refuses reads. */
   async *deletions(keyspace: string): AsyncGenerator<KeyChanges> {
     let cursor: Uint8Array = new Uint8Array(0);
     do {

@@ -1,6 +1,9 @@
 /**
- * Asynchronous reads of a store with a disk index, which is likely to exceed the page cache. They
- * block while the page cache serves them, because that is faster, and use the thread pool otherwise.
+ * Chooses between blocking and thread-pool I/O for the asynchronous reads of a store with a disk index,
+ * which is likely to exceed the page cache. Reads block while the page cache serves them, because that
+ * is faster, and use the thread pool otherwise.
+ *
+ * The *probe* is the key index's reusable lookup buffer. The caller loads the key into it before a get.
  */
 
 import { isThenable } from "@titan/kv-common";
@@ -12,13 +15,15 @@ import type { StoreParts } from "../store-parts.js";
 import type { DiskLatency } from "./disk-latency.js";
 import type { FrozenView } from "./scan.js";
 
-/** Further gets block, which bounds the memory of a large `getMany`. */
+/**
+ * Beyond this many thread-pool reads, gets block instead. This bounds the memory of a large `getMany`.
+ */
 const MAX_READS_IN_FLIGHT = 1024;
 
 export type SoonValue = Uint8Array | Promise<Uint8Array | undefined> | undefined;
 export type OnFound = (location: Readonly<Location>) => void;
 
-/** What a reader does for the key in the probe. */
+/** The primitive operations that `RecordReader` provides. `get` and `find` use the key in the probe. */
 export interface BasicReads {
   /** Blocks for the lookup, and for a small value. */
   get(key: Key, onFound?: OnFound): SoonValue;
@@ -88,7 +93,7 @@ export class AdaptiveReader {
         const value = get(key);
         if (isThenable(value)) reads.push(value.then(ignore, ignore));
       } catch {
-        // As above.
+        // The caller's own read will throw the same error.
       }
     }
     return reads.length === 0 ? undefined : Promise.all(reads).then(ignore);

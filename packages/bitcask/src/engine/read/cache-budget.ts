@@ -1,4 +1,11 @@
-/** The memory of one or more value caches, handed out in segments as they fill. */
+/**
+ * Limits the memory of one or more value caches. A *budget* allocates memory in fixed-size *segments*
+ * to its *members*, the caches that use it. A *shared* budget serves the caches of several stores.
+ *
+ * The caches use S3-FIFO eviction (see `value-cache.ts`), with a small queue for new entries and a main
+ * queue for popular ones. The budget also holds their *ghosts*: the hashes of recently seen keys that
+ * are not cached, by which a cache recognizes a second read.
+ */
 
 import { isMainThread } from "node:worker_threads";
 import { memoryLimit } from "@titan/platform";
@@ -7,7 +14,7 @@ import { MAX_CACHED_VALUE_BYTES } from "./cache-entries.js";
 
 /** Evicting a segment of this size takes a millisecond when values are small. */
 const MAX_SEGMENT_BYTES = 1024 * 1024;
-/** Each store that has been read holds one segment, so shared ones are smaller. */
+/** Shared budgets use smaller segments, because every store that has been read holds at least one. */
 const MAX_SHARED_SEGMENT_BYTES = 256 * 1024;
 const MIN_SEGMENT_BYTES = 64;
 /** Fewer segments would make the small queue too coarse. */
@@ -18,21 +25,30 @@ const WANTED_SEGMENTS = 128;
 const MAX_VACANT_SEGMENTS = 16;
 /** A cache on a shared budget takes any value at its first read until it has this many segments. */
 const FIRST_READ_SEGMENTS = 4;
-/** It takes small values for longer, since the system call is most of the time of their gets. */
+/**
+ * Values up to this size are cached at their first read until `SMALL_FIRST_READ_SHARE` of the budget is
+ * used. They gain most from caching, since the system call dominates the cost of reading them.
+ */
 const MAX_SMALL_BYTES = 512;
 const SMALL_FIRST_READ_SHARE = 1 / 16;
 const FIRST_GHOST_BITS = 14;
-/** With one slot, two keys that are read in turn would displace each other forever. */
+/**
+ * Slots per bucket of the ghost table. With only one, two alternating keys could evict each other
+ * forever.
+ */
 const BUCKET_SLOTS = 8;
 const MAX_DEFAULT_BYTES = 1024 ** 3;
-/** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */
+/**
+ * The ESM and CommonJS builds share the default budget under this key. Increase its number whenever the
+ * interface of `CacheBudget` changes.
+ */
 const SHARED = Symbol.for("@titan/bitcask.cacheBudget.3");
 
 /** A cache that holds segments. */
 export interface BudgetMember {
   /** The budget's `tick` when the segment that it would evict next was taken. */
   readonly nextEvictionTick: number;
-  /** @param keepsHot whether entries that were read stay */
+  /** Evicts one segment for `asker`. @param keepsHot whether to keep the entries that have been read */
   evict(keepsHot: boolean, asker: BudgetMember): void;
   clear(): void;
 }
@@ -80,7 +96,9 @@ export class CacheBudget {
     return this.#used < MIN_SEGMENTS || this.#vacant.length > 1 || (this.#mayGrow?.() ?? true);
   }
 
-  /** Empties whole caches, because evicting segment by segment would block the event loop. */
+  /**
+   * Resizes the budget. It clears whole caches, since evicting each segment would block the event loop.
+   */
   limit(maxBytes: number): void {
     if (!this.isUsable) return;
     const segments = Math.max(MIN_SEGMENTS, Math.floor(maxBytes / this.segmentBytes));
@@ -186,7 +204,7 @@ function segmentBytesFor(maxBytes: number): number {
 export class GhostTable {
   readonly #maxBits: number;
   #bits = 0;
-  /** It grows with the keys, since even a few would touch every page of the largest table. */
+  /** The table starts small and grows, since even a few keys would touch every page of a large one. */
   #slots = new Int32Array(0);
   #size = 0;
   #replacements = 0;
@@ -204,7 +222,7 @@ export class GhostTable {
     this.#slots[slot] = hash;
   }
 
-  /** @returns whether the key was remembered; it no longer is */
+  /** Removes a hash from the table. @returns whether it was present */
   takeOut(hash: number): boolean {
     // An empty slot holds 0, so a key with that hash is never remembered.
     const slot = hash === 0 || this.#size === 0 ? -1 : this.#find(hash, hash);

@@ -14,10 +14,12 @@ import type { ByteView } from "../../files/format/byte-view.js";
 import type { KeyProbe } from "../../index/keys/key-probe.js";
 import type { ReadSlab } from "./read-slab.js";
 
-/** An entry's first word, counted through all segments, plus 1; 0 for none. */
+/**
+ * Identifies an entry: the index of its first 32-bit word across all segments, plus 1. 0 means none.
+ */
 export type Address = number;
 
-/** What an entry keeps of a version. */
+/** The data that an entry stores for one version of a key. */
 export interface CachedVersion {
   readonly value: Uint8Array;
   /** Milliseconds since the Unix epoch; 0 means never. */
@@ -34,7 +36,7 @@ const READS_SHIFT = 30;
 const SIZE_MASK = (1 << KEY_SHIFT) - 1;
 const TWO_32 = 2 ** 32;
 const MAX_READS = 3;
-/** Up to here a loop over words is faster than a call of `set`, with the view that it needs. */
+/** Up to this size, copying in a loop is faster than creating a view and calling `TypedArray.set`. */
 const MAX_LOOP_BYTES = 320;
 const NO_WORDS = new Int32Array(0);
 /** The length of a longer key does not fit an entry's first word. */
@@ -86,7 +88,9 @@ export class CacheEntries {
     return ((index << this.#segmentBits) | at) + 1;
   }
 
-  /** Whether the entry is that of the probe's key. */
+  /**
+   * Whether the entry's key equals the one in `probe`, the buffer that holds the key being looked up.
+   */
   keyEquals(address: Address, probe: KeyProbe): boolean {
     const words = this.#wordsOf(address);
     const at = this.#wordOf(address);
@@ -140,7 +144,7 @@ export class CacheEntries {
     return ((words[low] as number) >>> 0) + ((words[low + 1] as number) & ~IS_BUFFER) * TWO_32;
   }
 
-  /** Reads the cache lines of an entry with a small value. */
+  /** Prefetches a small entry into the CPU cache by reading from it. The result is meaningless. */
   touch(address: Address): number {
     const words = this.#wordsOf(address);
     const at = this.#wordOf(address);
@@ -150,7 +154,7 @@ export class CacheEntries {
     return first ^ (words[(at + 28) & mask] as number);
   }
 
-  /** Writes an entry behind those of a segment, which has room. @returns its address */
+  /** Appends an entry to a segment, which must have room for it. @returns the entry's address */
   append(segment: Segment, probe: KeyProbe, version: CachedVersion): Address {
     const { words, filled: at } = segment;
     const extras = hasExtras(version) ? HAS_EXTRAS : 0;
@@ -182,7 +186,9 @@ export class CacheEntries {
     return segment;
   }
 
-  /** Copies the entry at word `at` behind those of another segment, with another count of reads. */
+  /**
+   * Appends a copy of the entry at word `at` to another segment, and sets its read count to `reads`.
+   */
   move(from: Segment, at: number, to: Segment, reads: number): Address {
     const { filled } = to;
     const count = wordsOfEntry(from.words[at] as number);

@@ -3,7 +3,9 @@ import type { Clock } from "@titan/platform";
 /** A read from the page cache takes a few microseconds, and one from a device much longer. */
 const SLOW_READ_MS = 0.05;
 const SAMPLE_INTERVAL = 32;
-/** A sample blocks, so they become this rare while reads stay slow. */
+/**
+ * A sampled read blocks the event loop, so while reads stay slow the interval doubles up to this limit.
+ */
 const MAX_SAMPLE_INTERVAL = 1024;
 const SAMPLE_WEIGHT = 1 / 8;
 /** From this share of slow reads on, the thread pool saves more time than it costs. */

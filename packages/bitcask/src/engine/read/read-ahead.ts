@@ -1,7 +1,7 @@
 /**
- * Keys that were written in order lie next to each other in a data file. A scan that meets such
- * records reads the following ones with the same system call. A store has one buffer for this, so
- * open scans hold no memory.
+ * Read-ahead for scans. Keys that were written in order are adjacent in a data file. When a scan reads
+ * adjacent records, it fetches a larger range of the file, the *window*, with one system call. All
+ * scans of a store share one buffer for the window, so an open scan holds no memory of its own.
  */
 
 import type { FileHandle } from "@titan/platform";
@@ -28,7 +28,9 @@ export class ScanProgress {
 
 export class ReadAhead {
   #buffer: Buffer | undefined;
-  /** Only this scan uses the buffer: a later one may see records that were written since. */
+  /**
+   * The scan that filled the buffer. No other may use it, since it could lack records written since.
+   */
   #owner: ScanProgress | undefined;
   #fileId = -1;
   #from = 0;
@@ -74,7 +76,7 @@ export class ReadAhead {
     try {
       this.#to = from + handle.readSync(this.#buffer, from, 0, scan.windowBytes);
     } catch {
-      // The fault may be in another record. Reading this one alone decides.
+      // The error may concern another record in the window, so the caller retries with this one alone.
       this.#owner = undefined;
     }
   }

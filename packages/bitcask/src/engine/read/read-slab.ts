@@ -2,7 +2,7 @@ import { markAsUntransferable } from "node:worker_threads";
 import { ByteView } from "../../files/format/byte-view.js";
 
 const SLAB_BYTES = 16 * 1024;
-/** A larger piece comes from a larger slab. */
+/** Allocations above this size come from a slab of `LARGE_SLAB_BYTES`. */
 const MAX_SMALL_BYTES = 2048;
 const LARGE_SLAB_BYTES = 64 * 1024;
 /** V8 collects young buffers once they add up to 32 MiB. */
@@ -17,9 +17,11 @@ const PRIMING_BYTES = 31 * 1024 * 1024;
 let largeSlabCount = 0;
 
 /**
- * Memory for records and values that are handed out: making a piece of a slab costs a fraction of
- * making an array. A value that is kept keeps its slab of 16 KiB, one beyond 2 KiB its slab of 64
- * KiB. The values of a slab have different owners, so none of them may transfer it to another
+ * A bump allocator for the records and values that reads return. It carves them out of shared buffers,
+ * called *slabs*, which is much cheaper than allocating a buffer for each.
+ *
+ * A value that the program retains keeps its whole slab alive: 16 KiB, or 64 KiB for a value over 2
+ * KiB. The values in a slab belong to different callers, so a slab must not be transferred to another
  * thread.
  */
 export class ReadSlab {
@@ -32,7 +34,7 @@ export class ReadSlab {
     this.#keepFreedMemory = options.keepFreedMemory;
   }
 
-  /** The memory that the last claim is in. */
+  /** The slab in which the last call of `claim` reserved its bytes. */
   get source(): ByteView {
     return this.#current.source;
   }
@@ -84,10 +86,12 @@ export class ReadSlab {
 }
 
 /**
- * A collection frees hundreds of slabs at once. glibc may return them to the kernel, and the next
- * ones then fault in page by page, which halves the rate of reads. Once it has freed a large block,
- * it keeps up to twice that size for the whole process (mallopt(3), `M_MMAP_THRESHOLD`). This block
- * is never touched, and the next collection frees it.
+ * Makes glibc keep freed memory, by allocating one large block that is never used.
+ *
+ * A garbage collection frees hundreds of slabs at once. If glibc returns them to the kernel, new slabs
+ * cause a page fault for each page, which halves the read rate. But after glibc has freed a large
+ * block, it keeps up to twice that size for the process (mallopt(3), `M_MMAP_THRESHOLD`). The next
+ * garbage collection frees this block, and so raises that threshold.
  */
 function keepFreedMemory(): void {
   try {
@@ -106,7 +110,7 @@ class Slab {
     this.source = ByteView.allocate(bytes);
     const { buffer } = this.source;
     try {
-      // A transfer would empty every other value in it, and the room that is left.
+      // Transferring the buffer would detach all other values in the slab, and its unused space.
       markAsUntransferable(buffer);
     } catch {
       // Bun 1.3 does not implement it.

@@ -25,7 +25,10 @@ import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 /** A value as text, or as bytes if it is large, compressed, encrypted, or may not be valid UTF-8. */
 export type TextOrBytes = string | Uint8Array;
 
-/** Holds a record until its value is text. No other code runs meanwhile, so all stores share it. */
+/**
+ * A scratch buffer for a record that is being decoded to a string. All stores share it, since the read
+ * and the decoding are synchronous.
+ */
 const SCRATCH: ReadBytes = { source: ByteView.allocate(MAX_SLAB_RECORD_BYTES), at: 0, count: 0 };
 
 export class RecordLoader {

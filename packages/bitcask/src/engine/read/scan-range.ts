@@ -21,7 +21,8 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
   const lte = toBound(options.lte, "lte");
   const prefix = toBound(options.prefix, "prefix");
   if (isTooLong(prefix)) return undefined;
-  // A bound longer than any key is cut, which selects the same keys if it becomes `gt` or `lte`.
+  // A bound that is longer than any key is truncated. To select the same keys, a truncated lower bound
+  // must be exclusive (`gt`), and a truncated upper bound inclusive (`lte`).
   return {
     gt: tighter(gt, isTooLong(gte) ? gte : undefined, 1),
     gte: isTooLong(gte) ? undefined : gte,
@@ -32,7 +33,7 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
   };
 }
 
-/** The caller's bytes are copied, because they may change before the first step. */
+/** Validates a bound. Bytes are copied, because the caller may change them before the scan starts. */
 function toBound(given: Bound, name: BoundName): Bound {
   if (given === undefined) return undefined;
   // A string stays as it is if it cannot be too long. A UTF-16 unit takes three bytes at most.
@@ -48,7 +49,9 @@ function isTooLong(bound: Bound): boolean {
   return bound !== undefined && bound.length > MAX_KEY_BYTES;
 }
 
-/** The narrower bound, cut to the length of a key; `direction` is 1 for lower bounds. */
+/**
+ * Returns the stricter bound, truncated to the maximum key length. `direction` is 1 for lower bounds.
+ */
 function tighter(a: Bound, b: Bound, direction: 1 | -1): Bound {
   const isNarrower =
     a === undefined ||

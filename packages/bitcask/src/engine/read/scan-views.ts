@@ -1,6 +1,10 @@
 /**
- * Takes the views of scans. A burst of scans would exceed the limit on snapshots, and so end its own
- * first scans. Beyond a few, those that begin together and at the same state share one view.
+ * Gives each scan its *view*, the snapshot of the store from which it reads.
+ *
+ * The number of open snapshots is limited, and the oldest scans are aborted when it is exceeded. To
+ * keep a burst of scans from causing that, only the first `UNSHARED_VIEWS` scans that start without
+ * yielding get a view each. Later ones share a view, provided that neither the data nor the store's
+ * time has changed.
  */
 import { FrozenView, type ScannedStore } from "./scan.js";
 

@@ -15,7 +15,7 @@ import { type CountedKeys, FrozenView, Scans } from "./scan.js";
  */
 export let markAsScan: (snapshot: Snapshot) => Snapshot;
 
-/** What typed reads use of a store or a snapshot. The calls throw once that is closed. */
+/** The internals of a store or snapshot that typed reads use. Reads throw once it is closed. */
 export interface ReadAccess {
   readerFor(key: Uint8Array | string): RecordReader;
   scans(): Scans;
@@ -24,13 +24,13 @@ export interface ReadAccess {
 export let accessToSnapshot: (snapshot: Snapshot) => ReadAccess;
 
 /**
- * The store as it was when {@link Bitcask.snapshot} was called: whatever is written or merged
- * since, every read and scan through it sees that moment, expiry included.
+ * The store as it was when {@link Bitcask.snapshot} was called. Every read and scan of the snapshot
+ * sees that moment, regardless of later writes, merges and expiries.
  *
- * It keeps about 50 bytes of each key that is overwritten or deleted meanwhile, and on disk the
- * files that merges replace: release it. One that is forgotten may be given up once two such
- * versions are kept for each key, a million at least; reads then fail with `BITCASK_SNAPSHOT_GONE`,
- * as they do after its release.
+ * Release a snapshot when you are done. It retains about 50 bytes for each key that is overwritten or
+ * deleted meanwhile, and it keeps the files that merges replace on disk. The store may evict a
+ * forgotten snapshot once it retains two old versions per key, and at least a million in total. After
+ * eviction or release, reads fail with `BITCASK_SNAPSHOT_GONE`.
  */
 export class Snapshot {
   /** Gives these functions access without a public member. */

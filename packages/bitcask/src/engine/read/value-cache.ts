@@ -1,24 +1,26 @@
 /**
- * Values that were read lately, off the JavaScript heap, bounded in bytes, by S3-FIFO (Yang et al.,
- * SOSP 2023): what is new goes into a small queue and reaches the main one only when it is read
- * again before it leaves, or comes back soon after; so one long scan, or many keys read once, push
- * out nothing that is in use.
+ * A cache of recently read values, stored outside the JavaScript heap.
  *
- * ```
- * index      hash of the key → address of its entry             (10 to 20 bytes per entry)
- * entries    key, expiry, value; back to back in segments       (`cache-entries.ts`)
- * queue      segments, oldest first; the youngest is being filled
- * ```
- * The cache is asked before the keydir, and finds a value by two reads of memory instead of five.
- * So every change of a key has to update the cache in the same turn.
+ * It evicts by S3-FIFO (Yang et al., SOSP 2023). A new entry goes into a *small* queue, and moves to
+ * the *main* queue only if it is read again before its eviction. An entry evicted from the small queue
+ * leaves a *ghost*, the hash of its key, and enters the main queue directly if it returns soon. So a
+ * long scan, or many keys that are read once, do not evict popular entries.
+ *
+ * Entries are packed into fixed-size *segments* (`cache-entries.ts`), which come from a memory *budget*
+ * that several stores may share (`cache-budget.ts`). Each queue is a list of segments, oldest first. A
+ * hash index, of 10 to 20 bytes per entry, maps keys to entries. Keys are passed as a *probe*, a
+ * reusable buffer that holds a key and its hash.
+ *
+ * Reads consult the cache before the *keydir* (the store's key index), so a hit takes two memory
+ * accesses instead of five. Every change of a key must therefore update the cache synchronously.
  *
  * Invariants:
- * - An entry in the index is the newest version of its key, as the keydir has it. The one exception
- *   is a key that expired and that the keydir has forgotten: its entry says itself that it has
- *   expired.
- * - The index has one entry of a key at most, and leads to no segment that was emptied.
- * - All caches of a budget together hold no more than it allows.
- * - A cache compacts its half-dead segments before it grows, so its size follows the live entries.
+ * - An indexed entry is the newest version of its key. The only exception is an expired key that the
+ *   keydir has dropped, whose entry is recognized by its own expiry time.
+ * - The index has at most one entry per key, and never points into a freed segment.
+ * - All caches of a budget together stay within its limit.
+ * - A cache compacts segments that are at least half garbage before it grows, so its size follows that
+ *   of its live entries.
  */
 
 import { PREFETCH_KEYS } from "../../index/key-index.js";
@@ -42,17 +44,18 @@ import type { ReadSlab } from "./read-slab.js";
 
 const SMALL_SHARE = 0.1;
 /**
- * Evictions for one entry that keep the entries which were read. If nearly all were, that frees no
- * room, so the next eviction drops its whole segment.
+ * To make room for one entry, up to this many evictions preserve the entries that have been read. If
+ * nearly all have been read, that frees nothing, so the next eviction drops its whole segment.
  */
 const MAX_GENTLE_EVICTIONS = 4;
 /** Compacting two half-dead segments frees at least the one that a new entry needs. */
 const MAX_COMPACTIONS = 2;
-/** A hit saves about as much time as the cache adds to so many writes. */
+/** One hit saves about as much time as keeping the cache up to date costs for this many writes. */
 const WRITES_PER_HIT = 4;
 /**
- * A default cache is emptied when writes that no read has paid for exceed this share of its
- * entries, and the minimum below.
+ * Each read offsets the cost of `WRITES_PER_HIT` writes, and the remaining writes are *unpaid*. A cache
+ * on a shared budget is cleared when they exceed both this fraction of its entries and the minimum
+ * below.
  */
 const UNPAID_SHARE = 1 / 8;
 const MIN_UNPAID_WRITES = 4096;
@@ -103,7 +106,7 @@ export class ValueCache implements BudgetMember {
     return this.#builtIndex === undefined || this.#builtIndex.size === 0;
   }
 
-  /** Whether it is empty, and a scan should leave it so. */
+  /** Whether the cache is empty, and only gets, not scans, should begin to fill it. */
   get waitsForGets(): boolean {
     if (this.#builtIndex !== undefined) return false;
     return this.#budget.isShared || this.misses < MIN_SCANNED_ROWS;
@@ -116,7 +119,7 @@ export class ValueCache implements BudgetMember {
   /** Empties a default cache that slows writes more than its hits save, as in a bulk update. */
   noteWrites(count: number): void {
     if (!this.#budget.isShared) return;
-    // Misses count too, or a cache could never warm up beside writers.
+    // Misses count too, since otherwise a cache could never warm up under concurrent writes.
     const reads = this.hits + this.misses;
     const paid = (reads - this.#readsAtLastWrite) * WRITES_PER_HIT;
     this.#readsAtLastWrite = reads;
@@ -193,7 +196,7 @@ export class ValueCache implements BudgetMember {
   /** Caches a key that comes for the second time, so that a single pass fills no memory. */
   addIfRepeated(probe: KeyProbe, version: CachedVersion): void {
     const budget = this.#budget;
-    // A cache of its own takes scanned values into its free room anyway.
+    // A cache with a private budget already caches scanned values through `addToFreeRoom`.
     if (!budget.isShared) return;
     if (budget.ghosts.takeOut(this.#ghostOf(probe))) this.#addTo(this.#main, probe, version);
     else budget.ghosts.add(this.#ghostOf(probe));

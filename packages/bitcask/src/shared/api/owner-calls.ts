@@ -1,4 +1,7 @@
-/** The backend of a shared store: it sends each call to the owner, which may be this process. */
+/**
+ * Implements the operations of a shared store by sending each call to the *owner*: the one process,
+ * possibly this one, that has the store's files open.
+ */
 import {
   type CallOptions,
   checkCounter,
@@ -36,7 +39,8 @@ export function ownerBackend(handle: Handle): ByteBackend {
     admit: (call, access) => handle.write(call, access),
     update: (coding, key, change, options) => update(handle, coding, copyOf(key), change, options),
     transaction(coding, callback, limits, sync) {
-      // Giving way costs an attempt, and only a true conflict may use up a limited number of them.
+      // A commit that yields to waiting transactions uses up an attempt. So a call with `maxAttempts`
+      // never yields, and spends its attempts only on real conflicts.
       const backend = new SharedBackend(handle, sync, limits.maxAttempts === undefined);
       const { transactions } = handle.membership;
       if (limits.readOnly === true)

@@ -1,6 +1,11 @@
 /**
- * Expiries are not logged, so the next owner finds them again. A mark tells it those of completed
- * sweeps; a watch recognizes the later ones itself, as a second expiry without a put between them.
+ * Keeps a watch of a shared store from reporting the same expiry twice.
+ *
+ * The *owner*, the process that has the files open, finds expired keys in periodic *sweeps*. Expiries
+ * are not written to the log, so a new owner finds them again. The watch gives it the last *mark*, a
+ * progress report of the previous owner, whose second element is the time of the last completed sweep.
+ * That lets the new owner skip the expiries up to that time. This class filters the later ones: a
+ * second expiry of a key with no write in between is a duplicate.
  */
 import type { StoredChange } from "../../engine/watch-feed.js";
 import type { Mark } from "../wire/protocol.js";
@@ -9,7 +14,10 @@ const MAX_BYTES = 16 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 64;
 
 export class ReportedExpiries {
-  /** Two generations, because only the second sweep to end has surely begun after an event. */
+  /**
+   * Keys are kept for two sweeps, because only the second sweep that completes after an expiry is
+   * certain to have started after it.
+   */
   #newer = { keys: new Set<string>(), bytes: 0 };
   #older = this.#newer;
   #sweptAt = 0;
@@ -24,7 +32,10 @@ export class ReportedExpiries {
     return !wasExpired;
   }
 
-  /** False during a sweep whose keys were too many to remember. */
+  /**
+   * Whether all duplicates can be detected. They cannot if this sweep expired too many keys to
+   * remember.
+   */
   isComplete(mark: Mark | undefined): boolean {
     this.#advance(mark);
     return this.#newer.bytes <= MAX_BYTES;

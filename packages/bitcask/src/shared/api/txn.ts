@@ -1,4 +1,9 @@
-/** `txn`. The owner decides the conditions, unless one needs the caller's schema or codec. */
+/**
+ * Implements the conditional transaction `txn` for a shared store. Normally the *owner*, the process
+ * that has the files open, evaluates the conditions. If one needs the caller's schema or codec, this
+ * process evaluates them and commits optimistically. A *step* is one get, put or delete of the
+ * transaction.
+ */
 import { type BufferedWrite, conditionTest, toLatin1 } from "@titan/kv-common";
 import type { TxnCompare } from "../../api/atomic/requests.js";
 import type { ByteResult, ByteTxn, KeyCondition, Step } from "../../api/atomic/transaction.js";
@@ -9,7 +14,7 @@ import type { LatestRead } from "../wire/protocol.js";
 import type { Handle } from "./handle.js";
 import { changeOptimistically } from "./optimistic.js";
 
-/** Serves to check expiries. The owner converts them by the store's own time. */
+/** A dummy clock that is used only to validate expiry options. The owner computes the real expiry. */
 export const ANY_TIME: ExpiryTime = { now: () => 0, fromWall: (wallMs) => wallMs };
 
 export function transact(
@@ -60,7 +65,7 @@ function toCompare(condition: KeyCondition): TxnCompare<Uint8Array> {
   return { key, value: condition.value, is: condition.operator, as: condition.json && "json" };
 }
 
-/** Each step sees the writes of those before it. */
+/** Runs the steps against `state` in order, so that each sees the writes of those before it. */
 function perform(state: Map<string, Partial<LatestRead>>, steps: readonly Step[], wallMs: number) {
   const writes = new Map<string, BufferedWrite>();
   const answers = steps.map((step): TxnAnswer<Uint8Array, Uint8Array> => {
