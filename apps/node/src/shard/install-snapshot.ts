@@ -33,7 +33,7 @@ export async function installSnapshot(
     await directory.take(number);
   } catch (error) {
     await db?.close().catch(() => undefined);
-    // The next opening removes whichever store `current` does not name.
+    // If the switch may have happened, keep both stores. The next start removes the unused one.
     if (!mayBeCurrent) await directory.remove(path).catch(() => undefined);
     throw error;
   }

@@ -1,8 +1,9 @@
 /**
- * Keeps reads from returning a key that has expired by the replica's clock, but not yet in its log.
+ * Keeps reads from returning a key that is *due*: its TTL has run out by this replica's clock, but no
+ * applied log entry has a timestamp that late yet.
  *
- * A stale read omits the key. A linearizable read cannot, because a write that is still in the log
- * may renew it. That read waits until the log's time has passed the expiry.
+ * A stale read omits such a key. A linearizable read cannot, because a write that is not yet applied
+ * may renew the key. It waits until the applied log's time has passed the expiry, and then reads again.
  */
 
 import { KvError } from "../model/kv/kv-error.js";
@@ -60,7 +61,7 @@ export class LiveReads {
     for (;;) {
       const entries = page.entries.filter(await this.#unexpired(page.entries));
       const last = page.entries.at(-1)?.key;
-      // An empty page ends a scan.
+      // Return an empty page only at the end of the range, because callers take it as the end.
       if (entries.length > 0 || !page.isMore || last === undefined) return { ...page, entries };
       checkScope(deadline.scope());
       const rest = range.reverse ? { to: last } : { from: last, afterFrom: true };

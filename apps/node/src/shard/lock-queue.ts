@@ -1,10 +1,13 @@
 /**
- * Keeps a leader from proposing commands that would meet a lock, and proposes them in order of
- * arrival once the keys are free. Safety does not depend on it: replicas check the locks again.
+ * Queues, at a shard's leader, the commands whose keys a transaction has locked, and proposes them in
+ * order of arrival once the keys are free. Safety does not depend on this queue: replicas check the
+ * locks again when they apply a command.
  *
- * A prepare overtakes a conflicting command only if that is stuck, so new locks starve no one. Other
- * commands take no locks and may overtake, except that plain writes of one key keep their order
- * until one is stuck.
+ * Only a *prepare*, the first phase of a two-phase commit, takes locks. A lock is *overdue* once its
+ * coordinator has had the time that it asked for, and a command that waits for such a lock is *stuck*.
+ *
+ * A prepare overtakes a conflicting command only if that command is stuck, so new locks starve no one.
+ * Other commands may overtake, except that plain writes of one key keep their order until one is stuck.
  */
 
 import { ChurnSet } from "@titan/platform";
@@ -35,7 +38,7 @@ interface LockQueueDeps {
   readonly send: (command: Uint8Array, scope: RequestScope) => Promise<Uint8Array>;
 }
 
-/** A command that waits, or a prepare on its way through the log. */
+/** A waiting command, or a prepare that is proposed but not applied. `footprint` has its keys. */
 interface Claim {
   readonly command: Uint8Array;
   readonly body: CommandBody;
@@ -67,7 +70,9 @@ export class LockQueue {
     deps.waits.onUnlock(() => this.#releaseSoon());
   }
 
-  /** If not, the command can be proposed without being decoded. */
+  /**
+   * Whether the command must go through this queue. Any other can be proposed without being decoded.
+   */
   concerns(command: Uint8Array): boolean {
     return this.#deps.machine.hasLocks || !this.#claims.isEmpty || hasTrait(command, "takesLocks");
   }
@@ -107,7 +112,7 @@ export class LockQueue {
     }
   }
 
-  /** Whether a command waits for an overdue part. It must not extend that outage to other keys. */
+  /** Whether a command waits for an overdue lock. It must then not block commands on its other keys. */
   #isStuck({ footprint }: Claim): boolean {
     const { prepared } = this.#deps.machine;
     const nowMs = this.#deps.nowMs();
@@ -134,7 +139,8 @@ export class LockQueue {
     const deadline = new Deadline(clock, scope);
     const { body, command } = claim;
     waits.report(claim.footprint, (footprint) => this.#isBlocked({ ...claim, footprint }));
-    // Of many transactions on one key, most have lost by now. They need not take turns to fail.
+    // When many transactions wait for one key, most will find it changed. Such a prepare will lock
+    // nothing, so it is sent without blocking the ones behind it.
     const send = async (): Promise<Uint8Array> =>
       this.#send(claim, deadline.scope(), body.type === "prepare" && !isOutdated(machine, body));
     return new Promise((resolve, reject) => {

@@ -9,7 +9,7 @@ import type { Footprint } from "./state/lock-index.js";
 
 export const MAX_WAITING = 4096;
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
-/** A wait ends this early, so that the caller still learns that nothing was applied. */
+/** A wait ends this long before the deadline, so the caller still learns that nothing was applied. */
 const EARLY_MS = 100;
 const MAX_EARLY_SHARE = 0.2;
 

@@ -1,7 +1,10 @@
 /**
- * Reads beside prepared transactions. A part may have committed already, so a read of
- * a key that it writes waits for it. A part that is prepared after the read began commits later
- * too, so the read ignores it and cannot starve.
+ * Makes reads wait for the write locks of prepared transactions.
+ *
+ * A *part* is one shard's share of a two-phase commit, and its *ticket* is the revision at which it was
+ * prepared. Its transaction may already have committed on another shard, so a read of a key that the
+ * part writes must wait. A part that is prepared after the read began also commits after that, so the
+ * read ignores it and cannot starve. A *footprint* is the set of keys and ranges that a read covers.
  */
 
 import { AFTER_ALL_KEYS } from "@titan/kv-common";
@@ -19,7 +22,7 @@ import { beforeOverdueLock } from "./state/lock-cut.js";
 import { covers, type Footprint, lockName } from "./state/lock-index.js";
 import { dueOf, EXPIRY_PREFIX } from "./state/system-keys.js";
 
-/** A follower asks for prompt commit notices for this long. Most locks last milliseconds. */
+/** While a read waits, a follower asks its leader to announce commits at once, for this long. */
 const EXPECTING_MS = 500;
 const ALL_KEYS: Footprint = {
   keys: new Map(),
@@ -65,7 +68,10 @@ export class LockedReads {
     });
   }
 
-  /** @returns a test for parts of `range` against the locks held now; undefined if there are none */
+  /**
+   * @returns a function that tells whether a subrange of `range` was locked at the time of this call,
+   *   or undefined if nothing in `range` is locked
+   */
   locksIn(range: ShardRange, freshness: Freshness): ((part: ShardRange) => boolean) | undefined {
     if (!this.concerns(freshness)) return undefined;
     const { prepared, nowMs } = this.#machine;
@@ -98,8 +104,9 @@ export class LockedReads {
   }
 
   /**
-   * Reads the keys for a take's plan up to an overdue lock, which an entry with revision 0 stands for.
-   * @returns undefined if there is no such lock
+   * Reads the candidate keys for a `take` call, but stops at the first lock whose coordinator is
+   * overdue. A final entry with revision 0 represents that lock.
+   * @returns undefined if the range has no such lock
    */
   untilOverdueLock(
     range: ShardRange,
@@ -121,13 +128,13 @@ export class LockedReads {
     const machine = this.#machine;
     if (this.#isBlocked(footprint, Infinity) || this.#mayHaveExpired(footprint)) return false;
     if (machine.latestChange <= revision) return true;
-    // Revisions of keys would miss one that was created and deleted in between.
+    // Use the history: comparing the keys' revisions would miss a key that was created and deleted.
     const history = machine.history.read(revision, machine.revision, ALL_CHANGES, () => undefined);
     if (history.type === "compacted") return false;
     return !history.changes.some(({ keyspace, key }) => covers(footprint, lockName(keyspace, key)));
   }
 
-  /** A key disappears when it is due, but the history shows that only once it is removed. */
+  /** Checks for expired keys separately, since the history shows an expiry only after the removal. */
   #mayHaveExpired(footprint: Footprint): boolean {
     const { db, nowMs, state } = this.#machine;
     if (!state.hasDueKeys) return false;
@@ -141,7 +148,10 @@ export class LockedReads {
     return false;
   }
 
-  /** The last ticket to wait for. A commit is acknowledged with its tickets as positions. */
+  /**
+   * Returns the highest ticket for which a read must wait. A stale read of any age waits only up to
+   * `atLeast`. That covers the client's own commits, whose responses give their tickets as revisions.
+   */
   #horizon(freshness: Freshness): number {
     const isAnyAge = freshness.type === "stale" && freshness.maxStalenessMs === 0;
     return isAnyAge ? freshness.atLeast : this.#machine.revision;

@@ -16,7 +16,7 @@ interface Waiter {
 export class LogTail {
   readonly #group: RaftGroup;
   readonly #clock: Timers;
-  /** Raft's limit on uncommitted entries bounds them. */
+  /** This set is bounded by Raft's limit on uncommitted entries. */
   readonly #waiters = new Set<Waiter>();
   #appliedTerm = 0;
 
@@ -37,7 +37,7 @@ export class LogTail {
     return this.#appliedTerm !== group.term;
   }
 
-  /** Resolves when all that was proposed here in `term` so far is applied, or never will be. */
+  /** Resolves when every entry proposed here so far in `term` has been applied, or never will be. */
   decided(term: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.#waiters.size === 0) this.#clock.schedule(POLL_MS, () => this.#poll());
@@ -49,7 +49,8 @@ export class LogTail {
     const { state, term, appliedIndex } = this.#group.status();
     const appliedTerm = this.#group.termAt(appliedIndex) ?? 0;
     for (const waiter of this.#waiters) {
-      // In a later term the log may have been cut, and another leader may still have the entry.
+      // The index proves nothing in a later term: this log may have been truncated, while another node
+      // still has the entry and can commit it.
       const isApplied = term === waiter.term && appliedIndex >= waiter.lastIndex;
       if (state === "running" && !isApplied && appliedTerm <= waiter.term) continue;
       this.#waiters.delete(waiter);

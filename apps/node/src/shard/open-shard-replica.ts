@@ -1,3 +1,4 @@
+/** Opens a shard's replica on this node: its state machine, and the Raft group that drives it. */
 import { isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
 import { groupOfShard } from "../model/map/cluster-map.js";
 import { OpenShardReplica, type ShardReplicaInit } from "./running-replica.js";
@@ -26,9 +27,10 @@ export async function openShardReplica(
   } catch (error) {
     // The host closes only what it has opened.
     await machine.close();
-    // Damage at the end of a store looks like a torn write and is cut off. If the log no longer has
-    // those commands, the other replicas have. A store ahead of its log is another matter: then the
-    // log has lost what it acknowledged.
+    // Damage at the end of a store looks like a torn write and is truncated, which can leave the store
+    // behind the start of the log. Other replicas still have that data, so reopen with the state marked
+    // as lost. A store that is ahead of its log stays an error, because then the log has lost entries
+    // that it acknowledged.
     const isMismatch = isRaftHostError(error) && error.code === "RAFT_HOST_STATE_MISMATCH";
     const isBehind = isMismatch && machine.appliedIndex < (init.committed?.() ?? 0);
     if (isBehind && !lostBy && !init.isAlone?.()) return openShardReplica(host, init, error);

@@ -1,7 +1,9 @@
 /**
- * Makes a read wait until this replica is fresh enough. A linearizable read waits for the index
- * that the leader names. A stale one needs only a bound on the state's age: everything that was
- * acknowledged before the last successful index read began has been applied here.
+ * Makes a read wait until this replica is fresh enough.
+ *
+ * A linearizable read uses Raft's ReadIndex: it waits until the leader's commit index is applied here.
+ * A stale read needs only a bound on the state's age. The last successful ReadIndex is the *proof* of
+ * that age, since every write that was acknowledged before it began has been applied here.
  */
 
 import type { Clock } from "@titan/platform";
@@ -12,7 +14,10 @@ import { forkedReplica, toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
 
-/** Prompt commit notices cost each write two messages, and an audit may take minutes. */
+/**
+ * The longest time for which a stale read asks the leader to announce commits at once. That costs each
+ * write two messages, and the read of a checksum audit may have a timeout of minutes.
+ */
 const MAX_EXPECTING_MS = 2_000;
 
 /** Both clocks are read, since the monotonic one may stop while the machine sleeps. */
@@ -21,7 +26,7 @@ interface Moment {
   readonly wallMs: number;
 }
 
-/** An index read that others may share: what it proves counts from when it began. */
+/** A ReadIndex in flight, which stale reads may share. It proves freshness as of `began`. */
 interface Proof {
   readonly began: Moment;
   /** The leader that was asked. Once there is another, the answer may never come. */
@@ -34,7 +39,7 @@ export class ReadBarrier {
   readonly #group: RaftGroup;
   readonly #machine: ShardMachine;
   readonly #clock: Clock;
-  /** The state is at least as new as what was acknowledged by then. */
+  /** The state includes every write that was acknowledged before this moment. */
   #proven: Moment | undefined;
   #proof: Proof | undefined;
 
@@ -95,7 +100,7 @@ export class ReadBarrier {
     return Math.max(now.monotonicMs - moment.monotonicMs, now.wallMs - moment.wallMs);
   }
 
-  /** Joins an index read in progress when it will prove enough. */
+  /** Renews the proof of freshness. It shares the ReadIndex in flight if that began recently enough. */
   async #refresh(maxStalenessMs: number, scope: RequestScope): Promise<void> {
     try {
       const proof = this.#proof?.leader === this.#group.leader ? this.#proof : undefined;
@@ -123,7 +128,8 @@ export class ReadBarrier {
 
   async #reach(index: number, { timeoutMs, signal }: RequestScope): Promise<void> {
     const machine = this.#machine;
-    // An audit would otherwise wait for minutes, and hold up the replacement of this very replica.
+    // Stop waiting if the replica can apply no more. A checksum audit would otherwise wait for minutes,
+    // and delay the replacement of this replica.
     const isOver = (): boolean => machine.revision >= index || machine.refusal !== undefined;
     if (!isOver()) await machine.waitUntil(isOver, timeoutMs, signal);
     if (machine.revision >= index) return;

@@ -1,4 +1,6 @@
-/** What the failures of a Raft group and of a store mean for a replica and its callers. */
+/**
+ * Translates the errors of Raft and of the store into `KvError`s, and builds a replica's own errors.
+ */
 
 import { posixCode, reasonOf } from "@titan/platform";
 import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
@@ -87,7 +89,10 @@ export function isLockTimeout(error: unknown): boolean {
   return error instanceof KvError && error.metadata["locked"] === "true";
 }
 
-/** @param generation the replica's own; a sealed shard refuses commands of that one too */
+/**
+ * The error for a request that was routed by another shard layout, or that arrived during a split.
+ * @param generation the version of this replica's layout, which may equal the request's during a split
+ */
 export function wrongShard(generation: number): KvError {
   const message = "the shard is being split, or the request was routed by another cluster map";
   const metadata = { generation: String(generation) };
@@ -134,7 +139,7 @@ export function lostStore(cause: unknown): KvError {
   return new KvError({ code: "CORRUPT", message }, { cause });
 }
 
-/** Whether a read failed for what is wrong with one replica's disk only. */
+/** Whether the error concerns only this replica's disk, so that another replica may succeed. */
 export function isDamage(error: unknown): error is KvError {
   return error instanceof KvError && DAMAGE.has(error.code);
 }

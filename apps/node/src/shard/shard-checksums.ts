@@ -1,4 +1,8 @@
-/** Computes a shard's digests as of its checksum commands, in the background, one at a time. */
+/**
+ * Computes the digests by which an audit compares a shard's replicas. When a replica applies a checksum
+ * command, it hashes a frozen view of its store at that log index. Digests are computed in the
+ * background, one at a time, in short *slices* with pauses between them.
+ */
 
 import { createHash } from "node:crypto";
 import type { Clock } from "@titan/platform";
@@ -7,7 +11,7 @@ import type { StoreView } from "./store/shard-store.js";
 
 export interface ShardChecksum {
   readonly sha256: string;
-  /** The index of the command, up to which the state counts. */
+  /** The index of the checksum command. The digest covers the state up to this index. */
   readonly index: number;
 }
 
@@ -27,7 +31,7 @@ export class ShardChecksums {
     this.#clock = clock;
   }
 
-  /** Takes a view of the state as of `index`, and releases it in the end. */
+  /** Queues the digest of `view`, the state as of `index`, and releases the view when it is done. */
   begin(index: number, view: StoreView): void {
     const done = this.#last.then(() => this.#digest(index, view));
     // A failure goes to whoever asks for that digest, and does not hold up the next one.
@@ -38,8 +42,9 @@ export class ShardChecksums {
   }
 
   /**
-   * `undefined` when there was no such command lately, or the state was replaced while it was read.
-   * @throws what the store threw when it could not read a value
+   * Returns the digest for the checksum command at `index`. The result is undefined if there was no
+   * such recent command, or if the store was replaced during the computation.
+   * @throws the store's error if a value could not be read
    */
   async of(index: number): Promise<ShardChecksum | undefined> {
     return this.#byIndex.get(index)?.done;
@@ -75,12 +80,12 @@ const PAUSE_MS = 10;
 /** A slice ends after this many bytes, which limits reading to some 25 MB a second. */
 const SLICE_BYTES = 256 * 1024;
 /**
- * It also ends after this time, because each small record costs a read that blocks the event loop.
- * The time grows with the age of the digest, so that a very large shard meets the audit's deadline.
+ * A slice also ends after a time limit, because each small record costs a read that blocks the event
+ * loop. The limit grows while the digest runs, so that a very large shard meets the audit's deadline.
  */
 const SLICE_TIME = { firstMs: 1, growth: 1 / 20_000, mostMs: 25 };
 
-/** SHA-256 over all records in byte order, the shard's own included (docs/formats/shard.md). */
+/** Computes SHA-256 over all records in key order, including internal ones (docs/formats/shard.md). */
 async function digestOf(view: StoreView, clock: DigestClock): Promise<string> {
   const hash = createHash("sha256");
   let slice: Uint8Array[] = [];

@@ -1,23 +1,25 @@
 /**
- * A shard's time as one replica knows it. Each command carries its leader's time, and the shard's
- * clock stands at the latest. A leader continues from there by the time that has passed, so a new
- * leader causes no jump, whatever its wall clock shows. The time in which a replica was closed is
- * taken from the cluster's clock, once nodes agree on that.
+ * One replica's estimate of its shard's time, by which keys expire.
+ *
+ * The leader stamps each command with this time. Every replica continues from the latest timestamp that
+ * it has applied by adding elapsed time, so a new leader causes no jump, whatever its wall clock shows.
+ * The time during which a replica was closed is taken from the cluster's clock, once the nodes agree on
+ * that. Until other nodes confirm it, the cluster's time is called a *guess*.
  */
 import { KvError } from "../model/kv/kv-error.js";
 import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { UNCONFIRMED_TIME } from "../model/time/expiry-clock.js";
 import { startsTimer } from "./commands/command-codec.js";
 
-/** A promotion raises every revision to at least this, before any client can write. */
+/** Promoting a standby cluster raises its revisions to at least this, before any client can write. */
 export const PROMOTED_REVISION = 2 ** 40;
 
 export class ShardClock {
   readonly #time: ClusterTime;
   readonly #isDetached: () => boolean;
-  /** The shard's time less the steady time. */
+  /** The shard's time minus `ClusterTime.steadyMs()`. */
   #offsetMs: number;
-  /** What the offset would be by the cluster's pace alone, without what was heard from the log. */
+  /** What `#offsetMs` would be with drift corrections alone, ignoring the timestamps in the log. */
   #pacedOffsetMs: number;
   #driftMs: number;
   /** Whether the time in which the replica was closed has been counted. */
@@ -42,7 +44,7 @@ export class ShardClock {
     if (behindMs > 0) this.#offsetMs += behindMs;
   }
 
-  /** In whole milliseconds. It goes back only by corrections of drift. */
+  /** Returns the shard's time in whole milliseconds. Only a drift correction can move it backwards. */
   nowMs(): number {
     if (!this.#isCurrent && this.#isDetached()) return Math.floor(this.#elapsedMs());
     // A guess never counts, since one machine's wrong clock would expire keys early.
@@ -60,7 +62,10 @@ export class ShardClock {
     return this.#time.isGuess && !this.#isDetached() ? Math.max(nowMs, this.#time.nowMs()) : nowMs;
   }
 
-  /** For a key that a stale read is about to return. @throws KvError `TOO_STALE` */
+  /**
+   * Fails a stale read of a key that may have expired while the cluster's time is unconfirmed.
+   * @throws KvError `TOO_STALE`
+   */
   assertUnexpired(expiresAtMs: number | undefined): void {
     if (expiresAtMs === undefined || this.#time.expiry?.isInDoubt(expiresAtMs) !== true) return;
     if (this.#isDetached()) return;
@@ -68,7 +73,7 @@ export class ShardClock {
     throw new KvError({ code: "TOO_STALE", message });
   }
 
-  /** For a key that a stale read hides before the log has its expiry. It never rejects. */
+  /** Records that a stale read treated a key as expired before the log did. It never rejects. */
   rememberExpiry(expiresAtMs: number): Promise<void> | undefined {
     const { expiry } = this.#time;
     return expiry?.remember(Math.min(expiresAtMs, expiry.nowMs()));
@@ -88,16 +93,16 @@ export class ShardClock {
     const stepMs = driftMs - this.#driftMs;
     this.#driftMs = driftMs;
     this.#pacedOffsetMs += stepMs;
-    // Time that this machine has lost may have been made up from the log already.
+    // Do not add a forward correction twice: a timestamp in the log may already have covered it.
     this.#offsetMs = Math.max(this.#offsetMs + Math.min(0, stepMs), this.#pacedOffsetMs);
     return this.#time.steadyMs() + this.#offsetMs;
   }
 }
 
 /**
- * Whether a leader must wait before it stamps a command. Until the cluster's time is confirmed, a
- * shard's clock may yet leap, which would end a new timer early. Commands without a timer continue,
- * since too few nodes may answer for long.
+ * Whether a leader must wait before it timestamps a command. Until the cluster's time is confirmed, the
+ * shard's clock may still jump forward, which would end a new timer, such as a TTL, early. Commands
+ * that start no timer proceed on a guess, since too few nodes may be reachable for a long time.
  */
 export function waitsForTime(time: ClusterTime, command: Uint8Array): boolean {
   return !time.isAgreed || (time.isGuess && startsTimer(command));

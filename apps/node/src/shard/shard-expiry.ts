@@ -1,13 +1,17 @@
-/** Decides when a shard must log the passing of time. */
+/** Decides when a shard's leader must propose an `expire` command, which also logs the current time. */
 
 import type { ShardClock } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
 
-/** Only a leader of an older release puts a shard's clock further ahead of the cluster's. */
+/** A shard's clock leads the cluster's by more than this only after a leader of an older release. */
 const MAX_AHEAD_MS = 5_000;
 const RECORD_TIME_MS = 60_000;
 
-/** A clock ahead of the cluster's cannot be restored from it, so it is logged periodically. */
+/**
+ * Returns the shard time of the next `expire` command, which is normally the next expiry. If the
+ * shard's clock is ahead of the cluster's, a restart could not recover it from the cluster's, so the
+ * command also runs periodically to log the time.
+ */
 export function nextMaintenanceMs(
   { earliestDueMs, nowMs }: ShardMachine,
   clock: ShardClock,

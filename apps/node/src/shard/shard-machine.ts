@@ -3,6 +3,10 @@
  * commands only change a buffer (`buffered-store.ts`), and the store is synced when the log is compacted.
  *
  * Invariant: whenever other code runs, reads show exactly the commands up to `appliedIndex`.
+ *
+ * A split first *seals* the shard against writes. Each replica then *clones* its store for the new
+ * *child* shard before it applies the unseal command, and each half later *trims* the other's keys. A
+ * *mark* is a command at which replicas keep a view of the store for a *cut*, a cluster-wide snapshot.
  */
 
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
@@ -78,7 +82,7 @@ export class ShardMachine implements OnDiskStateMachine {
     });
   }
 
-  /** The revision of the last visible change, or the history's floor. */
+  /** The revision of the last visible change, or where the watch history starts if it is empty. */
   get latestChange(): number {
     return this.#latestChange;
   }
@@ -116,7 +120,9 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.lacksClone ? undefined : this.#lifecycle.opened?.store.usage;
   }
 
-  /** The keys on hold. @throws KvError `NOT_SERVING` when the machine is not open */
+  /**
+   * The keys that `take` calls have reserved. @throws KvError `NOT_SERVING` if the machine is not open
+   */
   get holds(): ShardState["holds"] {
     return this.#lifecycle.require().state.holds;
   }
@@ -151,7 +157,7 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#deps.isChild === true && this.layout === undefined;
   }
 
-  /** While this holds, the unseal is not applied. */
+  /** Whether the store is being cloned for a split. The unseal command waits until that is done. */
   get isCloning(): boolean {
     return this.#cloner.isRunning;
   }
@@ -172,7 +178,7 @@ export class ShardMachine implements OnDiskStateMachine {
     await store.write();
     // Loading the history holds a view of the store, which keeps its files.
     await this.loadWatchHistory();
-    // So does an audit, for many seconds. A later one compares this replica instead.
+    // A checksum audit holds a view too, so cancel it. A later audit will compare this replica.
     this.#checksums.forget();
     await db.reclaim();
     this.#checksums.forget();
@@ -238,7 +244,9 @@ export class ShardMachine implements OnDiskStateMachine {
     );
   }
 
-  /** The digest as of a checksum command; undefined if this run has not applied it. */
+  /**
+   * Returns the digest for the checksum command at `index`, if that was applied since the last start.
+   */
   checksum(index: number): Promise<ShardChecksum | undefined> {
     return this.#checksums.of(index);
   }
@@ -385,7 +393,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   #notify(): void {
     const seal = this.layout?.seal;
-    // The leader asks for the outcome, which also repeats a failed attempt.
+    // A failure can be ignored here: the leader asks for the clone's outcome, which retries it.
     if (seal !== undefined && !this.#cloner.hasBegun(seal)) this.clone().catch(() => undefined);
     for (const listener of this.#listeners) listener();
   }

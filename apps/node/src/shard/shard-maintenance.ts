@@ -1,6 +1,7 @@
 /**
- * A shard's leader proposes to expire what is due, to clear dropped keyspaces and to trim, one
- * bounded command at a time. The other replicas only watch the time, in case they come to lead.
+ * Runs a shard's background maintenance. The leader proposes commands that expire keys, clear dropped
+ * keyspaces and *trim* (delete the keys that a split gave to another shard), one bounded command at a
+ * time. Followers run the same timer but propose nothing, so that they are ready to take over.
  */
 
 import type { Clock } from "@titan/platform";
@@ -21,11 +22,11 @@ interface MaintenanceDeps {
   readonly propose: (command: Uint8Array) => Promise<Uint8Array>;
 }
 
-/** With nothing due, all shards poll at the multiples of this, so that an idle node wakes once. */
+/** When nothing is due, all shards poll at multiples of this interval, so an idle node wakes once. */
 const POLL_MS = 5_000;
 /** A follower polls this much later than a leader, and this often while something is overdue. */
 const SUCCESSION_MS = 200;
-/** A timer that is this late has stood still, as when the machine slept. */
+/** A timer that is this late is assumed to have been suspended with the machine, and is restarted. */
 const STUCK_MS = 1_000;
 /** The minimum pause after a command that failed. */
 const RETRY_MS = 1_000;

@@ -12,14 +12,14 @@ import { decodeStoredRecord, liveEntry } from "./state/stored-record.js";
 import type { KeyRange, StoreReader } from "./store/shard-store.js";
 import { isLoss, isViewClosed } from "./store/store-errors.js";
 
-/** Only pages of free keys need the holds. */
+/** `holds`, the keys that `take` calls have reserved, is needed only for pages with `freeOnly`. */
 type Readable = Pick<ShardMachine, "db" | "nowMs" | "revision"> &
   Partial<Pick<ShardMachine, "holds">>;
 
 const NOTHING = new Uint8Array(0);
-/** Bytes that an entry takes in a page beside its key and value; an upper bound. */
+/** An upper bound on the bytes that an entry adds to a page in addition to its key and value. */
 const ENTRY_OVERHEAD_BYTES = 32;
-/** After this many entries or bytes, it yields to the event loop. */
+/** `readPage` yields to the event loop after each slice of this many entries or bytes. */
 const SLICE_ENTRIES = 256;
 const SLICE_BYTES = 512 * 1024;
 const LARGE_BYTES = 128 * 1024;
@@ -57,11 +57,11 @@ function storedUnder(db: StoreReader, storeKey: Uint8Array): Uint8Array | undefi
 }
 
 /**
- * A page of a range, from one state of the shard.
- * @param pause between two slices of a long page
- * @param atMs the shard's clock, for the ends of holds
- * @param page its memory is taken for a value that is larger than the page, and so ends it
- * @throws KvError `OVERLOADED` when the state was replaced, or overwritten too fast, meanwhile, or
+ * Reads one page of a range from a single state of the shard.
+ * @param pause is awaited between two slices of a long page
+ * @param atMs the shard's time, which decides whether a key is still held by a `take`
+ * @param page the size limits. A value that exceeds `maxBytes` is charged to `page.memory`.
+ * @throws KvError `OVERLOADED` if the state was replaced or overwritten too fast during the read, or if
  *   there is no memory for the first value
  */
 export async function readPage(
@@ -118,7 +118,7 @@ export async function readPage(
   return { entries, isMore: false, nowMs, shardRevision };
 }
 
-/** The records that are not held. Each is read when it is reached, so they are not of one state. */
+/** Yields the records that no `take` holds. They are read lazily, so they may span several states. */
 function* freeRecords(machine: Readable, range: ShardRange, atMs: number) {
   for (const key of machine.holds?.freeKeys(range, Math.max(machine.nowMs, atMs)) ?? []) {
     const value = storedUnder(machine.db, key);
@@ -126,7 +126,7 @@ function* freeRecords(machine: Readable, range: ShardRange, atMs: number) {
   }
 }
 
-/** The key at which a scan came to a stop. */
+/** Returns the key after `last` in scan order, which is the key at which a failed scan stopped. */
 function keyBehind(db: StoreReader, options: KeyRange, last: Uint8Array | undefined) {
   const { gt: _gt, gte: _gte, lt: _lt, ...rest } = options;
   const { reverse, lt } = options;

@@ -5,7 +5,7 @@ import type { ShardMachine } from "./shard-machine.js";
 import type { ShardStatus } from "./shard-replica.js";
 import { isStoreError } from "./store/store-errors.js";
 
-/** Up to this many keys, the foreign ones are counted instead of estimated. */
+/** After a split, a shard's own keys are counted if the store has at most this many, else estimated. */
 const MAX_COUNTED_KEYS = 8192;
 
 type Machine = Pick<
@@ -46,7 +46,10 @@ export function shardStatus(shard: number, status: NodeStatus, machine: Machine)
   };
 }
 
-/** The keys that an untrimmed store keeps. Hashing gives each half about as many. */
+/**
+ * Returns how many keys this shard owns while its store still has keys of the other half of a split.
+ * The estimate assumes that hashing gives both halves equally many.
+ */
 function ownKeys({ db }: Machine, stored: number, removed: number): number {
   const estimate = Math.min(stored, Math.round((stored + removed) / 2));
   if (stored > MAX_COUNTED_KEYS) return estimate;

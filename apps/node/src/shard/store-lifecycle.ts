@@ -19,7 +19,7 @@ import type { ShardStore } from "./store/shard-store.js";
 import { isLoss } from "./store/store-errors.js";
 
 export interface LifecycleDeps extends HistoryLoaderDeps {
-  /** A store that was cloned for this shard becomes its first state. */
+  /** The shard's number. If a split has cloned a store for this shard, that becomes its first state. */
   readonly shard?: number;
   /** The replica's own directory, created if missing. */
   readonly directory: string;
@@ -78,7 +78,8 @@ export class StoreLifecycle {
     this.#journal = new HistoryJournal(ports.fileSystem, directory, owner.history, options.cipher);
     this.#storeOptions = {
       ...storeOptions(deps.options, deps.ports),
-      // The node reopens a failed group, which rebuilds the index. The timer leaves the failed call.
+      // Fail the Raft group, so that the node reopens it and the index is rebuilt. The timer defers
+      // that until the store call that found the damage has returned.
       onIndexDamage: (error) => {
         if (this.#opened === undefined) this.#earlyDamage = error;
         else deps.ports.clock.schedule(0, () => this.#failGroup?.(error));
@@ -231,7 +232,7 @@ export class StoreLifecycle {
       );
       return this.#attach(db);
     } catch (error) {
-      // Otherwise its lock would make every later attempt fail.
+      // Close the store, or its directory lock would make every later attempt fail.
       await db.close().catch(() => undefined);
       await this.#journal.close();
       if (mayRetry && isIndexDamage(error)) return this.#open(false);

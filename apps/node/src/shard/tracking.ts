@@ -1,6 +1,7 @@
 /**
- * What the commands of a transaction carry for a rescue after a lost majority
- * (docs/internals/transactions.md#rescue). It needs feature level 7.
+ * Encodes the optional *tracking* data in the commands of a transaction: written keys and log
+ * positions. A *rescue*, a backup of the surviving replicas after a majority is lost, uses it to find
+ * partly applied transactions (docs/internals/transactions.md#rescue). It needs feature level 7.
  */
 
 import { ByteReader } from "@titan/platform";
@@ -23,7 +24,7 @@ export const WRITTEN_KEYS = struct({ then: list(sizedBytes, 1), otherwise: list(
 
 const TRACKING_TAG = 0x54;
 
-/** A last field that takes no bytes if it is absent. Other bytes in its place are left over. */
+/** The layout of an optional final field, which takes no bytes if absent. Other bytes are an error. */
 export function ifTracked<Value>(layout: Layout<Value>): Layout<Value | undefined> {
   return converted(
     withTracking(layout, struct({})),
@@ -33,8 +34,8 @@ export function ifTracked<Value>(layout: Layout<Value>): Layout<Value | undefine
 }
 
 /**
- * Ends a command with `tracking`, if there is any, and then the optional fields of `last`, whose
- * first byte is never the tag.
+ * The layout of a command's end: a tag byte and `tracking`, if present, and then the optional fields of
+ * `last`. The encoding of `last` must never begin with `TRACKING_TAG`.
  */
 export function withTracking<Tracking, Last extends object>(
   tracking: Layout<Tracking>,

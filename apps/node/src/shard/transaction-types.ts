@@ -1,7 +1,11 @@
 /**
- * What a coordinator and the shards of a transaction exchange. All shards but the last prepare their
- * part. The last, the home, decides and applies its own part in one command. The others then finish.
- * Each message is declared as its binary layout, from which its type derives.
+ * The messages of two-phase commit between a coordinator and the shards of a transaction. Each is
+ * declared as its binary layout, from which its type derives.
+ *
+ * A *part* is one shard's share of the transaction. All shards but one *prepare* their part: they lock
+ * its keys and return a *vote* and a *ticket*, the revision that identifies the part. The remaining
+ * shard, the *home*, *decides* the *verdict* and applies its own part in the same command. The others
+ * then *finish*: they apply or discard their parts, and unlock the keys.
  */
 
 import {
@@ -40,8 +44,8 @@ export type Verdict = Branch | "abort" | "forgotten";
 export const VERDICT = oneOf(["abort", "then", "otherwise", "forgotten"], "an unknown verdict");
 
 /**
- * Quotas count the growth of `then` less this, which may be negative. Needs feature level 7.
- * It ends a command, and takes no byte if there is none.
+ * An amount, possibly negative, that quota checks subtract from the growth caused by `then`. It is the
+ * last field of a command, and takes no bytes if absent. It needs feature level 7.
  */
 const CREDIT = trailing(
   checked(
@@ -72,7 +76,7 @@ export type Part = Pick<Prepare, keyof typeof PART_FIELDS | "credit"> & {
 const BRANCH_RESULTS = struct({
   /** What the results count towards `responseBytes`. Above that limit, `results` is empty. */
   bytes: varint,
-  /** In a vote, a get of the part's own put has revision 0, which stands for that of the finish. */
+  /** In a vote, a get of a key that the part puts has revision 0, a placeholder for the finish's. */
   results: STEP_RESULTS,
 });
 export type BranchResults = ValueOf<typeof BRANCH_RESULTS>;
@@ -203,7 +207,7 @@ export const FINISH = join(
 );
 export type Finish = ValueOf<typeof FINISH>;
 
-/** A write id never keeps a finish from running. It only repeats the first result with a commit. */
+/** A retried finish always runs. Its write ID only makes it return the first result that committed. */
 export const FINISH_RESULT = struct({
   type: "finish",
   /** The number of parts that this command committed, or 1 for a part with a recorded revision. */
@@ -212,7 +216,7 @@ export const FINISH_RESULT = struct({
 });
 export type FinishResult = ValueOf<typeof FINISH_RESULT>;
 
-/** Refuses prepares for `closeMs`, or with 0 reopens the gate of this id. */
+/** Makes a shard refuse prepares for `closeMs` during a backup. 0 ends the refusal with this `id`. */
 export const GATE = struct({ type: "gate", id: ID, closeMs: DURATION });
 
 export const GATE_RESULT = struct({
