@@ -1,4 +1,7 @@
-/** Descriptors for reflection that no generator provides. The numbers are from descriptor.proto. */
+/**
+ * Builds the protobuf descriptors for gRPC reflection that the code generator does not provide. The
+ * field numbers are from descriptor.proto.
+ */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 

@@ -1,4 +1,4 @@
-/** Adds reflection to a server, and the services outside the contract. */
+/** Registers gRPC reflection on a server, and any extra services that are not in Titan's own API. */
 
 import { ServerReflectionDefinition } from "@titan/proto";
 import type { Server } from "nice-grpc";
@@ -7,7 +7,7 @@ import { alphaReflectionFile } from "./descriptors.js";
 import type { Route } from "./grpc-call.js";
 import { createReflectionService } from "./reflection-service.js";
 
-/** Its messages are those of v1 on the wire. grpcurl knows no other before 1.8.8. */
+/** This service has the same wire format as v1. Before 1.8.8, grpcurl supports only this version. */
 const ALPHA_REFLECTION = "grpc.reflection.v1alpha.ServerReflection";
 const ALPHA_FILE = "grpc/reflection/v1alpha/reflection.proto";
 

@@ -1,7 +1,9 @@
 /**
- * The interceptor of every gRPC call. It hands the unary calls of the contract straight to their
- * handlers, since nice-grpc would make an `AbortSignal`, three sets of metadata and a stream for
- * each. Streams, health checks and malformed calls, with no request or two, go on to nice-grpc.
+ * Intercepts every gRPC call. It passes the unary calls of Titan's API straight to their handlers,
+ * because nice-grpc would create an `AbortSignal`, three sets of metadata and a stream for each.
+ * Streams, health checks and malformed calls (with no request, or two) continue to nice-grpc.
+ *
+ * An *outlet* tracks the response bytes that a client has not yet read (`outlet.ts`).
  */
 import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
 import { isError, type ReceiveWindows } from "@titan/platform";
@@ -16,31 +18,33 @@ import { type RequestBounds, Upload } from "./request-bounds.js";
 
 type Listener = Parameters<BaseCall["start"]>[0];
 
-/** A method of the contract. Only a unary one has `handle`. */
+/** A method of Titan's API. Only a unary method has `handle`. */
 export interface Route {
   readonly method: MethodName;
   readonly handle: Unary<unknown, unknown> | undefined;
 }
 
 export interface GrpcCallDeps {
-  /** By path. */
+  /** The methods, keyed by gRPC path. */
   readonly routes: ReadonlyMap<string, Route>;
   readonly bounds: RequestBounds;
   readonly windows?: ReceiveWindows;
   readonly batch: CallBatch;
-  /** Of the open streams, by the value of their {@link OUTLET_HEADER}. */
+  /** The outlets of the open streams, keyed by the value of their {@link OUTLET_HEADER}. */
   readonly outlets: Map<string, Outlet>;
-  /** The answer to a call that its connection may not make. */
+  /** Returns the error status if the peer's connection may not call this method. */
   refusalOf(path: string, peer: string): Promise<SentStatus> | undefined;
 }
 
-/** nice-grpc gives a handler no access to its call, so a number in the metadata leads to it. */
+/**
+ * nice-grpc hides the call from a handler, so the handler finds its outlet by the ID in this header.
+ */
 export const OUTLET_HEADER = "titan-internal-outlet";
 let lastOutletId = 0;
 
 /**
- * grpc-js counts deadlines in 32 bits, so one beyond 24 days comes out as long past. A real
- * deadline is never this far past when its call arrives.
+ * grpc-js keeps timeouts in 32 bits, so a deadline more than 24 days away overflows into the past. A
+ * deadline that is further in the past than this on arrival is taken as an overflow, and ignored.
  */
 const MISCOUNTED_MS = 1_000;
 
@@ -89,7 +93,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
     return values?.length ? values.join(", ") : undefined;
   }
 
-  /** Only an answer with values needs one. */
+  /** Creates an outlet on demand, because only responses that contain values need one. */
   get outlet(): Outlet {
     return new Outlet(this.#internals.stream);
   }
@@ -151,9 +155,9 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
   }
 
   onOwnStatus(sent: SentStatus): SentStatus | undefined {
-    // It would end a call whose deadline it has miscounted.
+    // Keep grpc-js from ending a call whose deadline has overflowed.
     if (sent.code === status.DEADLINE_EXCEEDED && this.timeLeftMs === undefined) return undefined;
-    // It refuses a request that is too large, before or after decompression, without details.
+    // grpc-js refuses an oversized request with this code and no details, so substitute our error.
     if (sent.code !== status.RESOURCE_EXHAUSTED) return sent;
     return this.#deps.bounds.tooLarge[this.mayHaveServed ? "unknown" : "not-applied"];
   }
@@ -166,7 +170,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
       call.sendMessage(answer, () => call.sendStatus({ code: status.OK, details: "OK" }));
     } catch (error) {
       if (error instanceof CallError) return call.sendStatus(await toGrpcStatus(error.failure));
-      // `Calls` turns every failure of a call into a `CallError`, so this is a defect of its own.
+      // `Calls` turns every failure into a `CallError`, so any other error is a bug in the server.
       process.emitWarning(isError(error) ? error : String(error));
       call.sendStatus({ code: status.UNKNOWN, details: "the server has failed" });
     }

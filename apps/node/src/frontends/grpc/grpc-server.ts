@@ -1,4 +1,4 @@
-/** The gRPC server: which services, which bounds, where it listens, how it stops. */
+/** Creates the gRPC server: registers its services, sets its limits, listens, and shuts it down. */
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isIP, type Socket } from "node:net";
@@ -192,7 +192,7 @@ class ServerSockets {
   readonly #sockets = new Set<Socket>();
   readonly #surplus: SurplusConnections;
   readonly #host: string | undefined;
-  /** Where the server listens. It is set later if the system chooses it. */
+  /** The server's port. If the operating system chooses the port, this is set after listening. */
   port: number;
 
   /** It must be made before the server listens, so that it sees every connection. */
@@ -209,7 +209,7 @@ class ServerSockets {
     return this.#sockets.size;
   }
 
-  /** Cuts all connections off, and looks for no more. Idempotent. */
+  /** Destroys all connections and stops tracking new ones. It is idempotent. */
   destroy(): void {
     unsubscribe(ACCEPTED, this.#onAccepted);
     for (const socket of this.#sockets) socket.destroy();

@@ -1,4 +1,4 @@
-/** Failures as gRPC statuses with google.rpc details. */
+/** Converts the failures of calls into gRPC statuses with google.rpc error details. */
 
 import { Metadata as GrpcMetadata, status as GrpcStatus, type StatusObject } from "@grpc/grpc-js";
 import { ERROR_DOMAIN } from "@titan/proto";

@@ -1,6 +1,6 @@
 /**
- * grpc.health.v1. The package nice-grpc-server-health is not used: its Watch misses a change
- * that comes while a frame is being sent, and nothing bounds its watchers.
+ * Implements grpc.health.v1. The package nice-grpc-server-health is not used, because its Watch misses
+ * a change that occurs while a message is being sent, and it does not limit the number of watchers.
  */
 
 import { type HealthDefinition, ServingStatus } from "@titan/proto";

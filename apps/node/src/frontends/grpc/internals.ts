@@ -1,7 +1,7 @@
 /**
- * All that the server uses of grpc-js beyond its public API, because it offers no
- * supported way. grpc-js is pinned, {@link checkInternals} runs at start-up, and
- * `internals.test.ts` and `grpc-call.test.ts` fail when a new version changes any of it.
+ * Contains every use of grpc-js's private internals, for features that its public API lacks. The
+ * grpc-js version is pinned, {@link checkInternals} runs at start-up, and `internals.test.ts` and
+ * `grpc-call.test.ts` fail if a new version changes these internals.
  */
 import { EventEmitter } from "node:events";
 import type { ServerHttp2Stream } from "node:http2";
@@ -51,7 +51,7 @@ export class CallInternals {
       observer.onData(messages.length > 0);
       return messages;
     };
-    // Its own statuses pass no interceptor. Unlike the failures of handlers, they have no metadata.
+    // Statuses that grpc-js generates bypass interceptors. Unlike handlers' errors, they lack metadata.
     const sendStatus = call.sendStatus.bind(call);
     call.sendStatus = (sent) => {
       const status = sent.metadata ? sent : observer.onOwnStatus(sent);
@@ -86,7 +86,7 @@ export function checkInternals(): void {
       onData: () => seen.push(internals.messageBytes, internals.missingBytes),
       onOwnStatus: () => undefined,
     });
-    // The first byte of a message of three.
+    // Feed in the header of a three-byte message, and that message's first byte.
     stream.emit("data", Buffer.of(0, 0, 0, 0, 3, 0));
     const { readPartialMessage } = Reflect.get(call, "decoder") as Decoder;
     if ([...seen, readPartialMessage.length].join() === "3,2,1") return;
@@ -120,7 +120,7 @@ export async function startWithoutPort(server: NiceServer): Promise<() => Connec
   return () => (servers[0] as Server).createConnectionInjector(ServerCredentials.createInsecure());
 }
 
-/** The system's message within that of grpc-js: "No address added … errors: [listen …]". */
+/** Extracts the system's error from grpc-js's message "No address added … errors: [listen …]". */
 export function unwrapBindError(message: string): string {
   return /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
 }

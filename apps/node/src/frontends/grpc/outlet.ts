@@ -1,4 +1,7 @@
-/** The unread answers of an HTTP/2 stream. */
+/**
+ * Tracks the responses on an HTTP/2 stream that the client has not yet read, and resets the stream when
+ * `AnswerOutlet` decides that the client has stalled.
+ */
 
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { AnswerOutlet, MOVING_BYTES } from "../../calls/rpc/answer-outlet.js";
@@ -10,7 +13,10 @@ export class Outlet extends AnswerOutlet<ServerHttp2Stream> {
     return session?.destroyed === false ? (session.socket.bytesWritten ?? 0) : 0;
   }
 
-  /** A client that has paused one stream leaves the connection's window open and its socket empty. */
+  /**
+   * Whether the whole connection is congested. That is not so if the client has only paused one stream,
+   * which leaves the connection's flow-control window open and its socket empty.
+   */
   protected isSaturated(): boolean {
     const { session } = this.stream;
     if (session?.destroyed !== false) return false;
@@ -18,7 +24,7 @@ export class Outlet extends AnswerOutlet<ServerHttp2Stream> {
     return remoteWindowSize < MOVING_BYTES || hasQueuedWrites(session.socket);
   }
 
-  /** A status would queue behind the unread data. The SDK retries or resumes after a reset. */
+  /** Resets the stream, since a status would queue behind the unread data. The SDK then retries. */
   protected cutOff(isOverdue: boolean): void {
     // A connection whose socket is full cannot even take the reset.
     if (isOverdue) this.stream.session?.destroy();

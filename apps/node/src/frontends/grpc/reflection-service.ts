@@ -20,7 +20,7 @@ export const SERVED_NAMES: readonly string[] = [
 type Question = ServerReflectionRequest["messageRequest"];
 type Answer = NonNullable<ServerReflectionResponse["messageResponse"]>;
 
-/** @param extras describe the services that the port serves beside the contract */
+/** @param extras describe the services that the port serves in addition to Titan's own API */
 export function createReflectionService(
   extras: readonly ExtraSchema[],
 ): ServerReflectionServiceImplementation {

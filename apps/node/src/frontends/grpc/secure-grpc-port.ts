@@ -12,7 +12,7 @@ import type { NodeTls } from "../../security/tls/node-tls.js";
 import { toGrpcStatus } from "./grpc-status.js";
 import { type SentStatus, startWithoutPort } from "./internals.js";
 
-/** It is answered in plaintext too, because the gRPC probes of Kubernetes cannot use TLS. */
+/** This method is also served in plaintext, because the gRPC probes of Kubernetes cannot use TLS. */
 const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
 
 export class SecureGrpcPort {
@@ -59,7 +59,7 @@ export class SecureGrpcPort {
     await Promise.all(closed);
   }
 
-  /** @returns for a connection with a certificate, what sends it a GOAWAY */
+  /** @returns a function that sends a GOAWAY, if the connection has a client certificate */
   #serve(socket: Socket, verdict: ConnectionVerdict): (() => void) | undefined {
     const connections = this.#tls.grpcConnections;
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
@@ -82,7 +82,9 @@ export class SecureGrpcPort {
     return drain;
   }
 
-  /** The answer to a call that its connection may not make. */
+  /**
+   * Returns the error status if the TLS checks do not allow the peer's connection to make this call.
+   */
   refusalOf(path: string, peer: string): Promise<SentStatus> | undefined {
     const verdict = this.#tls.grpcConnections.get(peer);
     if (verdict === undefined) return refuse("the connection has ended");

@@ -1,6 +1,7 @@
 /**
- * Accepts a few gRPC connections beyond the client limit. They may call the cluster service, so
- * that nodes can join and operators can inspect the node. Their other calls fail with the reason.
+ * Accepts a few *surplus* gRPC connections beyond the limit on client connections. They may call the
+ * cluster and health services, so that nodes can join and operators can inspect the node. Their other
+ * calls fail with an error that explains the limit.
  */
 
 import type { Socket } from "node:net";
@@ -13,7 +14,7 @@ const ALLOWED_PATHS = /^\/(titan\.v1\.ClusterService|grpc\.health\.v1\.Health)\/
 
 export class SurplusConnections {
   readonly #clients: ClientConnections;
-  /** By the address of the other end, oldest first. */
+  /** The surplus connections, keyed by remote address, oldest first. */
   readonly #sockets = new Map<string, Socket>();
 
   constructor(clients: ClientConnections) {
@@ -38,7 +39,10 @@ export class SurplusConnections {
     socket.once("close", () => this.#sockets.get(peer) === socket && this.#sockets.delete(peer));
   }
 
-  /** The answer to a call that its connection may not make. It becomes a client's once there is room. */
+  /**
+   * Returns the error status if a surplus connection may not make this call. If there is room by now,
+   * the connection becomes an ordinary one instead.
+   */
   refusalOf(path: string, peer: string): Promise<SentStatus> | undefined {
     const socket = this.#sockets.size === 0 ? undefined : this.#sockets.get(peer);
     if (socket === undefined || ALLOWED_PATHS.test(path)) return undefined;

@@ -28,10 +28,10 @@ import { toCallFailure } from "./grpc-status.js";
 /** A response takes no further frame once it has this many bytes. */
 const RESPONSE_BYTES = 128 * 1024;
 const MAX_DELIVERIES = 4096;
-/** What a delivery and an end take in a response. */
+/** The estimated sizes of a delivery, which assigns a frame to a watch, and of a watch's end notice. */
 const DELIVERY_BYTES = 16;
 const END_BYTES = 512;
-/** Requests are not read while this many watches await a verdict, or this many ends are unsent. */
+/** Reading of requests pauses while this many watches are starting, or `MAX_ENDS` ends are unsent. */
 const MAX_STARTING = 64;
 const MAX_ENDS = 256;
 const CANCELLED = new DOMException("the client has cancelled the watch", "AbortError");
@@ -85,13 +85,13 @@ class WatchStream implements WatchCarrier {
     this.#outlet = outlet;
   }
 
-  /** It fails when the node stops, so that the client continues elsewhere. */
+  /** Serves the stream. It throws when the node stops, so that the client resumes on another node. */
   async *serve(
     requests: AsyncIterable<WatchManyRequest>,
     signal: AbortSignal,
   ): AsyncGenerator<WatchManyResponse, void, undefined> {
     const { stopping } = this.#deps.calls;
-    // This generator may be suspended for as long as the client does not read.
+    // Close from a listener, because this generator stays suspended while the client does not read.
     const close = (): void => this.#close(signal.aborted ? CANCELLED : stopping.reason);
     for (const one of [signal, stopping]) one.addEventListener("abort", close);
     this.#read(requests).catch((error: unknown) => this.#close(signal.aborted ? CANCELLED : error));
