@@ -1,6 +1,8 @@
 /**
  * Bundles the server and the SDK for the sandbox, once for this checkout and once for the first
  * release.
+ *
+ * The constants below are patches that are applied to the source text during bundling.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +14,7 @@ import type { PlantedBug } from "./planted/planted-bug.js";
 
 const FIRST_RELEASE = "e77ed7d";
 
-/** The SDK would copy the stream to a real file. */
+/** Keeps a streamed backup in memory. Unpatched, the SDK would copy it to a real file. */
 const STREAMS_IN_MEMORY = {
   name: "streams in memory",
   file: "packages/backup/src/format/sources.ts",
@@ -26,7 +28,9 @@ const STREAMS_IN_MEMORY = {
   }`,
 };
 
-/** With the real credit, the simulation's few small changes would never make a watch wait. */
+/**
+ * Shrinks the flow-control window of watches, which the simulation's small changes would never fill.
+ */
 const SMALL_WATCH_CREDIT = {
   name: "small watch credit",
   file: "packages/client/src/transport/watch-stream.ts",
@@ -34,7 +38,7 @@ const SMALL_WATCH_CREDIT = {
   after: "const CREDIT_BYTES = 128;",
 };
 
-/** Like the seed of V8's own tables, these are chosen when the program loads, and affect no result. */
+/** Fixes a hash table's random factors. They are chosen at load time, and affect no result. */
 const FIXED_HASH_FACTORS = {
   name: "fixed hash factors",
   file: "apps/node/src/model/key-table.ts",
@@ -42,7 +46,7 @@ const FIXED_HASH_FACTORS = {
   after: "new Int32Array(256).map((_, at) => Math.imul(2 * at + 1, 0x9e3779b1))",
 };
 
-/** A run would otherwise spend most of its time waiting for the trim. */
+/** Deletes a split's leftover keys sooner. A run would otherwise spend most of its time waiting. */
 const EARLY_TRIM = {
   name: "early trim",
   file: "apps/node/src/shard/split/replica-split.ts",
@@ -50,7 +54,9 @@ const EARLY_TRIM = {
   after: "const TRIM_DELAY_MS = 1_500;",
 };
 
-/** A page would otherwise almost always arrive before the events of later writes. */
+/**
+ * Delays the pages of live queries, which would otherwise almost always precede later change events.
+ */
 const LATE_LIVE_PAGES = {
   name: "late live pages",
   file: "packages/collections/src/records/live/shared-query.ts",
@@ -59,7 +65,7 @@ const LATE_LIVE_PAGES = {
     ids = result.rows`,
 };
 
-/** With the real sizes, a run's deltas would all have one page for each shard, and no parts. */
+/** Shrinks the pages and files of continuous backups, so that even a few changes span several. */
 const SMALL_DELTAS = [
   ["apps/node/src/recovery/feed/change-pages.ts", "PAGE_BYTES = 1024 * 1024;", "PAGE_BYTES = 300;"],
   [

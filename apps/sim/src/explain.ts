@@ -1,4 +1,4 @@
-/** What a failing seed prints: the command, the smallest schedule that still fails, and its history. */
+/** Explains a failing seed: finds the smallest schedule that still fails, and formats its history. */
 import { seconds } from "./notes.js";
 import type { Runner } from "./runner.js";
 import { scenarioOf } from "./scenario.js";

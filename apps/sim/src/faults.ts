@@ -32,7 +32,7 @@ const ending = (how: (typeof ENDINGS)[number]) => (context: FaultContext) => {
   return context.node.restart(how, context.last);
 };
 
-/** One node, or now and then all of them. */
+/** Returns the target node or, occasionally, all nodes. */
 export function oneOrAll({ cluster, random, node }: FaultContext): SimNode[] {
   return random.chance(0.3) ? cluster.nodes : [node];
 }
@@ -68,7 +68,10 @@ export async function cut(
   network.retransmit();
 }
 
-/** Waits a while for an operation on the node's disk. @returns its kind and path, as matched */
+/**
+ * Waits up to four seconds for a matching operation on the node's disk.
+ * @returns the operation's kind and path, or "rest" after the timeout
+ */
 function nextOperation(
   { cluster: { world }, node }: FaultContext,
   pattern: RegExp,
@@ -84,7 +87,7 @@ function nextOperation(
   });
 }
 
-/** Crashes the node within a few operations of its stores after one that matches. */
+/** Returns a fault that waits for a matching disk operation, and crashes the node a few later. */
 const crashAfter = (operation: RegExp) => async (context: FaultContext) => {
   const { random, node, last, report } = context;
   await nextOperation(context, operation);
@@ -257,7 +260,7 @@ const DISK_FAULTS = {
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO", pages, writtenBytes: random.nextInt(60) } as const;
     const disarm = node.machine.disk.files.faults.add({ kind, path, fault });
-    // Stores are written a second late.
+    // Keep the fault active for longer, since a store buffers its writes for a second.
     await Promise.all([last(), cluster.world.sleep(2_500)]).finally(disarm);
   },
 
@@ -298,7 +301,9 @@ const DISK_FAULTS = {
     if (isBeforeCrash) await node.restart(random.pick(ENDINGS), last);
   },
 
-  /** An index can be rebuilt, so this may hit even the only replica. */
+  /**
+   * Flips a bit in a run, a file of the disk index. That can be rebuilt, so even a sole replica is hit.
+   */
   async "damaged run"({ random, node, report }: FaultContext) {
     const damage = async (): Promise<void> => {
       const { files } = node.machine.disk;

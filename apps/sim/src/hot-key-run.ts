@@ -1,6 +1,7 @@
 /**
- * Measures sales of one product over links of 30 ms, also while clients freeze or the leader changes.
- * Time is virtual, so the figures repeat exactly.
+ * Measures transactions that contend for one key, modelled as sales of one product, with a round-trip
+ * time of 30 ms. After a conflict, a transaction queues for its *turn* at the key. Some cases freeze
+ * clients or change the leader. Time is virtual, so the figures repeat exactly.
  */
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { loadRelease } from "./cluster/release.js";
@@ -31,7 +32,7 @@ const PLAN: ClusterPlan = {
 
 interface Sale {
   readonly clients: readonly SimClient[];
-  /** Called when a repeated callback has read the stock, and so has its turn. */
+  /** Called when a retried transaction has read the contended key, and so holds the turn. */
   readonly inTurn?: (client: SimClient) => Promise<void> | void;
   /** The clients that will never finish. */
   readonly lost?: ReadonlySet<SimClient>;

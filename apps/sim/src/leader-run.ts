@@ -1,6 +1,7 @@
 /**
- * A scripted run for leader placement. The requests are real, but simulated code takes no time, so
- * each node's CPU use is modelled from the load and the shards that it leads.
+ * A scripted simulation that checks leader placement: the balancer must gather the shards' leaders on
+ * one node while it is idle, and spread them when that node is saturated. The requests are real, but
+ * simulated code takes no time, so each node's CPU use is modelled from the shards that it leads.
  */
 import { META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
@@ -61,7 +62,7 @@ async function changeLoad(run: LeaderRun): Promise<void> {
 }
 
 async function replaceLeader(run: LeaderRun, how: "kill" | "stop"): Promise<void> {
-  // The groups may or may not be asleep.
+  // Vary the idle time, so that the Raft groups have sometimes gone to sleep.
   await run.idle(run.cluster.world.random.pick([1, 8_000]));
   await run.leaders[0]?.restart(how, async () => {
     await run.idle(how === "kill" ? FAILOVER_MS : 0);
@@ -83,7 +84,7 @@ async function transferManually(run: LeaderRun): Promise<void> {
 class LeaderRun {
   readonly cluster: SimCluster;
   readonly client: SimClient;
-  /** If not, smaller batches saturate a node however few shards it leads. */
+  /** If false, the model saturates a node that leads any shard, as if smaller batches ate the gain. */
   doesSpreadingHelp = true;
   readonly #cpuMs = new Map<string | undefined, number>();
   #writes = 0;

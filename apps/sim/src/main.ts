@@ -17,7 +17,7 @@ class Totals {
   failures = 0;
   latestSeed = 0;
   #simulatedMs = 0;
-  /** A sum, so that the order in which seeds end does not matter. */
+  /** The sum of all seeds' trace hashes, which does not depend on the order in which they finish. */
   #trace = 0;
 
   add({ violation, simulatedMs, trace, counts }: Report): void {

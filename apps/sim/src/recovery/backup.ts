@@ -1,4 +1,7 @@
-/** The primary's writes, and the follower that keeps its continuous backup. */
+/**
+ * Sets up the continuous backup of a simulated cluster: the *follower* (the process that runs `titan
+ * backup --follow`), its object store, and the log of writes against which the backup is checked.
+ */
 import type { FollowProgress } from "@titan/client/backup";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { ObjectStore } from "./object-store.js";
@@ -6,9 +9,9 @@ import type { RecoveryPlan } from "./plan.js";
 import { Program } from "./program.js";
 import { type WriteLog, writesOf } from "./write-log.js";
 
-/** A base backup that has failed several times is repeated after a long pause. */
+/** The follower's time to catch up. It is long because a failing base backup retries with backoff. */
 const CATCH_UP_WITHIN_MS = 180_000;
-/** The faults that must not make a gap. */
+/** These faults must not cause a gap, which is a period that the backup cannot restore. */
 const HARMLESS = new Set(["failing storage", "storage outage", "split"]);
 
 export class Backup {
@@ -30,7 +33,7 @@ export class Backup {
   follow(name: string): Program {
     const { followBackup, memoryStorage } = this.cluster.releases.checkout.backups;
     const onProgress = (progress: FollowProgress): void => void (this.#progress = progress);
-    // The spool outlives the restarts of its follower.
+    // The spool, which buffers changes during a storage outage, survives the follower's restarts.
     const own = { ...this.#options, spool: memoryStorage(), timeoutMs: 4_000, onProgress };
     return new Program(this.cluster, name, (sdk, options) =>
       followBackup(sdk, this.store.storage, { ...own, ...options }),

@@ -1,4 +1,8 @@
-/** Faults of the follower, its storage and the standby, and faults between the steps of a cut. */
+/**
+ * The faults of recovery simulations. They hit the *follower* (the process that writes a continuous
+ * backup), its storage, the standby cluster, and the *restorer* (the process that applies the backup to
+ * the standby). One fault interrupts a *cut*, the protocol that snapshots all shards at one instant.
+ */
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { cut, FAULTS, type FaultContext } from "../faults.js";
 import { interrupt } from "../transactions/faults.js";
@@ -8,7 +12,7 @@ import type { Program } from "./program.js";
 const WAIT_MS = 3_000;
 const STANDBY_FAULTS = ["kill", "power cut", "reset connections", "slow disk"] as const;
 
-/** Waits a while for a change in the storage. */
+/** Waits for one of the next three changes in the object store, but at most `WAIT_MS`. */
 function nextStored(context: FaultContext): Promise<void> {
   const { store, cluster } = recoveryOf(context.cluster).backup;
   let skipped = context.random.nextInt(3);
@@ -18,7 +22,10 @@ function nextStored(context: FaultContext): Promise<void> {
   });
 }
 
-/** A second copy of a program that pauses or is cut off takes over, and then meets the first. */
+/**
+ * Kills, pauses or disconnects a program, or leaves it running. Sometimes a second instance starts
+ * meanwhile, so that the two compete once the first is back.
+ */
 async function disturb(
   context: FaultContext,
   program: Program,
@@ -79,7 +86,7 @@ export const RECOVERY_FAULTS = {
   },
 };
 
-/** Faults of the standby, injected while it is applying a delta. */
+/** Faults of the standby, injected while it is applying a delta (one batch of the backup's changes). */
 export const STANDBY_SITE_FAULTS = {
   async "disturbed restorer"(context: FaultContext) {
     const { standby } = recoveryOf(context.cluster);

@@ -1,4 +1,8 @@
-/** Replays a continuous backup from each of its bases, and checks every cut that it offers. */
+/**
+ * Checks every restorable state of a continuous backup (a *feed*) against the log of writes. A feed
+ * consists of *base* backups and of *deltas*, each of which has the changes up to the next *cut*, the
+ * state of all shards at one instant. The audit replays the deltas on each base, and checks each cut.
+ */
 import type { BackupStorage } from "@titan/client/backup";
 import type { Feed } from "../../../../packages/backup/src/continuous/feed.js";
 import type { FeedBase, FeedCut } from "../../../../packages/backup/src/continuous/types.js";
@@ -6,7 +10,7 @@ import type { SimClient } from "../cluster/sim-client.js";
 import type { Backup } from "./backup.js";
 import type { Contents, CutFacts } from "./write-log.js";
 
-/** A follower rounds its times, and moves a cut by a millisecond to keep them in order. */
+/** The tolerance for a cut's time, which the backup rounds and may shift to keep cuts in order. */
 const ROUNDING_MS = 3;
 export const DEFAULT_KEYSPACE = 1;
 
@@ -29,7 +33,10 @@ export function openFeed({ cluster, store }: Backup): Promise<Feed> {
   return cluster.releases.checkout.openFeed(store.storage);
 }
 
-/** What the backup claims about a cut. The clocks of `client` and of all followers are right. */
+/**
+ * Returns the revisions and times that the backup claims for a cut, in simulation time. The conversion
+ * assumes that the clocks of `client` and of the backup processes are correct.
+ */
 export async function factsOf(feed: Feed, cut: FeedCut, client: SimClient): Promise<CutFacts> {
   const originMs = client.process.machine.wallMs() - client.nowMs;
   const next = await feed.next(cut);
@@ -43,7 +50,7 @@ export async function factsOf(feed: Feed, cut: FeedCut, client: SimClient): Prom
 
 export async function auditFeed(backup: Backup, auditor: SimClient): Promise<void> {
   const feed = await openFeed(backup);
-  // A gap has made the others useless.
+  // Skip the bases that a gap in the backup has made unusable.
   const bases = (await feed.bases()).filter(({ run }) => run !== 0);
   for (const [at, base] of bases.entries()) {
     const contents = await readBase(feed, base);

@@ -1,4 +1,7 @@
-/** An object store that all machines reach. A request takes effect even if its sender has died. */
+/**
+ * A simulated object store for backups, with injected latency and failures. All machines can reach it,
+ * and a request takes effect even if its sender has died.
+ */
 import type { BackupStorage } from "@titan/client/backup";
 import { currentProcess, type TestRandom } from "@titan/testkit/world";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -6,7 +9,7 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 export class ObjectStore {
   /** The share of requests that fail, before or after their effect. */
   failureRate = 0;
-  /** While there is one, no request arrives. */
+  /** The number of outages in progress. While it is above 0, every request is lost. */
   outages = 0;
   /** The longest time that a request, or its answer, takes. */
   latencyMs = 2;

@@ -1,4 +1,8 @@
-/** What a recovery run adds: a continuous backup beside the workloads, and a disaster at the end. */
+/**
+ * The phases that a recovery simulation adds to an ordinary one. A continuous backup runs alongside the
+ * workloads. At the end comes a *disaster*, from which the data is recovered by a restore, by promoting
+ * a standby cluster, or by a *rescue* (a backup of the surviving minority of nodes).
+ */
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { runClient } from "../quorum/phases.js";

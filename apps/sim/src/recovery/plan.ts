@@ -1,3 +1,7 @@
+/**
+ * Chooses the parameters of a recovery simulation from its seed: the backup's options, the keyspaces in
+ * addition to the default one, and how the data is recovered after the cluster is destroyed.
+ */
 import type { FollowOptions } from "@titan/client/backup";
 import type { TestRandom } from "@titan/testkit/world";
 
@@ -8,9 +12,12 @@ const DISASTERS = ["rescue", "restore", "standby"] as const;
 export interface RecoveryPlan {
   /** How the run ends. */
   readonly disaster: (typeof DISASTERS)[number];
-  /** The share of the steps of transactions and cuts that are delayed. */
+  /** The fraction of the protocol steps of transactions and cluster-wide snapshots that are delayed. */
   readonly stallRate: number;
-  /** Whether read barriers are delayed too, so that commits pass between a release and its answer. */
+  /**
+   * Whether read barriers are delayed too. Transactions can then commit after a snapshot has released a
+   * shard's writes, but before the shard has responded.
+   */
   readonly stallsBarriers: boolean;
   readonly follow: FollowOptions;
   readonly keyspaces: readonly SideKeyspace[];

@@ -27,7 +27,7 @@ export function checkError(client: SimClient, error: unknown, alsoExplained?: Re
 }
 
 export class Program {
-  /** The latest process. Each has a machine of its own, whose clock is right. */
+  /** The current process. Each restart uses a new machine with a correct clock. */
   client: SimClient;
   readonly #cluster: SimCluster;
   readonly #name: string;

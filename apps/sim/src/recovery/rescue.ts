@@ -1,4 +1,8 @@
-/** Destroys a majority under load, and checks what `titan backup --stale` reports of the rest. */
+/**
+ * Simulates a *rescue*: it destroys a majority of the nodes under load, and runs `titan backup --stale`
+ * on the survivors. The backup must report every partly applied transaction as being in doubt. The
+ * check finds those by their *receipts*, keys that each transaction writes on all of its shards.
+ */
 import type { BackupContents } from "@titan/client/backup";
 import { sample } from "@titan/testkit/transactions";
 import type { SimClient } from "../cluster/sim-client.js";
@@ -34,7 +38,7 @@ export async function rescue(backup: Backup): Promise<void> {
   destroy(survivors);
 }
 
-/** The survivors miss the entries of some leaders, so each of their shards ends at another time. */
+/** Makes the survivors miss some leaders' entries, so that their shards end at different times. */
 function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[]): void {
   const { random, network } = world;
   const [node] = sample(random, doomed, Math.min(1, doomed.length));

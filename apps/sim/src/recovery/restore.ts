@@ -1,6 +1,7 @@
 /**
- * Simulates `titan restore --at`, first into a new cluster and then over its keys. Restores may
- * overlap.
+ * Simulates point-in-time restores (`titan restore --at`): one into a new cluster, and another that
+ * replaces its keys. The two may overlap. Each result must equal the backup's last *cut* (its state of
+ * all shards at one instant) at or before the requested time.
  */
 import { isDeepStrictEqual } from "node:util";
 import { collect } from "@titan/testkit/transactions";
@@ -47,7 +48,10 @@ export async function restoreMoments(backup: Backup): Promise<void> {
   });
 }
 
-/** A rival restore pauses while `other` runs. Then it must change nothing, or restore all of its moment. */
+/**
+ * Starts a rival restore, and freezes it while `other` runs. After it resumes, the rival must either
+ * change nothing or restore its own point in time completely.
+ */
 async function overlap(
   backup: Backup,
   site: SimCluster,
@@ -100,11 +104,11 @@ async function restoreMoment(
   cluster.world.note(operator.name, `begins ${source}`, options);
   const { restore, isBackupError } = cluster.releases.checkout.backups;
   const keyspaces = options.existing && ["default"];
-  // A moment may have no keys, or lie in an outage of the follower.
+  // Force is needed because the chosen time may have no keys, or fall into an outage of the backup.
   const force = options.existing === "replace";
   const result = await restore(operator.sdk, store.storage, { ...options, keyspaces, force }).catch(
     (error: unknown) => {
-      // The killed run may have finished, which the contents then show.
+      // The killed attempt may have finished already. The check of the contents below verifies that.
       if (!options.resume || !isBackupError(error) || error.code !== "BACKUP_NOT_EMPTY")
         throw error;
     },

@@ -1,11 +1,15 @@
-/** Expiring keys and quorum keys. They have keyspaces of their own, and are compared at the end. */
+/**
+ * A workload for recovery simulations that writes to two *side keyspaces*: `cache`, with keys that
+ * expire quickly, and the quorum keyspace `carts`. At the end, the recovered cluster must have the same
+ * keys in them as the original (primary) cluster.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Workload } from "../workloads/workload.js";
 import type { SideKeyspace } from "./plan.js";
 
-/** No clock is wrong by this much. */
+/** A TTL that never runs out, because it exceeds every simulated clock error. */
 const LONG_TTL_MS = 1e12;
 const BRIEF = "brief";
 /** A write that has timed out may still be on its way for this long after the faults. */
@@ -54,7 +58,7 @@ export const keyspaces: Workload = (cluster) => {
   };
 };
 
-/** The cluster of `reader` must get the primary's last keys, and lose the expired ones. */
+/** Checks that the cluster of `reader` reaches the primary's final keys, without the expired ones. */
 export async function checkSideKeys(
   primary: SimCluster,
   reader: SimClient,

@@ -1,4 +1,7 @@
-/** A second cluster, into which the backup is restored, and the operator's commands. */
+/**
+ * Starts the *site*, a second simulated cluster into which the backup is restored, and runs an
+ * operator's commands with retries.
+ */
 import { SimClient } from "../cluster/sim-client.js";
 import { SimCluster } from "../cluster/sim-cluster.js";
 import { sendLateCopies } from "../transactions/phases.js";
@@ -36,8 +39,8 @@ export function destroy(nodes: SimCluster["nodes"]): void {
 }
 
 /**
- * Runs a command until it succeeds. The first attempt may be killed.
- * @param killWithinMs 0 lets it run
+ * Runs a command until it succeeds.
+ * @param killWithinMs the first attempt is killed at a random time within this limit; 0 disables that
  */
 export async function runCommand(
   cluster: SimCluster,

@@ -1,4 +1,8 @@
-/** A standby that follows the backup, serves snapshots, and takes over when the primary is lost. */
+/**
+ * Simulates and checks a standby cluster, which serves snapshots and is promoted when the primary is
+ * lost. A *restorer* process applies the primary's continuous backup to it, one *delta* (batch of
+ * changes) at a time. A *receipt* is a key that shows that a certain write is present (`write-log.ts`).
+ */
 import { isDeepStrictEqual } from "node:util";
 import { collect } from "@titan/testkit/transactions";
 import { SimClient } from "../cluster/sim-client.js";
@@ -15,7 +19,7 @@ const QUORUM_LAG_MS = 75_000;
 const MAX_AIMED_SNAPSHOTS = 6;
 const LOAD_WITHIN_MS = 60_000;
 const DELTA_WITHIN_MS = 4_000;
-/** Late copies of stepped writes have arrived by then, and a restorer has noticed the promotion. */
+/** After this time, delayed restore writes have arrived, and a restorer has noticed the promotion. */
 const QUIET_MS = 2_500;
 /** A restorer fails if it starts before the follower has created the backup. */
 const NO_BACKUP_YET = /^BACKUP_FORMAT: .* contains no continuous backup/;

@@ -1,4 +1,10 @@
-/** The writes and snapshot reads of a recovery run. `write-log.ts` checks them. */
+/**
+ * The workloads of a recovery simulation: bank transfers, ordered puts, snapshots and backups.
+ * `write-log.ts` checks what they read.
+ *
+ * Clients work in *bursts* around each fault. Snapshots and backups read from a *cut*, the state of all
+ * shards at one instant, which each shard fixes by applying a *mark* command.
+ */
 import type { CallOptions, TitanClient } from "@titan/client";
 import { collect, sample } from "@titan/testkit/transactions";
 import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
@@ -20,7 +26,7 @@ const SUCCEED_WITHIN_MS = 70_000;
  */
 const AIMS_PER_BURST = 2;
 
-/** @returns whether it was acknowledged */
+/** Moves one unit between two random accounts. @returns whether the commit was acknowledged */
 async function transfer(client: SimClient): Promise<boolean> {
   const writes = writesOf(client.cluster);
   const accounts = sample(client.random, writes.accounts, 2);
@@ -43,7 +49,7 @@ async function transfer(client: SimClient): Promise<boolean> {
   return outcome === "ok";
 }
 
-/** Has new clients transfer without a pause. @returns a function that kills them */
+/** Starts new clients that run transfers back to back. @returns a function that kills them */
 export function keepTransferring(cluster: SimCluster, count: number, via: readonly SimNode[] = []) {
   const clients = Array.from({ length: count }, (_, at) => new SimClient(cluster, `last${at + 1}`));
   for (const client of clients) {
@@ -58,7 +64,7 @@ export function keepTransferring(cluster: SimCluster, count: number, via: readon
   };
 }
 
-/** Puts under one tag after the other, each once the one before it is acknowledged. */
+/** Puts one key under each hash tag, and waits for each acknowledgement before the next put. */
 async function putInOrder(client: SimClient, tags: readonly string[]): Promise<boolean> {
   const writes = writesOf(client.cluster);
   for (const tag of tags) {
@@ -76,7 +82,7 @@ async function putInOrder(client: SimClient, tags: readonly string[]): Promise<b
 /** Reads everything at one cut, in one of the ways that the SDK offers. */
 export async function readSnapshot(client: SimClient): Promise<Contents | undefined> {
   const { random } = client;
-  // Meanwhile, writes continue, shards split and replicas lose their views.
+  // During the pause, writes continue, shards may split, and replicas may drop the snapshot's data.
   const pause = () => client.sleep(random.pick([0, 0, 0, 50, 2_000]));
   const bySnapshot = async (sdk: TitanClient, options: CallOptions): Promise<Contents> => {
     const snapshot = await sdk.snapshot(options);
@@ -108,7 +114,7 @@ async function checkSnapshot(client: SimClient, read = readSnapshot): Promise<bo
   return true;
 }
 
-/** Has a client run `task` when a shard has applied such a command, a few times after each burst. */
+/** Runs `task` on a client when a shard has applied a command of `type`, a few times per burst. */
 function after(
   cluster: SimCluster,
   type: string,
@@ -127,7 +133,7 @@ function after(
   });
 }
 
-/** After healing, `step` must succeed. */
+/** Returns a workload's final check: once the faults are over, `step` must eventually succeed. */
 function verdictOf(what: string, step: (client: SimClient) => Promise<boolean>) {
   return async (checker: SimClient): Promise<void> => {
     const endMs = checker.nowMs + SUCCEED_WITHIN_MS;
@@ -150,7 +156,10 @@ const transfers: Workload = ({ clients, scenario, world }) => {
   return verdictOf("a transfer", transfer);
 };
 
-/** A write to a marked shard comes first, so that the next can overtake the other shards' marks. */
+/**
+ * Tests that cuts respect real-time order. It writes to a shard that has just applied its mark, and
+ * then to another shard, whose mark may still be on its way. No cut may contain only the second write.
+ */
 const sequences: Workload = (cluster) => {
   const { shardTags, replicas, releases } = cluster;
   after(cluster, "mark", async (client, shard) => {
@@ -186,8 +195,8 @@ const snapshots: Workload = (cluster) => {
 };
 
 /**
- * After one of its pages, writes continue, nodes drop their pins, and it may be stopped and
- * resumed.
+ * Takes a backup and checks it. After one of the backup's first pages, further writes are made, some
+ * nodes drop the store views that they keep for it, and the backup may be stopped and resumed.
  */
 async function checkBackup(client: SimClient): Promise<boolean> {
   const { cluster, random, nowMs: requestedMs } = client;

@@ -1,5 +1,6 @@
 /**
- * Records every write of a recovery run, and checks snapshots and backups against them.
+ * Records every write of a recovery simulation, and checks snapshots and backups against them. Each of
+ * those must be a *cut*: the state of all shards at one instant.
  *
  * Each write also stores a *receipt* key under every hash tag that it uses. The receipts in a cut
  * therefore show which writes it contains, and so what values all other keys must have.
@@ -38,7 +39,7 @@ export interface CutFacts {
 
 const logs = new WeakMap<SimCluster, WriteLog>();
 
-/** The cluster's hash tags must be chosen. */
+/** Returns the cluster's write log. `cluster.shardTags` must be set before the first call. */
 export function writesOf(cluster: SimCluster): WriteLog {
   const log = logs.get(cluster) ?? new WriteLog(cluster);
   logs.set(cluster, log);
@@ -156,7 +157,10 @@ export class WriteLog {
   }
 }
 
-/** A transaction's home writes its receipt at the decision, before any other shard does. */
+/**
+ * Whether a write had committed by `revisions`. One shard's receipt proves that, because the deciding
+ * shard writes its receipt with the commit, before any other shard does.
+ */
 function isAppliedBy({ applied }: Write, revisions: readonly number[]): boolean {
   return [...applied].some(([shard, revision]) => revision <= (revisions[shard] ?? 0));
 }
