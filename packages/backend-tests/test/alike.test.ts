@@ -136,7 +136,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     ]);
   });
 
-  test("a take waits for a key, for the end of a hold, for its time, or for its signal", async () => {
+  test("a waiting take ends on a new key, an expired hold, its waitMs or an abort", async () => {
     const db = (await open())();
     const waiting = db.take({ prefix: "q", holdMs: 10, waitMs: 600_000 });
     expect(await db.take({ prefix: "q", waitMs: 20 })).toEqual([]);

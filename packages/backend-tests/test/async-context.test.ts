@@ -187,7 +187,7 @@ test("onEvent runs in the context that opened the store", async () => {
   expect([...seen]).toEqual(["opener"]);
 });
 
-test("a shared store takes over in the context that opened it", async () => {
+test("a shared store takes ownership in the async context that opened it", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-context-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const seen = new Set<unknown>();

@@ -13,37 +13,40 @@ const timeoutMs = 120_000;
 const ttlMs = 3_600_000;
 const POLL = { timeout: 25_000 };
 
-test.each(["gRPC", "fetch"])("calls that give up over %s leave no key", async (kind) => {
-  const cluster = await TestCluster.start({
-    nodes: 1,
-    shards: 1,
-    apiAddr: "127.0.0.1:0",
-    waitTimeoutMs: timeoutMs,
-  });
-  onTestFinished(() => cluster.shutdown());
-  await using client =
-    kind === "gRPC"
-      ? new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs })
-      : new FetchClient({ url: `http://${cluster.node("n1").apiAddress}`, timeoutMs });
-  await client.put("connected", "yes");
-  const lease = client.lease({ ttlMs });
-  const calls = [
-    (key: string, limit: CallOptions) => client.lock(key, { ttlMs, ...limit }),
-    (key: string, limit: CallOptions) => client.election(key).campaign("me", { ttlMs, ...limit }),
-    (key: string, limit: CallOptions) => lease.put(key, "value", limit),
-  ];
-  const failed: string[] = [];
-  for (const [index, call] of calls.entries()) {
-    for (let n = 0; n < 12; n += 1) {
-      const [key, ms] = [`${index}/${n}`, 1 + (n % 3)];
-      const limit = n % 2 ? { timeoutMs: ms } : { signal: AbortSignal.timeout(ms - 1) };
-      await call(key, limit).catch(() => failed.push(key));
-      await client.put("connected", "yes");
+test.each(["gRPC", "fetch"])(
+  "lock and lease calls abandoned over %s leave no key behind",
+  async (kind) => {
+    const cluster = await TestCluster.start({
+      nodes: 1,
+      shards: 1,
+      apiAddr: "127.0.0.1:0",
+      waitTimeoutMs: timeoutMs,
+    });
+    onTestFinished(() => cluster.shutdown());
+    await using client =
+      kind === "gRPC"
+        ? new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs })
+        : new FetchClient({ url: `http://${cluster.node("n1").apiAddress}`, timeoutMs });
+    await client.put("connected", "yes");
+    const lease = client.lease({ ttlMs });
+    const calls = [
+      (key: string, limit: CallOptions) => client.lock(key, { ttlMs, ...limit }),
+      (key: string, limit: CallOptions) => client.election(key).campaign("me", { ttlMs, ...limit }),
+      (key: string, limit: CallOptions) => lease.put(key, "value", limit),
+    ];
+    const failed: string[] = [];
+    for (const [index, call] of calls.entries()) {
+      for (let n = 0; n < 12; n += 1) {
+        const [key, ms] = [`${index}/${n}`, 1 + (n % 3)];
+        const limit = n % 2 ? { timeoutMs: ms } : { signal: AbortSignal.timeout(ms - 1) };
+        await call(key, limit).catch(() => failed.push(key));
+        await client.put("connected", "yes");
+      }
     }
-  }
-  expect(failed).not.toEqual([]);
-  await expect.poll(async () => (await client.getMany(failed)).filter(Boolean), POLL).toEqual([]);
-});
+    expect(failed).not.toEqual([]);
+    await expect.poll(async () => (await client.getMany(failed)).filter(Boolean), POLL).toEqual([]);
+  },
+);
 
 test.each(["embedded", "shared"])(
   "an aborted watch frees its snapshot of the %s store",

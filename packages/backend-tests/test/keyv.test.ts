@@ -108,7 +108,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await raw.hasMany(["reused", "other"])).toEqual([true, true]);
   });
 
-  test("without a namespace, they cover the bare keys of the default namespace", async () => {
+  test("without a namespace, clear and iterator cover the default namespace's unprefixed keys", async () => {
     await open("keyv", BARE).set("k:1", 1);
     const keyv = open("", { ...BARE, namespace: undefined });
     expect(await entriesOf(keyv)).toEqual(new Map([["k:1", 1]]));
@@ -134,7 +134,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(warnings).toEqual([expect.stringContaining("app:sessions")]);
   });
 
-  test("they also leave out nested namespaces that only other processes use", async () => {
+  test("clear and iterator leave out nested namespaces that only other processes use", async () => {
     const inner = open("shop:carts");
     await inner.set("k", 1);
     await inner.clear();
@@ -170,7 +170,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     await expect(keyv.clear()).rejects.toThrow("give Keyv a namespace");
   });
 
-  test("an adapter with several namespaces refuses what is ambiguous", async () => {
+  test("an adapter shared by several namespaces refuses calls whose namespace is ambiguous", async () => {
     const store = adapter();
     const [a, b, c] = [open("a", { store }), open("b", { store }), open("c", { store, ...BARE })];
     await Promise.all([a.set("k", 1), b.set("k", 2)]);

@@ -36,7 +36,7 @@ async function checkServerLimits(db: KeyValueStore<string>, spell: Spelling): Pr
   await expect(reads).rejects.toThrow(spell("maxResponseBytes"));
 }
 
-test("a store names the option of each size limit", async () => {
+test("a store's size limit errors name the option that sets the limit", async () => {
   await using db = await Bitcask.open(":memory:", { ...STORE_LIMITS, values: "string" });
   await checkStoreLimits(db, asOption);
   // These values fit, but not with the headers of their records.
@@ -44,19 +44,19 @@ test("a store names the option of each size limit", async () => {
   await expect(barely).rejects.toThrow("maxBatchBytes");
 });
 
-test("the test server names the option of each size limit", async () => {
+test("the test server's size limit errors name the option that sets the limit", async () => {
   await using server = createTestServer(SERVER_LIMITS);
   await checkServerLimits(server.client(), asOption);
 });
 
-test("a node names the flag of each size limit", async () => {
+test("a node's size limit errors name the flag that sets the limit", async () => {
   await using cluster = await TestCluster.start({ ...SERVER_LIMITS, nodes: 1, shards: 1 });
   const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
   await using client = new TitanClient({ endpoints, timeoutMs: 120_000 });
   await checkServerLimits(client, asFlag);
 });
 
-test("a collection refuses a TTL, and names the recipe", async () => {
+test("a collection refuses ttlMs, and points to the documentation on expiring records", async () => {
   await using db = await Bitcask.open(":memory:");
   const notes = await openCollection(db, "notes", { key: "id" });
   const options: object = { ttlMs: 5 };

@@ -65,7 +65,7 @@ async function agreed(label: string, step: (view: ViewOf) => Promise<unknown>): 
   return results[0];
 }
 
-test(`${CALLS} random calls agree (TITAN_SEED=${SEED})`, async () => {
+test(`${CALLS} random calls give the same results on every backend (TITAN_SEED=${SEED})`, async () => {
   const kinds = new Set<unknown>();
   for (let at = 0; at < CALLS; at++) {
     const call = randomCall(`${SEED}/${at}`);
@@ -91,7 +91,7 @@ test("tuple keys are scanned in the order of their parts", async () => {
   }
 });
 
-test("a watch takes null for no signal", async () => {
+test("a watch accepts signal: null on every backend", async () => {
   const call: Call = { values: "string", method: "watch", args: [{ key: "none", signal: null }] };
   expect(await agreed("watch", (view) => perform(view, call))).toEqual([]);
 });

@@ -88,7 +88,7 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
   });
 });
 
-test("methods keep their object, and must return text", async () => {
+test("a serializer's methods keep their this, and stringify must return a string", async () => {
   class Prefixed {
     readonly #prefix = "n";
     stringify(value: number): string {
@@ -105,7 +105,7 @@ test("methods keep their object, and must return text", async () => {
   await expect(db.put("k", -1)).rejects.toThrow("stringify() must return a string");
 });
 
-test("JSON itself has the checks of 'json'", async () => {
+test("values: JSON applies the same checks as values: 'json'", async () => {
   await using db = await Bitcask.open(":memory:", { values: JSON });
   await expect(db.put("k", new Map())).rejects.toThrow("JSON cannot represent Map");
   await db.increment("n");
@@ -189,7 +189,7 @@ test("a collection without a schema warns once of dates, and update of an ambigu
   ]);
 });
 
-test("emptied parts and a write-only serializer are stored, with one warning each", () => {
+test("a serializer that reads a part back empty, or cannot read at all, writes with one warning", () => {
   const program = `
     import { Bitcask } from "@titan/bitcask";
     import superjson from "superjson";

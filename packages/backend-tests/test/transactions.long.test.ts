@@ -51,7 +51,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
   // This would also wait for any lock that an earlier test has left.
   beforeEach(async () => void (await db.deleteRange({ prefix: "" })));
 
-  test("the bank keeps its total, its unique addresses and its outbox", async () => {
+  test("the bank example preserves its total balance, unique email addresses and outbox", async () => {
     const bank = await openBank(view("json"));
     await Promise.all(
       range(6).map((id) => openAccount(bank, { id: `${id}`, email: `${id}@x`, balance: 100 })),
@@ -202,7 +202,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(seen).toEqual(range(3).map(() => range(6)));
   });
 
-  test("keepTtl keeps what the key has by then, and reads show it", async () => {
+  test("keepTtl keeps the key's TTL at that point of the transaction, and reads show it", async () => {
     const HOUR = 3_600_000;
     const keep = { initialTtlMs: 9 * HOUR };
     const hours = (entry?: { ttlMs?: number }) => entry?.ttlMs && Math.round(entry.ttlMs / HOUR);

@@ -74,31 +74,37 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   const stored = () => view("string").get(key);
   const warnings = () => vi.spyOn(process, "emitWarning").mockImplementation(() => {});
 
-  test.each(COMPARISONS)("%j against %o is %s (row %#)", async (text, value, expected, values) => {
-    if (text !== undefined) await store(text);
-    const holding = [];
-    for (const is of ["equal", "not-equal", "less", "greater"] as const) {
-      const { succeeded, answers } = await view(values).txn({
-        if: [{ key, value, is }],
-        then: [{ type: "put", key: `${key}out`, value }],
-        otherwise: [{ type: "delete", key: `${key}out` }],
-      });
-      expect(answers).toMatchObject([{ type: succeeded ? "put" : "delete" }]);
-      expect(await view(values).has(`${key}out`)).toBe(succeeded);
-      if (succeeded) holding.push(is);
-    }
-    expect(holding.join(" ")).toBe(expected);
-  });
+  test.each(COMPARISONS)(
+    "comparing the stored %j with %o satisfies the operators %s (row %#)",
+    async (text, value, expected, values) => {
+      if (text !== undefined) await store(text);
+      const holding = [];
+      for (const is of ["equal", "not-equal", "less", "greater"] as const) {
+        const { succeeded, answers } = await view(values).txn({
+          if: [{ key, value, is }],
+          then: [{ type: "put", key: `${key}out`, value }],
+          otherwise: [{ type: "delete", key: `${key}out` }],
+        });
+        expect(answers).toMatchObject([{ type: succeeded ? "put" : "delete" }]);
+        expect(await view(values).has(`${key}out`)).toBe(succeeded);
+        if (succeeded) holding.push(is);
+      }
+      expect(holding.join(" ")).toBe(expected);
+    },
+  );
 
-  test.each(EQUALITIES)("%s equals %j: %s", async (text, value, isEqual, values) => {
-    const db = view(values);
-    await store(text);
-    const { answers } = await db.txn({ if: [{ key, value }], otherwise: [{ type: "get", key }] });
-    expect(answers).toMatchObject(isEqual ? [] : [{ entry: { key } }]);
-    expect((await db.txn({ if: [{ key, value, is: "not-equal" }] })).succeeded).toBe(!isEqual);
-    expect((await db.cas(key, { expected: { value }, remove: true })).applied).toBe(isEqual);
-    expect(await db.has(key)).toBe(!isEqual);
-  });
+  test.each(EQUALITIES)(
+    "an equality condition on %s and %j holds: %s",
+    async (text, value, isEqual, values) => {
+      const db = view(values);
+      await store(text);
+      const { answers } = await db.txn({ if: [{ key, value }], otherwise: [{ type: "get", key }] });
+      expect(answers).toMatchObject(isEqual ? [] : [{ entry: { key } }]);
+      expect((await db.txn({ if: [{ key, value, is: "not-equal" }] })).succeeded).toBe(!isEqual);
+      expect((await db.cas(key, { expected: { value }, remove: true })).applied).toBe(isEqual);
+      expect(await db.has(key)).toBe(!isEqual);
+    },
+  );
 
   test("a counter compares as a number, also with a bound outside its schema", async () => {
     await view("string").increment(key, 9);
@@ -148,7 +154,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await stored()).toBe("1");
   });
 
-  test("one of many concurrent writers that expect an older form wins", async () => {
+  test("only one concurrent cas succeeds on a value that is stored in an older form", async () => {
     await store('{"n":0}');
     const writes = [1, 2, 3, 4, 5].map((n) =>
       view(account).cas(key, { expected: { value: { n: 0 } }, value: { n } }),
@@ -164,22 +170,25 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     await expect(db.cas(key, { expected, remove: true })).rejects.toThrow("use update()");
   });
 
-  test.each(["json", z.any()] as const)("every write names a lossy field (%#)", async (values) => {
-    const db = view(values);
-    const bad = { key, value: { list: [{ tags: new Set(["a"]) }] } };
-    const puts = [{ key, value: 1 }, bad].map((entry) => ({ type: "put", ...entry }) as const);
-    for (const write of [
-      () => db.put(key, bad.value),
-      () => db.putMany([{ key, value: 1 }, bad]),
-      () => db.batch(puts),
-      () => db.txn({ then: puts }),
-      () => db.cas(key, { expected: "absent", value: bad.value }),
-      () => db.update(key, () => bad.value, LONG_TIMEOUT),
-    ]) {
-      await expect(write()).rejects.toThrow("list[0].tags: JSON cannot represent Set");
-    }
-    expect(await db.has(key)).toBe(false);
-  });
+  test.each(["json", z.any()] as const)(
+    "every write method refuses a field that JSON cannot represent, and names it (%#)",
+    async (values) => {
+      const db = view(values);
+      const bad = { key, value: { list: [{ tags: new Set(["a"]) }] } };
+      const puts = [{ key, value: 1 }, bad].map((entry) => ({ type: "put", ...entry }) as const);
+      for (const write of [
+        () => db.put(key, bad.value),
+        () => db.putMany([{ key, value: 1 }, bad]),
+        () => db.batch(puts),
+        () => db.txn({ then: puts }),
+        () => db.cas(key, { expected: "absent", value: bad.value }),
+        () => db.update(key, () => bad.value, LONG_TIMEOUT),
+      ]) {
+        await expect(write()).rejects.toThrow("list[0].tags: JSON cannot represent Set");
+      }
+      expect(await db.has(key)).toBe(false);
+    },
+  );
 
   test.each([
     ["zod", z.object({ at: z.string().transform(toDate), n: z.number() }), toDate(7).toJSON()],
@@ -312,7 +321,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     await expect(db.increment(key)).rejects.toThrow(TypeError);
   });
 
-  test("a view of records can still keep a counter", async () => {
+  test("increment works on a view whose schema describes objects", async () => {
     warnings();
     expect(await view(account).increment(key)).toMatchObject({ value: 1 });
   });
@@ -358,7 +367,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await stored()).toBe("1");
   });
 
-  test("a take with a hold gets past bad entries, which stay stored", async () => {
+  test("a take with holdMs skips undecodable entries, which stay stored", async () => {
     const warn = warnings();
     await Promise.all(["bad", "1", "bad", "3", "bad"].map((text, at) => store(text, String(at))));
     const take = (limit: number) => view("json").take({ prefix: key, limit, holdMs: 600_000 });

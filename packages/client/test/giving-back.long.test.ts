@@ -25,7 +25,7 @@ function listenersOn(signal: AbortSignal): number {
   return getEventListeners(signal, "abort").length;
 }
 
-test("any number of calls share one listener on a signal, which goes with the last of them", async () => {
+test("calls share one listener on a signal, which is removed when the last call ends", async () => {
   const node = await startNode();
   const hold = gate();
   node.misbehave = () => hold.opened;

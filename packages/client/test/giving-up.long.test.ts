@@ -88,39 +88,42 @@ const CALLS: Record<string, Call> = {
   mirror: (client, limit) => client.mirror(limit),
 };
 
-describe.each(Object.entries(CALLS))("%s leaves nothing taken", (_name, call) => {
-  test.each([
-    { by: "timeout", closes: false, exactlyOnce: false },
-    { by: "timeout", closes: true, exactlyOnce: true },
-    { by: "abort", closes: false, exactlyOnce: true },
-    { by: "abort", closes: true, exactlyOnce: false },
-    { by: "close", closes: true, exactlyOnce: false },
-  ])("at any step: %o", async ({ by, closes, exactlyOnce }) => {
-    for (let ms = 1; ms < 150; ms += 1) {
-      const { server, client, other, finish, taken } = setUp({ exactlyOnce });
-      const { clock } = server.ports;
-      const stop = new AbortController();
-      clock.schedule(ms, () => (by === "close" ? void client.close() : stop.abort()));
-      const limit = by === "timeout" ? { timeoutMs: ms } : { signal: stop.signal };
-      const failedAtMs = await finish(
-        call(client, limit, other).then(
-          () => undefined,
-          () => {
-            if (closes) void client.close();
-            return clock.monotonicMs();
-          },
-        ),
-      );
-      if (failedAtMs === undefined) return expect(ms).toBeGreaterThan(2 * STEP_MS);
-      expect(failedAtMs).toBeLessThanOrEqual(ms);
-      expect(await taken(), `after giving up at ${ms} ms`).toEqual(NOTHING);
-    }
-    expect.unreachable("the call never succeeded");
-  });
-});
+describe.each(Object.entries(CALLS))(
+  "an abandoned %s releases everything that it acquired",
+  (_name, call) => {
+    test.each([
+      { by: "timeout", closes: false, exactlyOnce: false },
+      { by: "timeout", closes: true, exactlyOnce: true },
+      { by: "abort", closes: false, exactlyOnce: true },
+      { by: "abort", closes: true, exactlyOnce: false },
+      { by: "close", closes: true, exactlyOnce: false },
+    ])("whenever the caller gives up: %o", async ({ by, closes, exactlyOnce }) => {
+      for (let ms = 1; ms < 150; ms += 1) {
+        const { server, client, other, finish, taken } = setUp({ exactlyOnce });
+        const { clock } = server.ports;
+        const stop = new AbortController();
+        clock.schedule(ms, () => (by === "close" ? void client.close() : stop.abort()));
+        const limit = by === "timeout" ? { timeoutMs: ms } : { signal: stop.signal };
+        const failedAtMs = await finish(
+          call(client, limit, other).then(
+            () => undefined,
+            () => {
+              if (closes) void client.close();
+              return clock.monotonicMs();
+            },
+          ),
+        );
+        if (failedAtMs === undefined) return expect(ms).toBeGreaterThan(2 * STEP_MS);
+        expect(failedAtMs).toBeLessThanOrEqual(ms);
+        expect(await taken(), `after giving up at ${ms} ms`).toEqual(NOTHING);
+      }
+      expect.unreachable("the call never succeeded");
+    });
+  },
+);
 
 test.each(["lock", "lease.put", "snapshot"])(
-  "%s is undone if it arrives seconds late",
+  "a timed-out %s is undone if it reaches the server seconds later",
   async (name) => {
     const { server, client, other, delays, finish, taken } = setUp();
     await finish(client.get(KEY));
@@ -153,18 +156,21 @@ test("a request that gave up does not free the lock of the next holder", async (
   expect(await other.tryLock(KEY)).toBeUndefined();
 });
 
-test.each(["the same", "another"])("a put that %s lease repeats stays", async (which) => {
-  for (const losesAnswer of [false, true]) {
-    const { server, client, other, finish } = setUp();
-    await finish(client.get(KEY));
-    const lease = client.lease();
-    const next = which === "another" ? client.lease() : lease;
-    if (losesAnswer) server.failNext({ method: "put", outcome: "applied" });
-    await finish(lease.put(KEY, "value", { timeoutMs: 1 }).catch(() => next.put(KEY, "value")));
-    await server.advance(30_000);
-    expect([next.keys, await other.get(KEY)]).toEqual([[KEY], "value"]);
-  }
-});
+test.each(["the same", "another"])(
+  "the cleanup of a timed-out put keeps the key if %s lease puts it again",
+  async (which) => {
+    for (const losesAnswer of [false, true]) {
+      const { server, client, other, finish } = setUp();
+      await finish(client.get(KEY));
+      const lease = client.lease();
+      const next = which === "another" ? client.lease() : lease;
+      if (losesAnswer) server.failNext({ method: "put", outcome: "applied" });
+      await finish(lease.put(KEY, "value", { timeoutMs: 1 }).catch(() => next.put(KEY, "value")));
+      await server.advance(30_000);
+      expect([next.keys, await other.get(KEY)]).toEqual([[KEY], "value"]);
+    }
+  },
+);
 
 test("a put that never arrives does not remove another writer's equal value", async () => {
   const { server, client, other, delays, finish } = setUp();
@@ -176,7 +182,7 @@ test("a put that never arrives does not remove another writer's equal value", as
   expect(await other.get(KEY)).toBe("up");
 });
 
-test("a repeated put does not wait for the removal of the first", async () => {
+test("a repeated lease.put does not wait for the cleanup of the timed-out one", async () => {
   const { server, client, other, delays, finish } = setUp();
   const { clock } = server.ports;
   await finish(client.get(KEY));
@@ -193,7 +199,7 @@ test("a repeated put does not wait for the removal of the first", async () => {
   expect([lease.keys, await other.get(KEY)]).toEqual([[KEY], "up"]);
 });
 
-test("a lease keeps its key if a later put gives up, but not if a delete does", async () => {
+test("a leased key survives a timed-out put, but is removed by an aborted delete", async () => {
   const { client, other, finish } = setUp();
   const lease = client.lease();
   await finish(lease.put(KEY, "old"));
@@ -203,7 +209,7 @@ test("a lease keeps its key if a later put gives up, but not if a delete does", 
   expect(await other.get(KEY)).toBeUndefined();
 });
 
-test("an aborted watch frees its place although it is not read again", async () => {
+test("an aborted watch stops counting toward the watch limit even if it is not read again", async () => {
   const { client, finish } = setUp();
   const stop = new AbortController();
   const watch = client.watch({ signal: stop.signal });

@@ -64,14 +64,14 @@ async function expectNeverBegun(call: Promise<unknown>): Promise<string> {
 }
 
 // The version is exact because the server and the SDK use internals of grpc-js.
-test("the version under test is the exact one that users install", () => {
+test("the grpc-js version under test is exactly the one that users install", () => {
   const require = createRequire(import.meta.url);
   const { version } = createRequire(require.resolve("nice-grpc"))("@grpc/grpc-js/package.json");
   expect(require("@grpc/grpc-js/package.json").version).toBe(version);
   expect(require("../package.json").dependencies["@grpc/grpc-js"]).toBe(version);
 });
 
-test("calls that no server has begun are recognized by their wording", async () => {
+test("calls that no server has started are recognized by the error messages of grpc-js", async () => {
   const refusing = channelTo(
     await serve((stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)),
   );
@@ -104,7 +104,7 @@ test.each<[RegExp, (stream: ServerHttp2Stream) => void]>([
       stream.write(LARGE_MESSAGE);
     },
   ],
-])("a failure is worded as %s", async (wording, onStream) => {
+])("grpc-js reports a failed stream with a message that matches %s", async (wording, onStream) => {
   expect((await errorOf(put(channelTo(await serve(onStream))))).details).toMatch(wording);
 });
 

@@ -4,7 +4,7 @@ import { FakeTransport, zeroes } from "./fakes/fake-transport.js";
 import { gate } from "./fakes/harness.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 
-test("a hedge that loses does not move later calls to its node", async () => {
+test("a hedged request that loses the race does not redirect later calls to its node", async () => {
   const clock = new NodeLikeClock();
   const transport = new FakeTransport();
   const client = new TitanClient({ endpoints: ["a", "b"] }, { clock, random: zeroes, transport });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createTestServer } from "../src/testing/index.js";
 
-test("close fires the signals of locks, leaderships and leases, and gives them back", async () => {
+test("close aborts the signals of locks, leaderships and leases, and releases them", async () => {
   await using server = createTestServer();
   const client = server.client();
   const lock = await client.lock("lock");

@@ -124,7 +124,7 @@ test("an endpoint may be an alias of a node, and one that is down does no harm",
 });
 
 test.each([7, 12, 16])(
-  "a gateway that refuses to tell the map (%i) lets calls through",
+  "calls succeed through a gateway that refuses to return the cluster map (%i)",
   async (status) => {
     transport.map = () => {
       throw failure(status);

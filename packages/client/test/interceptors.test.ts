@@ -258,7 +258,7 @@ describe("a hedged read", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("succeeds if the second node fails or does not exist", async () => {
+  test("keeps waiting until its deadline if the second node fails or does not exist", async () => {
     const client = await connected();
     transport.reply = (address) =>
       address === "a:7420" ? "silence" : failure(PERMISSION_DENIED, "INTERNAL");

@@ -83,12 +83,15 @@ test.each(CALLS)("a keyspace beyond its quota delays no %s of another", async (_
   await finish(client.close());
 });
 
-test.each(CALLS.slice(2))("a burst under a quota finishes: %s", async (_, call) => {
-  const { client, noisy } = await connect({}, 100);
-  await finish(times(150, (at) => call(noisy, `k${at}`)));
-  expect(nowMs()).toBeGreaterThan(15_000);
-  await finish(client.close());
-});
+test.each(CALLS.slice(2))(
+  "a burst of calls completes despite a rate quota: %s",
+  async (_, call) => {
+    const { client, noisy } = await connect({}, 100);
+    await finish(times(150, (at) => call(noisy, `k${at}`)));
+    expect(nowMs()).toBeGreaterThan(15_000);
+    await finish(client.close());
+  },
+);
 
 test.each([1, 4])("long scans can be nested with maxConcurrentScans %i", async (slots) => {
   const { client, streams } = await connect({ maxConcurrentScans: slots });
@@ -123,23 +126,26 @@ test("slow readers beyond maxConcurrentScans do not cancel a stream for each pag
   await finish(client.close());
 });
 
-test.each(CALLS.slice(0, 3))("maxWaitMs refuses a %s that has waited so long", async (_, call) => {
-  const limits = { maxConcurrentCalls: 1, maxConcurrentScans: 1, maxConcurrentTransactions: 1 };
-  const client = server.client({ ...limits, maxWaitMs: 100 });
-  await call(client, "first");
-  server.delay(300);
-  const running = call(client, "a");
-  const startMs = nowMs();
+test.each(CALLS.slice(0, 3))(
+  "a %s is refused once it has been queued for maxWaitMs",
+  async (_, call) => {
+    const limits = { maxConcurrentCalls: 1, maxConcurrentScans: 1, maxConcurrentTransactions: 1 };
+    const client = server.client({ ...limits, maxWaitMs: 100 });
+    await call(client, "first");
+    server.delay(300);
+    const running = call(client, "a");
+    const startMs = nowMs();
 
-  await expect(finish(call(client, "b"), 10)).rejects.toMatchObject({
-    code: "CLIENT_OVERLOADED",
-    outcome: "not-applied",
-    message: expect.stringContaining("100 ms (maxWaitMs)"),
-  });
+    await expect(finish(call(client, "b"), 10)).rejects.toMatchObject({
+      code: "CLIENT_OVERLOADED",
+      outcome: "not-applied",
+      message: expect.stringContaining("100 ms (maxWaitMs)"),
+    });
 
-  expect(nowMs() - startMs).toBe(100);
-  await finish(running);
-});
+    expect(nowMs() - startMs).toBe(100);
+    await finish(running);
+  },
+);
 
 const options = { timeoutMs: 1_000 };
 test.each(

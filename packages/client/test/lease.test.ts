@@ -209,7 +209,7 @@ describe("a lease", () => {
     expect(lease.signal.aborted).toBe(false);
   });
 
-  test("leaves a key to whoever wrote it since, and keeps the others", async () => {
+  test("gives up a key that another writer has overwritten, and keeps its other keys", async () => {
     await lease.put("a", "1");
     await lease.put("b", "2");
     store.put("a", Buffer.from("another's"));
@@ -219,7 +219,7 @@ describe("a lease", () => {
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual(["another's", undefined]);
   });
 
-  test("leaves a key to whoever wrote it while the answer to its own renewal was lost", async () => {
+  test("gives up a key that was overwritten while a renewal went unanswered", async () => {
     await lease.put("a", "1");
     store.fates.push("before");
     await store.clock.advanceAsync(TTL_MS / 3);
@@ -348,7 +348,7 @@ describe("a lease", () => {
     expect(lease.keys).toEqual(["a", "b"]);
   });
 
-  test("keeps no more than its bound of keys", async () => {
+  test("refuses new keys beyond its maximum number of keys", async () => {
     const keys = Array.from({ length: MAX_LEASE_KEYS }, (_, at) => `${at}`);
     await Promise.all(keys.map((key) => lease.put(key, "v")));
     await expect(lease.put("one more", "v")).rejects.toMatchObject({ code: "CLIENT_OVERLOADED" });

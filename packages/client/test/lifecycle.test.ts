@@ -98,7 +98,7 @@ describe("many calls at once", () => {
     expect(node.peak).toBeLessThanOrEqual(100);
   });
 
-  test("a full line refuses at once, unapplied", async () => {
+  test("a call is refused immediately as not applied when the queue is full", async () => {
     const node = await startNode();
     const hold = gate();
     node.misbehave = () => hold.opened;
@@ -115,7 +115,7 @@ describe("many calls at once", () => {
     expect(await client.get("k")).toBe("v");
   });
 
-  test("a call that waits in line past its deadline is unapplied", async () => {
+  test("a call that times out in the queue is reported as not applied", async () => {
     const node = await startNode();
     const arrived = gate();
     node.misbehave = () => {

@@ -47,7 +47,7 @@ async function compare(client: TitanClient, entries: KeyValue[], more: Partial<C
   return { actions: actions.sort(), doubtful: doubtful.sort(), passes };
 }
 
-test("keys that do not fit into one table are each compared once", async () => {
+test("comparing a backup with live data visits each key once, even over several passes", async () => {
   await using server = createTestServer();
   const client = server.client();
   const actions = ["created", "overwritten", "unchanged", "deleted"];
@@ -64,7 +64,7 @@ test("keys that do not fit into one table are each compared once", async () => {
   expect(found.actions).toEqual(keys.map(({ key, action }) => `${key} ${action}`).sort());
 });
 
-test("held locks stay, and tokens that look like them do not", async () => {
+test("a restore preserves held locks, but not ordinary values that resemble lock tokens", async () => {
   await using server = createTestServer();
   const client = server.client();
   for (const key of ["lock/new", "lock/saved"]) await client.lock(key, { ttlMs: HOUR_MS });
@@ -98,7 +98,7 @@ test("changes of keys that may be locks of an earlier release are flagged", asyn
 });
 
 test.each([true, false])(
-  "a lock in the backup does not come back (replaces: %s)",
+  "a lock in the backup is not restored (replaces: %s)",
   async (replaces) => {
     await using server = createTestServer();
     const saved = [entry("lock", TOKEN.slice(OWNER_MARK.length) + OWNER_MARK, HOUR_MS)];

@@ -184,7 +184,7 @@ function take(store: Store, seed: number, timeoutMs?: number): Promise<Lock> {
 }
 
 describe("a lock", () => {
-  test("is held by one, and renewed until it is released", async () => {
+  test("has one holder at a time, and is renewed until it is released", async () => {
     const store = new Store();
     const lock = await take(store, 1);
     expect(
@@ -267,7 +267,7 @@ describe("a lock", () => {
   test.each([
     ["somebody else has it by then", () => undefined],
     ["nobody answers", (store: Store) => store.fates.push(...Array(100).fill("before"))],
-  ])("is lost soon after its holder's machine slept for longer, when %s", async (_, wake) => {
+  ])("is lost soon after its holder's machine sleeps through the TTL, when %s", async (_, wake) => {
     const store = new Store();
     const lock = await take(store, 1);
     // The monotonic clock stood still.
@@ -317,7 +317,7 @@ describe("a lock", () => {
   });
 });
 
-describe("the wait for it ends", () => {
+describe("waiting for a lock ends", () => {
   test("with its deadline, and leaves nothing behind", async () => {
     const store = new Store();
     const lock = await take(store, 1);

@@ -96,7 +96,7 @@ function failLastCall({ answerMs = 195, failMs = 5, ...init }) {
   return failureOf(forMany(caller as never, [0, 1], call, {}));
 }
 
-test("a last call that has no time to connect makes the operation time out", async () => {
+test("a bulk operation times out if its last call has no time left to connect", async () => {
   expect(await failLastCall({})).toMatchObject({
     code: "CLIENT_TIMEOUT",
     outcome: "not-applied",
@@ -110,9 +110,12 @@ test.each([
   ["had enough time", { answerMs: 10, failMs: 190 }],
   ["failed before the deadline", { failMs: 0 }],
   ["failed for another reason", { code: "CLIENT_ABORTED" }],
-])("a last call that %s keeps its error", async (_title, changes) => {
-  expect((await failLastCall(changes)).message).toBe("none");
-});
+])(
+  "a bulk operation reports the original error of a last call that %s",
+  async (_title, changes) => {
+    expect((await failLastCall(changes)).message).toBe("none");
+  },
+);
 
 test("the last entry of a key wins, however slow earlier puts are", async () => {
   const node = await startNode();

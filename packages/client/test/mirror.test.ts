@@ -92,26 +92,29 @@ test("neither a mirror nor its values can be modified", async () => {
 test.each([
   ["catches up", 100],
   ["reloads when the history is gone", 1],
-])("after a long outage a mirror %s, and tells only differences", async (_, historyChanges) => {
-  const { server, client } = start({ shards: 1, historyChanges });
-  for (const key of "abc") await client.put(key, "old");
-  const mirror = await client.mirror({});
-  const seen: string[] = [];
-  mirror.onChange(({ type, key }) => seen.push(`${type} ${key}`));
-  server.stop();
-  await server.advance(0);
-  expect([mirror.isCurrent, mirror.size]).toEqual([false, 3]);
-  const sync = failureOf(mirror.sync());
-  await server.advance(300_000);
-  expect(await sync).toMatchObject({ code: "CLIENT_TIMEOUT" });
-  server.start();
-  const writer = server.client();
-  await writer.delete("a");
-  await writer.put("b", "new");
-  await server.advance(30_000);
-  expect(Object.fromEntries(mirror)).toEqual({ b: "new", c: "old" });
-  expect([mirror.isCurrent, seen]).toEqual([true, ["delete a", "put b"]]);
-});
+])(
+  "after a long outage a mirror %s, and notifies listeners only of differences",
+  async (_, historyChanges) => {
+    const { server, client } = start({ shards: 1, historyChanges });
+    for (const key of "abc") await client.put(key, "old");
+    const mirror = await client.mirror({});
+    const seen: string[] = [];
+    mirror.onChange(({ type, key }) => seen.push(`${type} ${key}`));
+    server.stop();
+    await server.advance(0);
+    expect([mirror.isCurrent, mirror.size]).toEqual([false, 3]);
+    const sync = failureOf(mirror.sync());
+    await server.advance(300_000);
+    expect(await sync).toMatchObject({ code: "CLIENT_TIMEOUT" });
+    server.start();
+    const writer = server.client();
+    await writer.delete("a");
+    await writer.put("b", "new");
+    await server.advance(30_000);
+    expect(Object.fromEntries(mirror)).toEqual({ b: "new", c: "old" });
+    expect([mirror.isCurrent, seen]).toEqual([true, ["delete a", "put b"]]);
+  },
+);
 
 test("a mirror whose stream is open is not current while the shards cannot confirm it", async () => {
   const { server, client } = start();
@@ -183,7 +186,7 @@ test.each(["mirror", "client"] as const)("closing the %s leaves no timer", async
   expect([timers.size, mirror.isCurrent, mirror.get("a"), errors]).toEqual([0, false, "1", []]);
 });
 
-test("opening ends with its deadline or signal, and frees its place among the watches", async () => {
+test("opening a mirror fails on a timeout or an abort, and releases its watch", async () => {
   const { server, client } = start();
   const signal = AbortSignal.abort();
   await expect(client.mirror({ signal })).rejects.toMatchObject({ code: "CLIENT_ABORTED" });

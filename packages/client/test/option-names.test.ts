@@ -30,7 +30,7 @@ test("option names from other stores are refused, with the correct name", async 
   await server.close();
 });
 
-test("entries and events are written back as they came", async () => {
+test("scanned entries and watch events can be passed unchanged to write methods", async () => {
   const [from, to] = [createTestServer(), createTestServer()];
   const [titan, mirror] = [from.client(), to.client()];
   const watch = titan.watch({ prefix: "" });

@@ -67,7 +67,7 @@ test.each(WRITES)("a %s waits only for its own shards", async (_, write) => {
   expect(world.opened).toEqual(["shard 1"]);
 });
 
-test("the session that an older node opens instead of extending one replaces it", async () => {
+test("if an older node opens a new session instead of extending one, the client uses the new one", async () => {
   const { client, world } = start();
   await client.put(UP, "v");
   Object.assign(world, { isDown: false, isOld: true });

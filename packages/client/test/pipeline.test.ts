@@ -97,7 +97,7 @@ describe("calls", () => {
     expect(frames).toEqual([[1], [2, 3, 4]]);
   });
 
-  test("are answered in any order, each with its own", async () => {
+  test("each get their own response, in whatever order the responses arrive", async () => {
     const { ask, answer } = rig();
     const calls = ["a", "b", "c"].map((key) => ask(key));
     await settle();
@@ -129,7 +129,7 @@ describe("calls", () => {
     expect(frames).toEqual([]);
   });
 
-  test("fail as the server says", async () => {
+  test("fail with the status, reason and retry delay that the server sends", async () => {
     const { ask, say } = rig();
     const call = ask("a");
     await settle();
@@ -186,7 +186,7 @@ describe("the stream", () => {
     await expect(unsent).rejects.toMatchObject({ name: "RpcFailure" });
   });
 
-  test("that is refused proves only that a sole first frame was not applied", async () => {
+  test("that is refused reports its calls as not applied only if just one frame was sent", async () => {
     const refusal = () =>
       new RpcFailure({
         status: 3,
@@ -291,7 +291,7 @@ describe("a client", () => {
     expect(await client.get("large")).toBe(large);
   });
 
-  test("continues by single calls with a server that knows no pipelines", async () => {
+  test("falls back to unary calls if the server does not support pipelining", async () => {
     const node = await FakeNode.start(0, false);
     afterTest(() => node.kill());
     const client = clientOf([node.endpoint]);

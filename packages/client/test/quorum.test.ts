@@ -55,7 +55,7 @@ async function start(options: Pick<ClientOptions, "exactlyOnce" | "discovery"> =
 }
 
 test.each([true, false])(
-  "a read leaves a frozen node until it answers a probe (discovery: %s)",
+  "calls avoid a frozen node until it answers a probe (discovery: %s)",
   async (discovery) => {
     const { server, carts, frozen, sent, within } = await start({ discovery });
     frozen.add("n1");
@@ -112,7 +112,7 @@ test("a write that finds no quorum tries each node in turn", async () => {
   expect(sent).toEqual(["put n1", "put n2", "put n3", "put n1", "put n2"]);
 });
 
-test("hedging stops when all nodes are equally distant", async () => {
+test("reads are no longer hedged when all nodes are equally slow", async () => {
   const { server, carts, sent, within } = await start();
   server.delay(80);
   await within(80, Promise.all(Array.from({ length: 64 }, () => carts.get("k"))));
@@ -148,7 +148,7 @@ test("a lease is refused in a quorum keyspace that was missing at first", async 
   await expect(lease.put("k", "v")).rejects.toMatchObject({ reason: "NEEDS_CONSENSUS" });
 });
 
-test("an older server gets neither an ordinary creation nor a write with quorum options", async () => {
+test("on an older server, quorum keyspaces and quorum write options fail instead of falling back", async () => {
   const { server, client, sent } = await start();
   server.failNext({ reason: "NOT_IMPLEMENTED" });
   await expect(client.admin.createKeyspace("q", { quorum: true })).rejects.toThrow(

@@ -26,7 +26,7 @@ test.each([
 });
 
 test.each([true, false])(
-  "a refusal after headers is unknown (pipelining: %s)",
+  "a stream refused after its headers gives an unknown outcome (pipelining: %s)",
   async (pipelining) => {
     const server = createServer().on("stream", (stream) => {
       stream.on("error", () => undefined);

@@ -38,13 +38,13 @@ function connect(options: ClientOptions<"string", "string"> = {}) {
 test.each([
   [8, "dead"],
   [20, "noisy"],
-])("%i lines of scans in %s keyspaces delay no other scan", async (lines, name) => {
+])("%i queues of scans in %s keyspaces delay no scan of another keyspace", async (lines, name) => {
   const { count } = connect();
   for (let line = 0; line < lines; line++) await count(`${name}${line}`, 50, 0);
   expect(await count("default", 3, 0)).toEqual([0, 0, 0]);
 });
 
-test("maxWaitMs refuses a scan that waits for the slot of another line", async () => {
+test("maxWaitMs refuses a scan that is queued behind a scan of another keyspace", async () => {
   const { server, count } = connect({ maxConcurrentScans: 1, maxWaitMs: 100 });
   await count("dead", 1, 0);
   expect(await count("default", 1, 100)).toMatchObject([

@@ -34,7 +34,7 @@ async function atSecondNode() {
   return { state, scan };
 }
 
-test("a node that turns a scan away loses the rest of its turn, and only that", async () => {
+test("a node that refuses a scan is skipped until the rotation of nodes reaches it again", async () => {
   const { state, scan } = await atSecondNode();
   state.refusing = "n2:7420";
   expect(await scan(4)).toEqual(["n2", "n1", "n1", "n1", "n1"]);

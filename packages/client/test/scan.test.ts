@@ -35,12 +35,12 @@ async function keysOf(options: ScanOptions & { keysOnly?: false } = {}): Promise
   return keys;
 }
 
-describe("which keys", () => {
-  test("all of them, in byte order, across pages", async () => {
+describe("the results of a scan", () => {
+  test("a scan returns all keys in byte order across pages", async () => {
     expect(await keysOf()).toEqual(KEYS);
   });
 
-  test("those with a prefix, between bounds, backwards, a few", async () => {
+  test("a scan applies prefix, bounds, reverse and limit", async () => {
     expect(await keysOf({ prefix: "b/" })).toEqual(["b/1", "b/2", "b/3"]);
     expect(await keysOf({ start: "b/2", end: "d" })).toEqual(["b/2", "b/3", "c"]);
     expect(await keysOf({ reverse: true, limit: 4 })).toEqual(["h", "g", "f", "e"]);
@@ -57,7 +57,7 @@ describe("which keys", () => {
     }
   });
 
-  test("a key that is not text needs keys in bytes", async () => {
+  test("scanning a key that is not UTF-8 fails unless the client reads keys as bytes", async () => {
     node.put(Uint8Array.of(0x01, 0xff), Buffer.from(""), 0);
     await expect(keysOf()).rejects.toMatchObject({ code: "CLIENT_DECODE_FAILED" });
     const bytes = new TitanClient({ endpoints: [node.endpoint], keys: "bytes" });
@@ -76,14 +76,14 @@ describe("which keys", () => {
   });
 });
 
-describe("how it ends", () => {
+describe("the end of a scan", () => {
   test("leaving the loop ends the scan on the server", async () => {
     for (let key = 0; key < 1_000; key++) node.put(Buffer.from(`m${key}`), Buffer.from("v"), 0);
     for await (const { key } of client.scan()) if (key === "a") break;
     await vi.waitFor(() => expect(node.openScans).toBe(0), { timeout: 120_000 });
   });
 
-  test("a throw in the loop does too", async () => {
+  test("an exception in the loop ends the scan on the server", async () => {
     const consume = async (): Promise<void> => {
       for await (const { key } of client.scan()) throw new Error(`at ${key}`);
     };
@@ -91,7 +91,7 @@ describe("how it ends", () => {
     await vi.waitFor(() => expect(node.openScans).toBe(0), { timeout: 120_000 });
   });
 
-  test("an abort while waiting for a page", async () => {
+  test("an abort fails a scan that is waiting for a page", async () => {
     const stop = new AbortController();
     node.beforePage = (page) => (page === 0 ? undefined : new Promise(() => {}));
     const seen: string[] = [];
@@ -104,7 +104,7 @@ describe("how it ends", () => {
     expect(seen).toEqual(["a", "b/1", "b/2"]);
   });
 
-  test("a page that does not come in time", async () => {
+  test("a scan times out if a page does not arrive in time", async () => {
     let waiting = 0;
     node.beforePage = (page) => {
       if (page === 0 && waiting === 0) return undefined;
@@ -128,7 +128,7 @@ describe("how it ends", () => {
     expect(await next).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
   });
 
-  test("time that the consumer takes does not count", async () => {
+  test("time spent by the consumer does not count toward a scan's timeout", async () => {
     const clock = new NodeLikeClock();
     const timed = clientOf([node.endpoint], { timeoutMs: 100 }, { clock });
     let seen = 0;
@@ -150,14 +150,14 @@ describe("how it ends", () => {
     expect(await keysOf()).toEqual(KEYS);
   });
 
-  test("close ends it", async () => {
+  test("closing the client fails a running scan", async () => {
     node.beforePage = (page) => {
       if (page === 1) void client.close();
     };
     await expect(keysOf()).rejects.toMatchObject({ code: "CLIENT_CLOSED" });
   });
 
-  test.each(["close", "an abort"])("%s ends it while its reader pauses", async (how) => {
+  test.each(["close", "an abort"])("%s ends a scan while its consumer is paused", async (how) => {
     const transport = new FakeTransport();
     const ended: unknown[] = [];
     transport.pages = async function* (_address, signal) {

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { SnapshotHandle } from "../src/features/snapshot/snapshot-lease.js";
 import { createTestServer } from "../src/testing/index.js";
 
-test("a count of several requests shows one instant", async () => {
+test("a count that needs several requests reads from one snapshot", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const [reader, writer] = [server.client(), server.client()];
   await writer.putMany(Array.from({ length: 1500 }, (_, at) => [`k${1000 + at}`, "v"] as const));

@@ -112,7 +112,7 @@ test("a snapshot that the servers have ended fails with their reason", async () 
   await expect(snapshot.getMany([])).rejects.toMatchObject({ ...LOST, message });
 });
 
-test("a burst of callers shares a later snapshot, which lasts until the last has released it", async () => {
+test("concurrent callers share a snapshot, which stays open until the last one releases it", async () => {
   const { time, client, count } = rig();
   const leaving = new AbortController();
   const burst = Promise.all(Array.from({ length: 100 }, () => client.snapshot()));

@@ -149,7 +149,7 @@ test("a read-only transaction returns what one state of the keys would give", as
   });
 });
 
-test("the server's size limit has the reason of the client's", async () => {
+test("a transaction over the server's size limit fails with TRANSACTION_TOO_LARGE", async () => {
   await using small = createTestServer({ maxBatchOperations: 3 });
   const refusal = {
     code: "CLIENT_INVALID_ARGUMENT",
@@ -193,7 +193,7 @@ test.each([{ consistency: "stale" }, { r: 1 }, { consistent: "yes" }])(
   },
 );
 
-test("a kept expiry does not move, and a value that expires meanwhile is read again", async () => {
+test("a put can keep a key's expiry, and the transaction reruns if the key expires meanwhile", async () => {
   const client = server.client();
   await client.put("n", "", { ttlMs: 100 });
   const extend = async (tx: ActiveTransaction): Promise<number> => {
@@ -208,7 +208,7 @@ test("a kept expiry does not move, and a value that expires meanwhile is read ag
   expect(await client.getEntry("n")).toMatchObject({ value: "x", ttlMs: 500 });
 });
 
-test("a read-only transaction finishes although each run follows a pointer elsewhere", async () => {
+test("a read-only transaction finishes although each attempt reads a different key", async () => {
   const client = server.client();
   const slots = ["blue", "green", "red"];
   let switches = 0;

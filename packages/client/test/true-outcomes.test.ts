@@ -44,7 +44,7 @@ test("an interceptor can translate an error, but not hide an unknown outcome", a
   expect(warnings).toHaveBeenCalledTimes(2);
 });
 
-test("a write that an interceptor abandons is unknown if it was sent, and else never sent", async () => {
+test("a write that an interceptor abandons either has an unknown outcome or is never sent", async () => {
   await using server = newServer();
   const impatient: Interceptor = (_call, next) => Promise.race([next(), Promise.reject(refusal)]);
   const slow: Interceptor = async (_call, next) => {
@@ -81,7 +81,7 @@ test("a lock that an earlier attempt took is not reported as not applied", async
   expect(await client.has("k")).toBe(true);
 });
 
-test("a failed delete or revoke of a lease is unknown, because its keys still go", async () => {
+test("a lease's failed delete or revoke has an unknown outcome, because its keys still expire", async () => {
   await using server = newServer();
   const client = server.client();
   const lease = client.lease();
@@ -93,7 +93,7 @@ test("a failed delete or revoke of a lease is unknown, because its keys still go
   expect(await client.getMany(["a", "b", "c"])).toEqual([undefined, undefined, undefined]);
 });
 
-test("putMany is not applied only if no put was", async () => {
+test("a failed putMany reports not-applied only if none of its puts was applied", async () => {
   await using server = newServer();
   const client = server.client();
   const entries = ["a", "b"].map((key) => ({ key, value: "v" }));
@@ -106,7 +106,7 @@ test("putMany is not applied only if no put was", async () => {
   await expect(client.putMany(entries)).rejects.toMatchObject(UNKNOWN);
 });
 
-test("deleting many keys is not applied only if no delete was", async () => {
+test("a failed bulk delete reports not-applied only if none of its deletes was applied", async () => {
   const remove = vi.fn(async (key: string) => key === "good" || Promise.reject(refusal));
   await expect(deleteEach(["good", "\ud800"], remove)).rejects.toThrow(RangeError);
   expect(remove).not.toHaveBeenCalled();

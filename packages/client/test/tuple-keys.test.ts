@@ -46,7 +46,7 @@ test(`keys, prefixes and bounds follow the order of tuples (TITAN_SEED=${seed})`
   fc.assert(property, { seed, numRuns });
 });
 
-test("the stored form is fixed", () => {
+test("tuple keys are encoded in a fixed format", () => {
   expect(encodeKey(["{a} b", -42, -0, true, runInNewContext("new Date(0)")])).toBe(
     "#s:|7Ba|7D%20b#n:Y57~#n:a0#b:true#d:1970-01-01T00:00:00.000Z",
   );
@@ -81,6 +81,6 @@ test("a tuple is an array with at least one part", () => {
 test.each([
   ...["", "#", "user:7", "{t}#s:a", "#s:a#", "#s:a$", "#s:%61", "#s:a b", "#x:1", "#a:null"],
   ...["#n:42", "#n:b042", "#n:", "#b:yes", "#d:2030", "#d:never", "#s:\ud800"],
-])("%j is not a tuple", (key) => {
+])("decodeKey refuses %j, which is not an encoded tuple", (key) => {
   expect(() => decodeKey(key)).toThrow("was not made by encodeKey()");
 });

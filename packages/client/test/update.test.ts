@@ -34,7 +34,7 @@ test("clients that compete lose no update", async () => {
   expect(await client.get("n")).toBe("20");
 });
 
-test("a slow function lets others pass, and runs again only if they changed the value", async () => {
+test("a slow update does not block others, and reruns only if they changed the value", async () => {
   const { server, client } = start();
   const slow = vi.fn(async (old?: string) => {
     await new Promise<void>((resolve) => server.ports.clock.schedule(1_000, resolve));
@@ -105,14 +105,14 @@ test("a value that is too large fails its own update only", async () => {
   expect(results).toMatchObject([{ value: "1" }, { reason: { code: "CLIENT_INVALID_ARGUMENT" } }]);
 });
 
-test("an update whose answer is lost is unknown, and not made twice", async () => {
+test("an update whose response is lost has an unknown outcome, and is applied only once", async () => {
   const { server, client } = start();
   server.failNext({ method: "compareAndSet", outcome: "applied" });
   await expect(client.update("n", addOne)).rejects.toMatchObject({ outcome: "unknown" });
   expect(await server.client().get("n")).toBe("1");
 });
 
-test("the expiry stays, unless one is given or the key was removed in between", async () => {
+test("update keeps a key's expiry, unless it sets a TTL or the key was removed in between", async () => {
   const { server, client } = start();
   await client.update("n", addOne, { ttlMs: 1_000 });
   await server.advance(400);

@@ -26,7 +26,7 @@ test("queued calls past their deadline are not sent", async () => {
   expect(node.count("put")).toBe(1);
 });
 
-test("a call that got its turn late does not cost the others their connection", async () => {
+test("a call that times out soon after leaving the queue does not close the shared connection", async () => {
   const node = await startNode();
   void hang(node);
   const clock = new NodeLikeClock();

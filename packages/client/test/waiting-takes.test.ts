@@ -5,7 +5,7 @@ import { KeyTable } from "../src/testing/key-table.js";
 
 const WAIT = { prefix: "job:", waitMs: 60_000 };
 
-test("neither a put nor a pause costs a call for each waiting take", async () => {
+test("waiting takes do not each send a request after a put or while idle", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   const takes = Array.from({ length: 50 }, () => client.take(WAIT));

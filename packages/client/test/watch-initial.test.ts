@@ -51,7 +51,7 @@ test("writes, deletes and expiry during the scan are merged into the entries", a
   expect((await watch.next()).value).toMatchObject({ key: "later" });
 });
 
-test("a range of several parts adds up to the store, with no change repeated or missed", async () => {
+test("a watch that loads its initial entries in chunks repeats and misses no change", async () => {
   const keys = "abcdefghijkl".split("");
   const write = fc.record({ key: fc.constantFrom(...keys), isDelete: fc.boolean() });
   const writes = fc.array(write, { minLength: 12, maxLength: 20 });
@@ -89,7 +89,7 @@ test("a range of several parts adds up to the store, with no change repeated or 
   await fc.assert(property, { seed, numRuns: Number(process.env["TITAN_RUNS"] ?? 3) });
 });
 
-test("a watch that stopped among the entries resumes with the remaining ones", async () => {
+test("a watch that stopped during its initial entries resumes with the remaining ones", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client({ maxConcurrentWatches: 1 });
   for (const key of "abc") await client.put(key, "1");
@@ -115,7 +115,7 @@ test("a failing scan is repeated until giveUpAfterMs", async () => {
   expect(await end).toMatchObject({ code: "CLIENT_UNAVAILABLE" });
 });
 
-test("a part that changes make too large leaves its last keys to the next one", () => {
+test("a chunk of initial entries that grows too large leaves its last keys to the next chunk", () => {
   const part = new InitialPart(Uint8Array.of(0));
   for (let key = 9; key > 0; key -= 1) {
     const entry = { key: Uint8Array.of(key), value: LARGE, revision: 1 };
@@ -125,12 +125,15 @@ test("a part that changes make too large leaves its last keys to the next one", 
   expect(part.end).toEqual(Uint8Array.of(6));
 });
 
-test.each([{ key: "a", gt: "a" }, { initial: "yes" }])("%j is refused", async (options) => {
-  await using server = createTestServer({ clock: "stopped" });
-  await expect(
-    server
-      .client()
-      .watch(options as object)
-      .next(),
-  ).rejects.toThrow(TypeError);
-});
+test.each([{ key: "a", gt: "a" }, { initial: "yes" }])(
+  "a watch refuses the options %j",
+  async (options) => {
+    await using server = createTestServer({ clock: "stopped" });
+    await expect(
+      server
+        .client()
+        .watch(options as object)
+        .next(),
+    ).rejects.toThrow(TypeError);
+  },
+);

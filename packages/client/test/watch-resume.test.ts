@@ -146,7 +146,7 @@ test.each([false, true])("a bad value does not block the rest (initial: %s)", as
   expect(warnings).toHaveBeenCalledOnce();
 });
 
-test("a watch that is stopped with a pending next() does not pass a buffered change", async () => {
+test("a watch aborted during next() does not skip a buffered change when it resumes", async () => {
   await using server = createTestServer({ clock: "stopped", shards: 1 });
   const { client, from } = await threeKeys(server);
   const stop = new AbortController();
@@ -165,7 +165,7 @@ test("a position that release 2b353c36 saved within a batch keeps its meaning", 
   expect(await nextKey(client.watch({ from }))).toBe("b");
 });
 
-test("a position among the entries is refused for another range, or without nextKey", async () => {
+test("a position within the initial entries is refused for another range, or without nextKey", async () => {
   await using server = createTestServer({ clock: "stopped", shards: 1 });
   const { client } = await threeKeys(server);
   const watch = client.watch({ initial: true });

@@ -139,7 +139,7 @@ describe("a watch's output", () => {
     expect(requests[1]?.from).toEqual([{ shard: SHARD, revision: 8 }]);
   });
 
-  test("is asked for as the options say", async () => {
+  test("is requested with the range and settings given in the options", async () => {
     const { client, requests } = rig();
     const people = client.keyspace("people");
     const watches = [
@@ -178,7 +178,7 @@ describe("a watch's output", () => {
     [{ progressIntervalMs: 99 }, "progressIntervalMs"],
     [{ giveUpAfterMs: 0 }, "giveUpAfterMs"],
   ] as const) {
-    test(`is nothing for wrong options: ${message}`, async () => {
+    test(`is an error, without any request, for invalid options: ${message}`, async () => {
       const { client, requests } = rig();
       await expect(client.watch(options).next()).rejects.toThrow(message);
       expect(requests).toEqual([]);
@@ -347,17 +347,22 @@ test("many watches start a few at a time, and all of them start", async () => {
 });
 
 describe("timeoutMs of a watch", () => {
-  test.each([false, true])("ends one that does not begin (initial: %s)", async (initial) => {
-    const { client, clock, state } = rig();
-    const startMs = clock.monotonicMs();
-    await expect(take(client.watch({ initial, timeoutMs: 300 }), 1, clock)).rejects.toMatchObject({
-      code: "CLIENT_TIMEOUT",
-      outcome: "not-applied",
-    });
-    expect([clock.monotonicMs() - startMs, state.openStreams]).toEqual([300, 0]);
-  });
+  test.each([false, true])(
+    "fails a watch that does not start in time (initial: %s)",
+    async (initial) => {
+      const { client, clock, state } = rig();
+      const startMs = clock.monotonicMs();
+      await expect(take(client.watch({ initial, timeoutMs: 300 }), 1, clock)).rejects.toMatchObject(
+        {
+          code: "CLIENT_TIMEOUT",
+          outcome: "not-applied",
+        },
+      );
+      expect([clock.monotonicMs() - startMs, state.openStreams]).toEqual([300, 0]);
+    },
+  );
 
-  test("does not end one that has begun", async () => {
+  test("has no effect on a watch that has started", async () => {
     const { client, clock } = rig(
       () => [frame([], 1), "silence"],
       () => [frame([put("a", 2)], 2), "silence"],

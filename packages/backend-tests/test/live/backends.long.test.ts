@@ -17,7 +17,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     return close;
   });
 
-  test("a view follows records into, within and out of its page", async () => {
+  test("a live query updates when a record enters its page, changes or leaves it", async () => {
     const orders = await openOrders(db, "moves");
     await using view = orders.by.customer.live({ prefix: ["ada"] });
     expect((await view.next()).value).toStrictEqual({ items: [], cursor: undefined });
@@ -29,7 +29,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await nextIds(view)).toEqual([]);
   });
 
-  test("the cursor comes and goes with the records after the page", async () => {
+  test("a live query's page has a cursor only while more records follow it", async () => {
     const orders = await openOrders(db, "{a}cursors");
     await orders.put({ id: 1, customer: "ada" });
     for (const index of [orders, orders.by.customer]) {
@@ -43,7 +43,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     }
   });
 
-  test("a view follows a range deletion, a direct write and rebuild()", async () => {
+  test("a live query reflects a range deletion, a direct write and rebuild()", async () => {
     const orders = await openOrders(db, "{a}direct");
     await orders.put({ id: 1, customer: "ada" });
     await using view = orders.by.customer.live();
@@ -57,7 +57,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     await expect(view.next()).rejects.toMatchObject({ code: "COLLECTION_DEFINITION_CHANGED" });
   });
 
-  test("a view that begins in a transaction shows only committed records", async () => {
+  test("a live query opened in a transaction shows only committed records", async () => {
     const orders = await openOrders(db, "nested");
     await using view = await db.transaction(async (tx) => {
       await orders.in(tx).put({ id: 1, customer: "ada" });
@@ -88,7 +88,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await nextIds(other)).toEqual([1]);
   });
 
-  test("closing the database ends its views", async () => {
+  test("closing the database ends its live queries", async () => {
     const orders = await openOrders(db, "closed");
     const view = orders.live();
     await view.next();

@@ -10,7 +10,10 @@ describe.each(Object.entries(FAILING_BACKENDS))("%s", (_, start) => {
   const length = Number(TITAN_RUNS ?? (TITAN_SEED ? 1 : 2));
   const seeds = Array.from({ length }, (_, run) => Number(TITAN_SEED ?? 1) + run);
 
-  test.each(seeds)("pages were stored, in order, and end current (TITAN_SEED=%i)", async (seed) => {
-    await expect(playHistory(await start(), seed)).resolves.toBeUndefined();
-  });
+  test.each(seeds)(
+    "live queries show committed states in order, ending with the latest (TITAN_SEED=%i)",
+    async (seed) => {
+      await expect(playHistory(await start(), seed)).resolves.toBeUndefined();
+    },
+  );
 });

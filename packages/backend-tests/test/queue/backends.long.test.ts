@@ -138,7 +138,7 @@ describe("on a node", () => {
     expect(await all(queue.deadLetters())).toMatchObject([{ job: 1, attempts: 2 }]);
   });
 
-  test("a queue without a tag is on one shard, and a further job takes one call", async () => {
+  test("a queue without a hash tag is stored on one shard, and adding a job takes about one call", async () => {
     const calls: string[] = [];
     await using db = new TitanClient({
       endpoints: [cluster.endpoint("n1")],

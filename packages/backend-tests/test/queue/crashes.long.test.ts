@@ -38,12 +38,15 @@ describe.each(Object.entries(SITES))("on the %s", (_, start) => {
   );
 });
 
-test.each(PLANTED_BUGS)("the model finds that $name", async ({ before, after, breaks }) => {
-  const file = createRequire(import.meta.url).resolve("@titan/collections/queue");
-  const parts = readFileSync(file, "utf8").split(before);
-  expect(parts.length, before).toBe(2);
-  const planted = { exports: { openQueue } };
-  compileFunction(parts.join(after), ["module", "require"])(planted, createRequire(file));
-  const model = new CrashModel(planted.exports.openQueue, await SITES["store"]!(), FIRST_SEED);
-  await expect(model.run()).rejects.toThrow(breaks);
-});
+test.each(PLANTED_BUGS)(
+  "the crash model detects the planted bug: $name",
+  async ({ before, after, breaks }) => {
+    const file = createRequire(import.meta.url).resolve("@titan/collections/queue");
+    const parts = readFileSync(file, "utf8").split(before);
+    expect(parts.length, before).toBe(2);
+    const planted = { exports: { openQueue } };
+    compileFunction(parts.join(after), ["module", "require"])(planted, createRequire(file));
+    const model = new CrashModel(planted.exports.openQueue, await SITES["store"]!(), FIRST_SEED);
+    await expect(model.run()).rejects.toThrow(breaks);
+  },
+);

@@ -36,20 +36,23 @@ test.each([
   ["shop", 0, {}, "the follower took no cut.* 60 s older than requested"],
   ["carts", 60_000, {}, "60 s before the requested time"],
   ["carts", 60_000, { incomplete: ["carts"] }, "may lack acknowledged writes"],
-])("a replace of %s that would undo too much needs force", async (name, idleMs, more, reason) => {
-  await expect(replace(name, idleMs, more, {})).rejects.toThrow(new RegExp(`${reason}.*--force`));
-  await expect(replace(name, idleMs, more, { force: true })).rejects.toThrow(PASSED);
-  await expect(replace(name, idleMs, more, { existing: "keep" })).rejects.toThrow(PASSED);
-});
+])(
+  "a restore that replaces %s needs force if it would undo too much",
+  async (name, idleMs, more, reason) => {
+    await expect(replace(name, idleMs, more, {})).rejects.toThrow(new RegExp(`${reason}.*--force`));
+    await expect(replace(name, idleMs, more, { force: true })).rejects.toThrow(PASSED);
+    await expect(replace(name, idleMs, more, { existing: "keep" })).rejects.toThrow(PASSED);
+  },
+);
 
-test("an idle cluster's old cut needs no force, and missing shards are refused even with it", async () => {
+test("an idle cluster's old backup restores without force, but one that lacks shards never does", async () => {
   await expect(replace("shop", 60_000, {}, {})).rejects.toThrow(PASSED);
   await expect(replace("shop", 60_000, { missingShards: [1] }, { force: true })).rejects.toThrow(
     "lacks whole shards",
   );
 });
 
-test("a keyspace that is missing at the moment may exist at another", async () => {
+test("restoring a keyspace that is missing at the chosen time fails and suggests --at", async () => {
   await expect(replace("dropped", 0, {}, {})).rejects.toThrow(
     /no keyspace "dropped" at 1970\S+ pass --at .* shop, carts/,
   );

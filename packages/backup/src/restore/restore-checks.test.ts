@@ -12,7 +12,7 @@ const refusal = (text: string) => ({
   message: expect.stringContaining(text),
 });
 
-test("a node needs disk space for its share of what remains to be written", async () => {
+test("a restore checks that each node has disk space for its share of the remaining data", async () => {
   async function* batches(): AsyncGenerator<RestoreEntriesRequest> {
     const entry = { key: Buffer.alloc(1), value: Buffer.alloc(999), revision: 0, ttlMs: undefined };
     for (const keyspace of ["a", "b"]) yield { keyspace, entries: [entry] };
@@ -82,7 +82,7 @@ test("the limits of every node count, and a node that did not answer is named", 
   expect(await check(capacity(2, 99, 0))).toEqual([expect.stringMatching(/not be checked: n3$/)]);
 });
 
-test("existing, restored and progress keyspaces count once towards the maximum", async () => {
+test("a restore counts existing, restored and progress keyspaces once toward the keyspace limit", async () => {
   const range = (from: number, length: number) =>
     Array.from({ length }, (_, at) => ({ id: at, name: `k${from + at}`, defaultTtlMs: 0 }));
   const calls = {
@@ -106,22 +106,25 @@ test("existing, restored and progress keyspaces count once towards the maximum",
 test.each([
   [(round: number) => [round % 2, (round + 1) % 2], true],
   [() => [0, 1], false],
-])("a backup waits until each node has been without hints once (%#)", async (hintsAt, expected) => {
-  let round = 0;
-  const nodeOf = (hints: number, at: number) => ({
-    node: { nodeId: `n${at}` },
-    reachable: true,
-    quorum: { hints },
-  });
-  const calls = {
-    clock: {
-      monotonicMs: () => 250 * round,
-      schedule(_delayMs: number, callback: () => void) {
-        round += 1;
-        callback();
+])(
+  "a backup waits until each node has once reported no pending hinted writes (%#)",
+  async (hintsAt, expected) => {
+    let round = 0;
+    const nodeOf = (hints: number, at: number) => ({
+      node: { nodeId: `n${at}` },
+      reachable: true,
+      quorum: { hints },
+    });
+    const calls = {
+      clock: {
+        monotonicMs: () => 250 * round,
+        schedule(_delayMs: number, callback: () => void) {
+          round += 1;
+          callback();
+        },
       },
-    },
-    read: async () => ({ cluster: { nodes: hintsAt(round).map(nodeOf) } }),
-  };
-  expect(await awaitHints(calls as unknown as ClusterCalls)).toBe(expected);
-});
+      read: async () => ({ cluster: { nodes: hintsAt(round).map(nodeOf) } }),
+    };
+    expect(await awaitHints(calls as unknown as ClusterCalls)).toBe(expected);
+  },
+);

@@ -35,7 +35,7 @@ async function folded(base: Page[], deltas: DeltaPage[], prefix: string, maxByte
 }
 
 test.each([undefined, 1_000])(
-  "each key appears once, with its last value (%s bytes)",
+  "merging a base backup with deltas yields each key once, with its last value (%s bytes)",
   async (max) => {
     for (let seed = 1; seed <= 20; seed += 1) {
       const random = new SeededRandom(seed);
@@ -59,7 +59,7 @@ test.each([undefined, 1_000])(
   },
 );
 
-test("deadlines stay, and an expired change does not uncover the value before it", async () => {
+test("a restore keeps expiry times, and an expired write does not bring back the previous value", async () => {
   const base = [basePage(1, [entry("a", "1", 9_000), entry("b", "1", 2_000), entry("c", "1")])];
   const puts = [entry("c", "2", 500), entry("d", "2", 9_000)];
   expect(await folded(base, [{ keyspaceId: 1, asOfMs: 2_000, puts, deletes: [] }], "")).toEqual([
@@ -68,7 +68,7 @@ test("deadlines stay, and an expired change does not uncover the value before it
   ]);
 });
 
-test("a table stays within its bound, and the passes cover each key once", () => {
+test("a key table stays within its memory limit, and its passes cover each key once", () => {
   const names = Array.from({ length: 1_000 }, (_, at) => `key ${at}`);
   const seen: string[] = [];
   for (const table of KeyTable.passes<number>(20_000)) {

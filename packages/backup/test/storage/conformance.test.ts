@@ -59,7 +59,7 @@ describe.each([
     expect(await storage.open("k")).toBeUndefined();
   });
 
-  test("makes further passes over the version that it opened, or fails", async () => {
+  test("rereads the version of an object that it opened, or fails if the object has changed", async () => {
     const storage = await open();
     await storage.write("k", bytes("abc"));
     const reader = await storage.open("k");
@@ -78,7 +78,7 @@ describe.each([
     expect(await listNames(storage)).toEqual(["d/k"]);
   });
 
-  test("lets a writer continue what another left, and refuses a rival", async () => {
+  test("lets a writer resume an unfinished object, and refuses a concurrent writer", async () => {
     const storage = await open();
     const [first, rival] = [await storage.openWriter("k"), await storage.openWriter("k")];
     await first.write(bytes("abcd"));

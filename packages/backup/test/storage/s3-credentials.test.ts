@@ -87,7 +87,7 @@ test("credentials stay in use until they expire while their renewal fails", asyn
   expect(await write()).toBe("for-one");
 });
 
-test("a denied role, expired fixed keys and an unknown profile are permanent", async () => {
+test("a denied role, expired static keys and an unknown profile are permanent errors", async () => {
   const { issuer, file, writer, role } = await setUp();
   file("token", "hunter2");
   issuer.refusal = stsFailure(403, "AccessDenied", "not for hunter2");

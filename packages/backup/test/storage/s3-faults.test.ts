@@ -109,7 +109,7 @@ describe("a request", () => {
     });
   });
 
-  test("is corrected even if a concurrent one was corrected first", async () => {
+  test("is signed again with the right time and region, even if a concurrent request learned them", async () => {
     const mock = await MockS3.start();
     const date = "Sat, 01 Jun 2030 12:00:00 GMT";
     mock.fault = ({ headers }, serve) => {

@@ -22,7 +22,7 @@ function failing(code: BackupError["code"]): never {
   throw new BackupError(code, "the target fails");
 }
 
-describe("moments", () => {
+describe("point-in-time restore", () => {
   test("each second restores its own state, across incremental and full bases", async () => {
     const { rig, follower } = await started({ baseIntervalMs: 4_000, fullIntervalMs: 10_000 });
     const moments = new Map<number, object>();
@@ -39,7 +39,7 @@ describe("moments", () => {
     expect([rig.openSnapshots, rig.clock.timerCount, rig.warnings]).toEqual([0, 0, []]);
   });
 
-  test("deltas go on during a slow base, and are restorable once it is finished", async () => {
+  test("deltas are saved during a slow base backup, and become restorable once it finishes", async () => {
     const rig = new Rig();
     rig.onCall = (method) => method === "readPin" && sleep(rig.clock, 10_000);
     const follower = rig.follow();
@@ -51,7 +51,7 @@ describe("moments", () => {
     expect(await rig.restored(during)).toEqual(state);
   });
 
-  test("a moment before the base's snapshot is not offered", async () => {
+  test("a time before the first base backup's snapshot cannot be restored", async () => {
     const rig = new Rig();
     rig.onCall = (method) => method === "pinShards" && sleep(rig.clock, 3_500);
     const startMs = rig.nowMs;
@@ -64,7 +64,7 @@ describe("moments", () => {
     );
   });
 
-  test("an idle period is restorable, and takes neither cuts nor space", async () => {
+  test("an idle period is restorable, although no snapshot or delta is made during it", async () => {
     const { rig } = await started();
     const [cuts, deltas] = [rig.cuts, rig.names(/^deltas/)];
     await rig.clock.advanceAsync(20_000);
@@ -75,7 +75,7 @@ describe("moments", () => {
     );
   });
 
-  test("a change of keyspaces alone makes a cut, and earlier moments keep theirs", async () => {
+  test("a new keyspace is backed up without any write, and is absent from earlier restore points", async () => {
     const { rig } = await started();
     const before = rig.nowMs;
     rig.keyspaces = [...rig.keyspaces, { name: "shop", id: 2, defaultTtlMs: 5 }];
@@ -98,14 +98,14 @@ describe("moments", () => {
     expect([(await verifyFeed(rig.storage)).bases.length, rig.warnings]).toEqual([2, []]);
   });
 
-  test("a stop saves the last writes", async () => {
+  test("stopping a backup follower saves the last writes", async () => {
     const { rig, follower } = await started();
     rig.put("last", "word");
     expect(await follower.stop()).toMatchObject({ isRestorable: true });
     expect(await rig.restored("latest")).toHaveProperty("last", "word");
   });
 
-  test("a large delta has parts, and all are needed", async () => {
+  test("a large delta is split into files, and a restore fails if one is missing", async () => {
     const { rig, follower } = await started();
     const large = "x".repeat(3_000_000);
     for (const key of "abcd") rig.put(key, large);
@@ -135,7 +135,7 @@ describe("moments", () => {
 });
 
 describe("gaps", () => {
-  test("a restart continues without a gap while the history reaches", async () => {
+  test("a restarted follower leaves no gap if the cluster's change history covers its downtime", async () => {
     const { rig, follower } = await started();
     await follower.stop();
     await rig.busy(5);
@@ -146,7 +146,7 @@ describe("gaps", () => {
     expect(await rig.restored(rig.nowMs)).toEqual(rig.state());
   });
 
-  test("an overflow is a gap that names its neighbours and ends with a new base", async () => {
+  test("a change history overflow leaves a reported gap, which a new base backup ends", async () => {
     const { rig, follower } = await started();
     await rig.clock.advanceAsync(3_500);
     await follower.stop();
@@ -168,7 +168,7 @@ describe("gaps", () => {
     expect(await feed.next((await feed.plan(stoppedMs)).cut)).toEqual({ type: "gap" });
   });
 
-  test("a full backup that a gap interrupts is built on, but restores nothing", async () => {
+  test("a full backup interrupted by a gap is not restorable, but an incremental one builds on it", async () => {
     const rig = new Rig();
     rig.onCall = (method) => method === "pinShards" && sleep(rig.clock, 3_000);
     rig.follow();
@@ -211,7 +211,7 @@ describe("gaps", () => {
     },
   );
 
-  test("times rise through a small step of the clock, and a large one starts a new run", async () => {
+  test("a small backward clock jump is tolerated, and a large one starts a new restorable interval", async () => {
     const { rig } = await started();
     rig.clock.jumpWall(-2_000);
     await rig.busy(4);
@@ -235,20 +235,23 @@ describe("damage", () => {
     replaced: (rig, name) => rig.objects.set(name, rig.objects.get(deltaName(4)) as Uint8Array),
   };
 
-  test.each(Object.keys(DAMAGE))("a %s delta names the last moment before it", async (kind) => {
-    const { rig, follower } = await started();
-    const [goodMs, state] = [rig.nowMs, rig.state()];
-    const name = deltaName((follower.progress?.sequence ?? 0) + 1);
-    await rig.busy(9);
-    await follower.stop();
-    DAMAGE[kind]?.(rig, name, rig.objects.get(name) as Uint8Array);
-    const message = new RegExp(`${name}.*before the damage is ${iso(goodMs)}`);
-    await expect(verifyFeed(rig.storage)).rejects.toThrow(message);
-    for (const at of [goodMs + 1_000, goodMs + 5_000, "latest"] as const) {
-      await expect(rig.restored(at)).rejects.toThrow(message);
-    }
-    expect(await rig.restored(goodMs)).toEqual(state);
-  });
+  test.each(Object.keys(DAMAGE))(
+    "a restore past a %s delta fails and names the last restorable time",
+    async (kind) => {
+      const { rig, follower } = await started();
+      const [goodMs, state] = [rig.nowMs, rig.state()];
+      const name = deltaName((follower.progress?.sequence ?? 0) + 1);
+      await rig.busy(9);
+      await follower.stop();
+      DAMAGE[kind]?.(rig, name, rig.objects.get(name) as Uint8Array);
+      const message = new RegExp(`${name}.*before the damage is ${iso(goodMs)}`);
+      await expect(verifyFeed(rig.storage)).rejects.toThrow(message);
+      for (const at of [goodMs + 1_000, goodMs + 5_000, "latest"] as const) {
+        await expect(rig.restored(at)).rejects.toThrow(message);
+      }
+      expect(await rig.restored(goodMs)).toEqual(state);
+    },
+  );
 
   test("a reader that tails sees a missing delta as a gap, not as the end", async () => {
     const { rig } = await started();
@@ -256,7 +259,7 @@ describe("damage", () => {
     expect(await (await openFeed(rig.storage)).next(3)).toEqual({ type: "gap" });
   });
 
-  test("a damaged last cut is not mistaken for the end, and a follower continues after it", async () => {
+  test("a damaged last delta fails a restore, and a new follower makes the backup restorable again", async () => {
     const { rig, follower } = await started();
     const name = deltaName((await follower.stop())?.sequence ?? 0);
     rig.objects.set(name, new Uint8Array(3));
@@ -316,7 +319,7 @@ describe("faults", () => {
     expect(await refusal({ keyspaces: ["typo"] })).toContain('has no keyspace "typo"');
   });
 
-  test("a full target is retried with one warning, and loses nothing", async () => {
+  test("writes to full backup storage are retried with one warning, and no data is lost", async () => {
     const { rig, follower } = await started();
     rig.onStorage = async (operation, _, run) =>
       operation === "create" ? failing("BACKUP_DISK_FULL") : run();
@@ -333,7 +336,7 @@ describe("faults", () => {
     expect([await rig.restored("latest"), rig.openSnapshots]).toEqual([rig.state(), 0]);
   });
 
-  test("a write that failed but happened is continued from", async () => {
+  test("a follower continues without a gap after a write that reported failure but succeeded", async () => {
     const { rig, follower } = await started();
     rig.onStorage = async (operation, _, run) => {
       const result = await run();
@@ -354,7 +357,7 @@ describe("faults", () => {
     expect(String(follower.error)).toContain("feed.titan has disappeared");
   });
 
-  test("a stop that saves no last cut fails", async () => {
+  test("stopping a follower fails if it cannot save the last writes", async () => {
     const { rig, follower } = await started();
     rig.onCall = (method) => method === "takeCut" && failing("BACKUP_IO");
     await follower.stop();
@@ -381,7 +384,7 @@ describe("faults", () => {
     expect([String(follower.error), rig.clock.timerCount]).toEqual(["Error: no node", 0]);
   });
 
-  test("a base that fills the target is removed and taken again", async () => {
+  test("a base backup that runs out of disk space is deleted and retried", async () => {
     const rig = new Rig();
     rig.put("first", "1");
     rig.onCall = (method) => method === "readPin" && failing("BACKUP_DISK_FULL");
@@ -397,27 +400,30 @@ describe("faults", () => {
 describe("retention", () => {
   const EVERY = { baseIntervalMs: 3_000, fullIntervalMs: 6_000 };
 
-  test.each([1, 2])("with keep %i, what is listed restores and a reader keeps up", async (keep) => {
-    const { rig, follower } = await started({ ...EVERY, keep });
-    const feed = await openFeed(rig.storage);
-    let { cut } = await feed.plan("latest");
-    for (let round = 0; round < 12; round += 1) {
-      await rig.busy(2);
-      let step = await feed.next(cut);
-      for (; step.type === "delta"; step = await feed.next(cut)) ({ cut } = step.delta);
-      expect(step.type).toBe("end");
-    }
-    await follower.stop();
-    const { bases, intervals } = await verifyFeed(rig.storage);
-    expect([keep, keep + 1]).toContain(bases.filter(({ kind }) => kind === "full").length);
-    expect(rig.names(/^bases.*manifest/)).toHaveLength(bases.length);
-    const oldest = await feed.plan(Date.parse(intervals[0]?.from ?? ""));
-    expect(rig.names(/^deltas/)[0]).toBe(deltaName(oldest.base.from));
-    expect(await rig.restored(oldest.cut.timeMs)).toEqual(rig.state(oldest.cut.revisions[0]));
-    expect(await feed.next(2)).toEqual({ type: "gap" });
-  });
+  test.each([1, 2])(
+    "with keep %i, the listed times stay restorable and a tailing reader keeps up",
+    async (keep) => {
+      const { rig, follower } = await started({ ...EVERY, keep });
+      const feed = await openFeed(rig.storage);
+      let { cut } = await feed.plan("latest");
+      for (let round = 0; round < 12; round += 1) {
+        await rig.busy(2);
+        let step = await feed.next(cut);
+        for (; step.type === "delta"; step = await feed.next(cut)) ({ cut } = step.delta);
+        expect(step.type).toBe("end");
+      }
+      await follower.stop();
+      const { bases, intervals } = await verifyFeed(rig.storage);
+      expect([keep, keep + 1]).toContain(bases.filter(({ kind }) => kind === "full").length);
+      expect(rig.names(/^bases.*manifest/)).toHaveLength(bases.length);
+      const oldest = await feed.plan(Date.parse(intervals[0]?.from ?? ""));
+      expect(rig.names(/^deltas/)[0]).toBe(deltaName(oldest.base.from));
+      expect(await rig.restored(oldest.cut.timeMs)).toEqual(rig.state(oldest.cut.revisions[0]));
+      expect(await feed.next(2)).toEqual({ type: "gap" });
+    },
+  );
 
-  test("nothing is removed in favour of a damaged full backup", async () => {
+  test("retention keeps the older full backup if the newer one is damaged", async () => {
     const { rig } = await started({ ...EVERY, keep: 1 });
     await rig.busy(6);
     expect(rig.names(/-full\/data/)).toHaveLength(2);

@@ -137,14 +137,14 @@ async function started(options: Parameters<Rig["follow"]>[0] = {}) {
   return { rig, follower, data: rig.names(/data/).at(-1) ?? "" };
 }
 
-test.each(KINDS)("a restore falls back from a %s base", async (kind) => {
+test.each(KINDS)("a restore uses another base backup instead of a %s one", async (kind) => {
   const { rig, follower, data } = await started({ baseIntervalMs: 3_000 });
   await follower.stop();
   damage(rig, data, kind);
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a copy whose index is ahead of its other files restores its last cut", async () => {
+test("a copied backup whose index lists files not yet copied restores its last complete state", async () => {
   const { rig, follower } = await started({ baseIntervalMs: 7_000 });
   const [copy, state] = [new Map(rig.objects), rig.state()];
   await rig.busy(4);
@@ -176,7 +176,7 @@ test.each(KINDS)("a follower replaces a %s base at its start", async (kind) => {
   expect(rig.warnings).toEqual([expect.stringContaining("the backup is damaged")]);
 });
 
-test("a follower builds on no corrupted base", async () => {
+test("a follower takes a new full backup instead of building on a corrupted one", async () => {
   const { rig, data } = await started({ baseIntervalMs: 8_000 });
   damage(rig, data, "corrupted");
   await rig.busy(5);
@@ -198,7 +198,7 @@ test.each(["base", "delta"])("a lost %s counts as lag until it is replaced", asy
   expect(rig.reports.at(-1)?.needsBase).toBeUndefined();
 });
 
-test("periods in which keys changed without cuts are gaps, and need no new base", async () => {
+test("changes made while no delta was saved leave a gap, but need no new base backup", async () => {
   const { rig, follower } = await started();
   const ends: string[] = [];
   const states: object[] = [];
@@ -239,7 +239,7 @@ test("a follower needs no deletes, and ends if it may not write a base", async (
 test.each([
   ["nothing changed", 1],
   ["a keyspace was dropped", 2],
-])("a period without cuts in which %s leaves %i intervals", async (what, count) => {
+])("a follower's downtime in which %s leaves %i restorable intervals", async (what, count) => {
   const rig = new Rig();
   rig.keyspaces.push({ name: "shop", id: 2, defaultTtlMs: 0 });
   const follower = rig.follow();
@@ -257,7 +257,7 @@ test.each([
   ["the cluster is unavailable", 9, 1],
   ["the cluster restarts", 9, 0],
   ["the cluster restarts", 20, 1],
-])("if %s for %i s, there are %i gaps", async (what, seconds, gaps) => {
+])("if %s for %i s, the continuous backup has %i gaps", async (what, seconds, gaps) => {
   const { rig, follower } = await started();
   await rig.busy(2);
   rig.put("order", "1");
@@ -286,7 +286,7 @@ test("a follower that is frozen between two retries has a gap", async () => {
   expect(follower.progress?.gaps).toBe(1);
 });
 
-test("a restart does not excuse a late cut if the nodes have long been up", async () => {
+test("a late delta counts as a gap if the nodes finished restarting long before it", async () => {
   const { rig, follower } = await started();
   await rig.busy(2);
   rig.put("order", "1");

@@ -20,7 +20,7 @@ test.each([
     wanted: { ...refusal, outcome: "unknown" },
   },
 ])(
-  "a restore that retention overtakes $name",
+  "a restore whose files retention deletes $name",
   async ({ stalls, hasTime, writes, plans, wanted }) => {
     const rig = new Rig();
     const follower = rig.follow({ keep: 1, fullIntervalMs: 5_000 });

@@ -31,7 +31,7 @@ async function forgetful(rig: Rig, seconds: number): Promise<void> {
   }
 }
 
-test.each(["fails", "hangs"])("a target that %s causes lag, but no gap", async (kind) => {
+test.each(["fails", "hangs"])("backup storage that %s causes lag, but no gap", async (kind) => {
   const { rig, files, follower } = await started();
   const { throughMs, sequence } = follower.progress!;
   rig.onStorage = kind === "fails" ? down : () => sleep(rig.clock, 41_000).then(down);
@@ -51,7 +51,7 @@ test.each(["fails", "hangs"])("a target that %s causes lag, but no gap", async (
 });
 
 test.each(["intact", "damaged", "missing", "outdated"])(
-  "a stop during an outage fails, and the next run finds a spooled cut %s",
+  "stopping a follower during a storage outage fails; the next finds a buffered delta %s",
   async (kind) => {
     const { rig, files, follow, follower } = await started();
     rig.onStorage = down;
@@ -82,7 +82,7 @@ async function interrupted() {
 }
 
 test.each(["fails", "hangs", "only reads"])(
-  "a restart while the target %s makes no gap",
+  "restarting a follower while the backup storage %s leaves no gap",
   async (kind) => {
     const { rig, files, follow } = await interrupted();
     if (kind === "hangs") rig.onStorage = () => sleep(rig.clock, 21_000).then(down);
@@ -98,7 +98,7 @@ test.each(["fails", "hangs", "only reads"])(
   },
 );
 
-test("a restart during an outage gives up in time, and adds nothing to another backup", async () => {
+test("a follower restarted in a storage outage gives up, and adds no old deltas to a new backup", async () => {
   const { rig, follow } = await interrupted();
   const second = follow();
   await rig.busy(31);
@@ -131,18 +131,21 @@ test.each(["relative", import.meta.filename])(
   },
 );
 
-test.each([0, 1, 2])("with a node down, a stop fails only for W = 1 (W = %i)", async (w) => {
-  const rig = new Rig();
-  rig.keyspaces.push({ name: "carts", id: 2, defaultTtlMs: 0, quorum: { w } });
-  const { follower } = await started({}, rig);
-  rig.isNodeDown = true;
-  await follower.stop();
-  expect(
-    follower.error === undefined ? rig.warnings.join() : (follower.error as Error).message,
-  ).toContain(w === 1 ? "only copy" : "a lower W");
-});
+test.each([0, 1, 2])(
+  "with a node down, stopping a follower fails only if the write quorum is 1 (W = %i)",
+  async (w) => {
+    const rig = new Rig();
+    rig.keyspaces.push({ name: "carts", id: 2, defaultTtlMs: 0, quorum: { w } });
+    const { follower } = await started({}, rig);
+    rig.isNodeDown = true;
+    await follower.stop();
+    expect(
+      follower.error === undefined ? rig.warnings.join() : (follower.error as Error).message,
+    ).toContain(w === 1 ? "only copy" : "a lower W");
+  },
+);
 
-test("a full spool warns, and keeps what it has", async () => {
+test("a follower warns when its local spool is full, and keeps the deltas already in it", async () => {
   const { rig, files, follower } = await started({ spoolBytes: 15_000 });
   rig.onStorage = down;
   await rig.busy(3);
@@ -156,7 +159,7 @@ test("a full spool warns, and keeps what it has", async () => {
 });
 
 test.each([0, 1e6])(
-  "a slow target gets a base and keeps up, with a spool of %i bytes",
+  "a follower completes a base backup and keeps up on slow storage (spool of %i bytes)",
   async (spoolBytes) => {
     const rig = new Rig();
     rig.onStorage = (_operation, _name, run) => sleep(rig.clock, 1_200).then(run);
@@ -178,7 +181,7 @@ test("the spool of an encrypted backup shows no data", async () => {
   expect(Buffer.concat([...files.values()]).includes("a-secret")).toBe(false);
 });
 
-test("a stop after a gap takes the base that the last writes need", async () => {
+test("stopping a follower after a gap takes a base backup, so the last writes are restorable", async () => {
   const { rig, follower } = await started();
   rig.floor = rig.log.push({ key: "unseen", value: "1" });
   expect(await follower.stop()).toMatchObject({ gaps: 1, isRestorable: true });

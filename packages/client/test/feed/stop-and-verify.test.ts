@@ -8,7 +8,7 @@ import { Rig } from "./rig.js";
 test.each([
   ["verification", verifyFeed, /data\.titan/],
   ["list", inspectFeed, /^index\/./],
-])("a %s does not take retention for damage", async (_, read, slow) => {
+])("a %s does not report files that retention deletes as damage", async (_, read, slow) => {
   const rig = new Rig();
   const follower = rig.follow({ keep: 1, fullIntervalMs: 5_000 });
   await rig.busy(3);
@@ -26,7 +26,7 @@ test.each([
   await follower.stop();
 });
 
-test("a stop waits for the running check, and replaces a damaged base", async () => {
+test("stopping a follower waits for the running verification, and replaces a damaged base backup", async () => {
   const rig = new Rig();
   const first = rig.follow();
   await rig.busy(3);
@@ -44,7 +44,7 @@ test("a stop waits for the running check, and replaces a damaged base", async ()
   expect([follower.error, await rig.restored("latest")]).toEqual([undefined, rig.state()]);
 });
 
-test("a stop fails if the backup has just lost its first file", async () => {
+test("stopping a follower fails if feed.titan has just been deleted", async () => {
   const rig = new Rig();
   const follower = rig.follow();
   await rig.busy(3);
@@ -53,7 +53,7 @@ test("a stop fails if the backup has just lost its first file", async () => {
   expect(follower.error).toMatchObject({ code: "BACKUP_MISMATCH" });
 });
 
-test("a stop without a spool outlasts a short outage", async () => {
+test("stopping a follower that has no spool succeeds despite a short storage outage", async () => {
   const rig = new Rig();
   const follower = rig.follow({ spoolBytes: 0 });
   await rig.busy(3);
@@ -65,7 +65,7 @@ test("a stop without a spool outlasts a short outage", async () => {
   expect([follower.error, await rig.restored("latest")]).toEqual([undefined, rig.state()]);
 });
 
-test("a spool inside the target is refused", async () => {
+test("a spool directory inside the backup directory is refused", async () => {
   const rig = new Rig();
   const location = join(tmpdir(), "titan-spool-in-target");
   Object.assign(rig.storage, { location });
@@ -82,7 +82,7 @@ async function stoppedBackup() {
   return { rig, base: rig.names(/data\.titan/)[0]! };
 }
 
-test("a stop before the end of the first check says that the base is unchecked", async () => {
+test("a follower stopped before its first verification ends warns that the base backup is unchecked", async () => {
   const { rig, base } = await stoppedBackup();
   const slow = sleep(rig.clock, 20_000);
   rig.onStorage = async (_operation, name, run) => (name === base ? slow.then(run) : run());
@@ -95,7 +95,7 @@ test("a stop before the end of the first check says that the base is unchecked",
   ]);
 });
 
-test("a first check that has failed is repeated", async () => {
+test("a follower repeats its first verification of the base backup after an I/O error", async () => {
   const { rig, base } = await stoppedBackup();
   rig.objects.get(base)!.subarray(-8).fill(7);
   rig.onStorage = async (_operation, name, run) =>
@@ -107,7 +107,7 @@ test("a first check that has failed is repeated", async () => {
   expect([follower.error, await rig.restored("latest")]).toEqual([undefined, rig.state()]);
 });
 
-test("a stop fails if it cannot look for missing files", async () => {
+test("stopping a follower fails if it cannot access the index to check for missing files", async () => {
   const rig = new Rig();
   const follower = rig.follow();
   await rig.busy(3);

@@ -19,14 +19,14 @@ async function started(options: Parameters<Rig["follow"]>[0] = {}) {
   return { rig, follower, data: rig.names(/data/)[0] ?? "" };
 }
 
-test.each([0, -1])("a follower ends if its header is cut off at %i", async (end) => {
+test.each([0, -1])("a backup follower fails if feed.titan is truncated at %i", async (end) => {
   const { rig, follower } = await started();
   rig.objects.set("feed.titan", rig.objects.get("feed.titan")!.subarray(0, end));
   await rig.busy(11);
   expect(String(follower.error)).toContain("feed.titan has changed");
 });
 
-test("a follower replaces an archived base, which is then not listed", async () => {
+test("a follower replaces a base backup that moved to cold storage, and no longer lists it", async () => {
   const { rig, data } = await started({ baseIntervalMs: 5_000 });
   const [archivedAt, failure] = [rig.nowMs, new RequestFailure("cold", "InvalidObjectState")];
   const error = permanent(new S3Error(`cannot read ${rig.storage.at(data).location}`, failure));
@@ -48,7 +48,7 @@ test("a follower ends if it may not read the base that it builds on", async () =
 });
 
 test.skipIf(process.platform === "win32")(
-  "a follower waits out a directory that denies access, and ends after five minutes",
+  "a follower retries while its directory denies access, and fails after five minutes",
   async () => {
     const { rig, follower } = await started();
     const denied = Object.assign(new Error("permission denied"), { code: "EACCES" });
@@ -74,7 +74,7 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
-test("the follower of a copy leaves the original's spool alone", async () => {
+test("the follower of a copied backup does not touch the spool of the original backup", async () => {
   const spool = memoryStorage();
   const { rig, follower } = await started({ spool });
   const copy = new Rig();
@@ -94,7 +94,7 @@ test("the follower of a copy leaves the original's spool alone", async () => {
   expect(await rig.restored(during)).toEqual(state);
 });
 
-test("a directory that only contains backups leads to them", async () => {
+test("verifying a parent directory of backups fails and names the newest backup in it", async () => {
   const { rig, follower } = await started();
   await follower.stop();
   rig.objects.delete("feed.titan");
@@ -110,7 +110,7 @@ test("a directory that only contains backups leads to them", async () => {
 });
 
 test.each([0, 1_000_000])(
-  "a follower with a lower keep frees a full target (spool of %i bytes)",
+  "a follower restarted with a lower keep frees space in full storage (spool of %i bytes)",
   async (spoolBytes) => {
     const { rig, follower, data } = await started({ fullIntervalMs: 2_000 });
     await rig.busy(8);
@@ -128,7 +128,7 @@ test.each([0, 1_000_000])(
   },
 );
 
-test("a brief denial fails neither a base nor a stop", async () => {
+test("a brief access denial fails neither a base backup nor the follower's shutdown", async () => {
   const { rig, follower } = await started({ baseIntervalMs: 4_000 });
   const denied = denial(new BackupError("BACKUP_IO", "access denied"));
   rig.onStorage = async (_, name, run) =>
@@ -144,7 +144,7 @@ test("a brief denial fails neither a base nor a stop", async () => {
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a follower gives and reports its current reason", async () => {
+test("a follower logs and reports the current cause of its failures until it recovers", async () => {
   const { rig } = await started();
   let attempt = 0;
   for (const reason of ["no node", "no leader"]) {
@@ -159,7 +159,7 @@ test("a follower gives and reports its current reason", async () => {
   expect(rig.reports.at(-1)?.problem).toBeUndefined();
 });
 
-test("a follower names another cluster at its endpoints, and ends unless that passes", async () => {
+test("a follower warns if another cluster answers at its endpoints, and fails if that persists", async () => {
   const { rig, follower } = await started();
   const other = new WrongCluster("old", "new", "").toClientError({ outcome: "not-applied" });
   const meet = async (seconds: number): Promise<void> => {
@@ -177,7 +177,7 @@ test("a follower names another cluster at its endpoints, and ends unless that pa
   expect(follower.error).toMatchObject({ code: "BACKUP_MISMATCH" });
 });
 
-test("a follower that is restarted after a rebuild tells the new cluster", async () => {
+test("a follower restarted against a recreated cluster reports the mismatch to that cluster", async () => {
   const spool = memoryStorage();
   const { rig, follower } = await started({ spool });
   await follower.stop();
@@ -188,7 +188,7 @@ test("a follower that is restarted after a rebuild tells the new cluster", async
   expect(rig.reports.at(-1)).toMatchObject({ failed: true, problem });
 });
 
-test("cuts that go into an older copy of the directory get a new base at once", async () => {
+test("a follower takes a new base backup if its directory is replaced by an older copy", async () => {
   const { rig, follower } = await started();
   const copy = new Map(rig.objects);
   await rig.busy(3);

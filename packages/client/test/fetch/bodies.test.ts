@@ -39,7 +39,7 @@ test("a body that stays open after its status is cancelled", async () => {
   expect(cancel).toHaveBeenCalledOnce();
 });
 
-test("the mistakes of a fetch function are explained", async () => {
+test("an unusable response from a custom fetch function fails with an explanation", async () => {
   const read = new Response(FOUND, { headers });
   await read.text();
   await expect(get(read)).rejects.toThrow("already read");

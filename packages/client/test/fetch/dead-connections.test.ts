@@ -64,11 +64,14 @@ describe.each<[string, (client: TitanClient) => Promise<unknown>]>([
     [1, "reset", 1],
     [64, "reset", 1],
     [64, "reset", 4],
-  ])("gets past %i %s connections, with %i at a time", async (dead, death, length) => {
-    const { client } = await afterIdling(dead, death);
-    const calls = Array.from({ length }, () => call(client));
-    expect(await settle(calls)).toEqual(calls.map(() => "ok"));
-  });
+  ])(
+    "succeeds despite %i %s pooled connections, with %i calls at a time",
+    async (dead, death, length) => {
+      const { client } = await afterIdling(dead, death);
+      const calls = Array.from({ length }, () => call(client));
+      expect(await settle(calls)).toEqual(calls.map(() => "ok"));
+    },
+  );
 });
 
 test("a write survives a balancer that picks a frozen node four times", async () => {
@@ -85,7 +88,7 @@ test("a healthy pool is probed only before the first write without an id", async
   expect(pool.requests).toBe(4);
 });
 
-test("only one of many calls sweeps a server that never answers", async () => {
+test("only one of many concurrent calls probes the connections to an unresponsive server", async () => {
   const { client, pool } = await afterIdling(Infinity, "silent");
   await settle(Array.from({ length: 10 }, () => client.get("k")));
   expect(pool.requests).toBeLessThan(2 * 121);

@@ -32,7 +32,7 @@ test("Node.js 26 uses HTTP/1.1 on the global dispatcher, until a gateway refuses
   expect(usedHttp1).toEqual([true, true, false, false]);
 });
 
-test("Deno leaves a silent HTTP/2 connection, and closes what replaces it", async () => {
+test("on Deno, the client replaces an unresponsive HTTP/2 connection, and closes the replacement", async () => {
   const close = vi.fn();
   const createHttpClient = vi.fn(() => ({ close }));
   vi.stubGlobal("Deno", { createHttpClient });

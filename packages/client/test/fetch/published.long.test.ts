@@ -10,7 +10,7 @@ import type * as Entry from "../../src/fetch/index.js";
 
 const PACKAGE = join(import.meta.dirname, "../..");
 
-test("it loads without require, Buffer, process, timers or randomness", () => {
+test("the fetch entry point loads without require, Buffer, process, timers or randomness", () => {
   const module = { exports: {} as { TitanClient: new (options: object) => object } };
   const globals = { module, TextDecoder, TextEncoder, URL, Headers, performance };
   const code = readFileSync(join(PACKAGE, "dist/fetch/index.cjs"), "utf8");
@@ -18,7 +18,7 @@ test("it loads without require, Buffer, process, timers or randomness", () => {
   expect(new module.exports.TitanClient({ url: "https://kv.example.com" })).toHaveProperty("put");
 });
 
-test("its errors are instances of the class of every entry point, but not of subclasses", async () => {
+test("a fetch client's error is instanceof every entry point's ClientError, but not of a subclass", async () => {
   const load = createRequire(import.meta.url);
   const [overFetch, overGrpc] = ["dist/fetch/index.cjs", "dist/index.cjs"].map(
     (file) => load(join(PACKAGE, file)) as typeof Entry,
@@ -36,31 +36,34 @@ test("its errors are instances of the class of every entry point, but not of sub
 test.each([
   ["DOM", "bundler"],
   ["WebWorker", "nodenext"],
-])("its types compile with only ES2022 and %s, resolved by %s", (lib, moduleResolution) => {
-  const project = mkdtempSync(join(tmpdir(), "titan-fetch-types-"));
-  onTestFinished(() => rmSync(project, { recursive: true }));
-  mkdirSync(join(project, "node_modules/@titan"), { recursive: true });
-  symlinkSync(PACKAGE, join(project, "node_modules/@titan/client"), "junction");
-  const program = `
+])(
+  "the fetch client's types compile with only ES2022 and %s, resolved by %s",
+  (lib, moduleResolution) => {
+    const project = mkdtempSync(join(tmpdir(), "titan-fetch-types-"));
+    onTestFinished(() => rmSync(project, { recursive: true }));
+    mkdirSync(join(project, "node_modules/@titan"), { recursive: true });
+    symlinkSync(PACKAGE, join(project, "node_modules/@titan/client"), "junction");
+    const program = `
     import { TitanClient } from "@titan/client/fetch";
     const client = new TitanClient<{ n: number }>({ url: "/titan", values: "json", fetch });
     export const found: Promise<{ n: number } | undefined> = client.get("k");
     // @ts-expect-error: no declaration may bring in the types of Node.js
     Buffer.alloc(0);`;
-  const compilerOptions = {
-    strict: true,
-    noEmit: true,
-    target: "ES2022",
-    lib: ["ES2022", lib],
-    types: [],
-    module: moduleResolution === "bundler" ? "esnext" : moduleResolution,
-    moduleResolution,
-  };
-  writeFileSync(join(project, "main.ts"), program);
-  writeFileSync(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions }));
-  const tsc = createRequire(import.meta.url).resolve("typescript/bin/tsc");
-  const { status, stdout } = spawnSync(process.execPath, [tsc, "-p", project], {
-    encoding: "utf8",
-  });
-  expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
-});
+    const compilerOptions = {
+      strict: true,
+      noEmit: true,
+      target: "ES2022",
+      lib: ["ES2022", lib],
+      types: [],
+      module: moduleResolution === "bundler" ? "esnext" : moduleResolution,
+      moduleResolution,
+    };
+    writeFileSync(join(project, "main.ts"), program);
+    writeFileSync(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions }));
+    const tsc = createRequire(import.meta.url).resolve("typescript/bin/tsc");
+    const { status, stdout } = spawnSync(process.execPath, [tsc, "-p", project], {
+      encoding: "utf8",
+    });
+    expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
+  },
+);

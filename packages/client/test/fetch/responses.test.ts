@@ -91,7 +91,7 @@ describe.each<[string, () => Response | Error]>([
   ["HTML of the right type", () => frames(Buffer.from("<html></html>"))],
   ["a gateway's bare status", () => new Response(null, { headers: { "grpc-status": "14" } })],
 ])("after %s", (_what, failure) => {
-  test("a write is unknown and not sent again", async () => {
+  test("a write has an unknown outcome and is not sent again", async () => {
     const { client, sent } = answered([failure(), frames(STORED, OK)]);
     const error = {
       code: "CLIENT_UNAVAILABLE",
@@ -114,13 +114,16 @@ test.each([
   [403, "CLIENT_PERMISSION_DENIED", /403/],
   [404, "CLIENT_UNIMPLEMENTED", /404.*--api-addr/],
   [413, "CLIENT_INVALID_ARGUMENT", /raise its limit/],
-])("a page with status %i is %s, at once", async (status, code, message) => {
-  const { client } = answered([page(status), frames(FOUND, OK)]);
-  await expect(client.get("k")).rejects.toMatchObject({
-    code,
-    message: expect.stringMatching(message),
-  });
-});
+])(
+  "an HTTP error page with status %i fails a call with %s without a retry",
+  async (status, code, message) => {
+    const { client } = answered([page(status), frames(FOUND, OK)]);
+    await expect(client.get("k")).rejects.toMatchObject({
+      code,
+      message: expect.stringMatching(message),
+    });
+  },
+);
 
 test.each([
   ["30", 30_000],
@@ -136,7 +139,7 @@ test.each([
   await expect(client.get("k")).rejects.toMatchObject({ retryAfterMs });
 });
 
-test("an idle page of another origin first probes without a preflight, even if that fails", async ({
+test("an idle cross-origin browser client first probes without a preflight, and ignores a failure", async ({
   onTestFinished,
 }) => {
   onTestFinished(() => void vi.unstubAllGlobals());
@@ -155,27 +158,30 @@ test.each([
   ["not-applied", () => refusal(8, "DISK_FULL")],
   ["unknown", () => page(403)],
   ["applied", () => frames(STORED, OK)],
-])("a slow write that is refused is %s if its parallel try is", async (outcome, second) => {
-  const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
-  const puts: ((response: Response) => void)[] = [];
-  const fetch = async (to: string): Promise<Response> => {
-    if (to.endsWith("/Put")) return new Promise((resolve) => void puts.push(resolve));
-    return frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
-  };
-  const clock = new ManualClock();
-  const put = new TitanClient({ url, fetch }, { clock }).put("k", "v");
-  const ended = put.then(
-    () => ({ outcome: "applied" }),
-    (error: unknown) => error,
-  );
-  await vi.waitUntil(() => puts.length === 1, 120_000);
-  clock.advance(1_000);
-  await vi.waitUntil(() => puts.length === 2, 120_000);
-  puts[0]!(refusal(8, "DISK_FULL"));
-  await new Promise(setImmediate);
-  puts[1]!(second());
-  expect(await ended).toMatchObject({ outcome });
-});
+])(
+  "a slow, refused write is %s if its parallel attempt has that outcome",
+  async (outcome, second) => {
+    const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
+    const puts: ((response: Response) => void)[] = [];
+    const fetch = async (to: string): Promise<Response> => {
+      if (to.endsWith("/Put")) return new Promise((resolve) => void puts.push(resolve));
+      return frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
+    };
+    const clock = new ManualClock();
+    const put = new TitanClient({ url, fetch }, { clock }).put("k", "v");
+    const ended = put.then(
+      () => ({ outcome: "applied" }),
+      (error: unknown) => error,
+    );
+    await vi.waitUntil(() => puts.length === 1, 120_000);
+    clock.advance(1_000);
+    await vi.waitUntil(() => puts.length === 2, 120_000);
+    puts[0]!(refusal(8, "DISK_FULL"));
+    await new Promise(setImmediate);
+    puts[1]!(second());
+    expect(await ended).toMatchObject({ outcome });
+  },
+);
 
 test("requests opt out of caches", async () => {
   const fetch = vi.fn(async (_to: string, _init: RequestInit) => frames(FOUND, OK));
@@ -187,7 +193,7 @@ test.each([
   ["403", () => page(403)],
   ["400", () => page(400)],
   ["a bare gRPC status", () => frames(trailer("grpc-status:5\r\n"))],
-])("a write does without a session after %s, unless exactlyOnce was given", async (_, refuse) => {
+])("a write is sent without a session after %s, unless exactlyOnce is set", async (_, refuse) => {
   const responses = () => [refuse(), page(502), frames(STORED, OK)];
   const { client, methods } = answered(responses(), { exactlyOnce: undefined });
   await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
@@ -196,7 +202,7 @@ test.each([
   await expect(strict.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
 });
 
-test("a write that another cluster has accepted is unknown", async () => {
+test("a write that a different cluster has accepted fails with an unknown outcome", async () => {
   const responses = [frames(FOUND, OK), frames(STORED, OK)];
   responses.forEach(({ headers }, at) => headers.set("titan-cluster-id", `c${at}`));
   const { client } = answered(responses);
@@ -281,7 +287,7 @@ describe.each([
     return () => void vi.unstubAllGlobals();
   });
 
-  test("writes have an id, and a temporary refusal leaves them unknown", async () => {
+  test("writes have an ID, and a temporary refusal makes their outcome unknown", async () => {
     const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
     const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
     const responses = [opened, refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
@@ -294,7 +300,7 @@ describe.each([
     expect(methods()).toEqual(["OpenSession", "Put", "Put"]);
   });
 
-  test("a refused write without an id is still retried, and is unknown", async () => {
+  test("a refused write without an ID is still retried, and its outcome is unknown", async () => {
     const responses = [refusal(14, "QUORUM_UNAVAILABLE"), refusal(3, "KEY_TOO_LARGE")];
     const { client } = answered(responses, { exactlyOnce: false });
     await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown", attempts: 2 });

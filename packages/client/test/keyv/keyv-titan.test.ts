@@ -5,7 +5,7 @@ import { KeyvTitan } from "../../src/keyv/index.js";
 import { createTestServer } from "../../src/testing/index.js";
 import { failureOf, startNode } from "../fakes/harness.js";
 
-test("an adapter of options has a client of its own, which disconnect closes", async () => {
+test("an adapter created from options owns its client, which disconnect closes", async () => {
   const node = await startNode();
   const adapter = new KeyvTitan({ endpoints: [node.endpoint] });
   const keyv = new Keyv({ store: adapter, namespace: "users" });
@@ -17,7 +17,7 @@ test("an adapter of options has a client of its own, which disconnect closes", a
   expect(await failureOf(adapter.get("a"))).toMatchObject({ code: "CLIENT_CLOSED" });
 });
 
-test("a client that was given stays open, whatever its values are", async () => {
+test("disconnect leaves a caller's client open, whatever its value type", async () => {
   await using server = createTestServer();
   const client = server.client();
   const adapter = new KeyvTitan(client.withValues("json"));

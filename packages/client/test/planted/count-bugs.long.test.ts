@@ -10,9 +10,12 @@ const cwd = join(import.meta.dirname, "../..");
 const VITEST = join(createRequire(import.meta.url).resolve("vitest/package.json"), "../vitest.mjs");
 const ARGUMENTS = [VITEST, "run", "-c", "test/planted/vitest.config.ts", "snapshot-count"];
 
-test.each(COUNT_BUGS)("the test finds that $name", ({ name, file, before, breaks }) => {
-  expect(readFileSync(join(cwd, file), "utf8").split(before), before).toHaveLength(2);
-  const env = { TITAN_PLANT: name, NO_COLOR: "1" };
-  const { stderr } = spawnSync(process.execPath, ARGUMENTS, { cwd, env, encoding: "utf8" });
-  expect(stderr).toContain(`AssertionError: ${breaks}`);
-});
+test.each(COUNT_BUGS)(
+  "the count test detects the planted bug: $name",
+  ({ name, file, before, breaks }) => {
+    expect(readFileSync(join(cwd, file), "utf8").split(before), before).toHaveLength(2);
+    const env = { TITAN_PLANT: name, NO_COLOR: "1" };
+    const { stderr } = spawnSync(process.execPath, ARGUMENTS, { cwd, env, encoding: "utf8" });
+    expect(stderr).toContain(`AssertionError: ${breaks}`);
+  },
+);

@@ -8,7 +8,7 @@ function newClient() {
 }
 
 test.each([60_000, 60_000.5, Infinity])(
-  "a take that waits %d ms keeps its range",
+  "a take that waits %d ms ignores later changes to its options object",
   async (waitMs) => {
     const client = newClient();
     const options = { prefix: "b", waitMs };
@@ -29,7 +29,7 @@ test("getMany takes any iterable but a string, as the stores do", async () => {
   }
 });
 
-test("a scan accepts consistent: false, as the stores do, and promises nothing more", async () => {
+test("a scan accepts consistent: false, as the stores do, and refuses consistent: true", async () => {
   const client = newClient();
   await client.put("a", "1");
   for (const consistent of [false, null as never] as const)

@@ -20,7 +20,7 @@ test("clear() ends snapshots", async () => {
   await expect(snapshot.get("k")).rejects.toMatchObject(LOST);
 });
 
-test("snapshots that are not released reach the limit of a node", async () => {
+test("a new snapshot is refused once unreleased snapshots reach the node's limit", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client({ retry: { maxAttempts: 1 } });
   const next = () => client.increment("n").then(() => client.snapshot());
@@ -43,7 +43,7 @@ test("the server closes although its clock is stopped and a client holds a lock"
   expect(lock.signal.aborted).toBe(true);
 });
 
-test("scan() refuses what is not a snapshot, and a consistency beside one", async () => {
+test("scan() refuses an invalid snapshot, and a snapshot combined with consistency", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   const snapshot = await client.snapshot();

@@ -150,7 +150,7 @@ describe("time", () => {
     expect((await waiting).token).toBeGreaterThan(lock.token);
   });
 
-  test("goes with the fake timers of a test runner", async () => {
+  test("follows the fake timers of a test runner", async () => {
     vi.useFakeTimers();
     try {
       await client.put("k", "1", { ttlMs: 60_000 });
@@ -177,17 +177,20 @@ describe("time", () => {
   });
 });
 
-describe("a failure", () => {
+describe("an injected failure", () => {
   test.each([
     ["applied", "unknown", "1"],
     ["unknown", "unknown", undefined],
     ["not-applied", "not-applied", undefined],
-  ] as const)("that is %s says %s, and leaves %s", async (outcome, reported, left) => {
-    server.failNext({ method: "put", outcome });
-    const failure = await failureOf(server.client(ONCE).put("k", "1"));
-    expect(failure).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: reported });
-    expect(await client.get("k")).toBe(left);
-  });
+  ] as const)(
+    "with the outcome %s is reported as %s, and leaves the value %s",
+    async (outcome, reported, left) => {
+      server.failNext({ method: "put", outcome });
+      const failure = await failureOf(server.client(ONCE).put("k", "1"));
+      expect(failure).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: reported });
+      expect(await client.get("k")).toBe(left);
+    },
+  );
 
   test("is retried by the client whenever a real one would be", async () => {
     server.failNext({ method: "get", times: 2 });

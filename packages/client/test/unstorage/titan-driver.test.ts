@@ -43,7 +43,7 @@ test("a storage keeps values of all kinds, by keys with or without a base", asyn
   expect(await client.get("elsewhere")).toBe("stays");
 });
 
-test("TTLs are seconds, of the call or of the driver", async () => {
+test("a TTL is given in seconds, per call or as the driver's default", async () => {
   const client = testClient();
   const storage = createStorage({ driver: titanDriver({ client, ttl: 100 }) });
   await storage.setItem("usual", "1");
@@ -64,7 +64,7 @@ test("two storages with different bases are isolated", async () => {
   expect(await ab?.getKeys()).toEqual(["k"]);
 });
 
-test("a client of its own is closed with the driver, another is not", async () => {
+test("dispose closes a client that the driver created, but not one that was passed in", async () => {
   const node = await startNode();
   const own = titanDriver({ client: { endpoints: [node.endpoint] } });
   await own.setItem("k", "v");
@@ -86,20 +86,23 @@ function inMemory(options: object = {}) {
   return { client, warn, storage: createStorage({ driver }) };
 }
 
-test.each([0, Infinity])("a ttl of %d overrides the driver's with none", async (ttl) => {
-  const { client, storage } = inMemory({ ttl: 100 });
-  await storage.setItem("a", 1, { ttl });
-  await storage.setItemRaw("b", "1", { ttl });
-  await storage.setItems([
-    { key: "c", value: 0 },
-    { key: "c", value: 1, options: { ttl } },
-  ]);
-  expect(await storage.getKeys()).toEqual(["a", "b", "c"]);
-  for (const key of ["a", "b", "c"]) {
-    const entry = await client.getEntry(key);
-    expect([entry?.value, entry?.ttlMs]).toEqual(["1", undefined]);
-  }
-});
+test.each([0, Infinity])(
+  "a ttl of %d stores a key without expiry, despite the driver's default TTL",
+  async (ttl) => {
+    const { client, storage } = inMemory({ ttl: 100 });
+    await storage.setItem("a", 1, { ttl });
+    await storage.setItemRaw("b", "1", { ttl });
+    await storage.setItems([
+      { key: "c", value: 0 },
+      { key: "c", value: 1, options: { ttl } },
+    ]);
+    expect(await storage.getKeys()).toEqual(["a", "b", "c"]);
+    for (const key of ["a", "b", "c"]) {
+      const entry = await client.getEntry(key);
+      expect([entry?.value, entry?.ttlMs]).toEqual(["1", undefined]);
+    }
+  },
+);
 
 test("raw values are stored exactly or refused", async () => {
   const { storage } = inMemory();

@@ -10,11 +10,14 @@ test.each([
   ["full", { code: "CLIENT_RESOURCE_EXHAUSTED", reason: "QUOTA_EXCEEDED" }],
   ["timeout", { code: "CLIENT_TIMEOUT", reason: "OVERLOADED" }],
   ["other", { code: "BITCASK_OF_A_LATER_RELEASE" }],
-])("%s is the kind of %j, whatever its outcome", (kind, error) => {
+])("classifyError gives the kind %s for %j, whatever its outcome", (kind, error) => {
   expect(classifyError(error)).toEqual({ kind, outcome: "not-applied" });
   expect(classifyError({ ...error, outcome: "unknown" })).toEqual({ kind, outcome: "unknown" });
 });
 
-test.each([undefined, null, "text", { code: 7 }, { code: "ENOENT" }])("%j is unknown", (error) => {
-  expect(classifyError(error)).toEqual({ kind: "other", outcome: "unknown" });
-});
+test.each([undefined, null, "text", { code: 7 }, { code: "ENOENT" }])(
+  "classifyError gives the kind other and an unknown outcome for %j",
+  (error) => {
+    expect(classifyError(error)).toEqual({ kind: "other", outcome: "unknown" });
+  },
+);

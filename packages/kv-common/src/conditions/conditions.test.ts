@@ -45,7 +45,7 @@ test("JSON numbers compare exactly, and in old log entries as doubles", () => {
   }
 });
 
-test("other JSON is equal if it parses alike", () => {
+test("JSON texts other than numbers compare equal if they parse to the same value", () => {
   const items =
     String.raw`1 "1" "a" "\u0061" "\\" "\":{" "\ud800" "\ud801" true null {} [] [{}]`.split(" ");
   const texts = items.flatMap((item) => [
@@ -68,7 +68,7 @@ test("other JSON is equal if it parses alike", () => {
   assert.equal(compare('{"a":[1,2,3,4,5,6],"a":1}', '{"a":1}'), 0);
 });
 
-test("each value is read and parsed once", () => {
+test("many conditions on the same key read and parse its value only once", () => {
   const conditions = Array.from({ length: 100 }, (_, at) => {
     const [key, value] = [Uint8Array.of(at % 2), Buffer.from(`[${at}]`)];
     return { key, type: "value", operator: "not-equal", value, json: true } as const;
@@ -79,7 +79,7 @@ test("each value is read and parsed once", () => {
   expect([read.mock.calls.length, beforeParse.mock.calls.length]).toEqual([2, 2]);
 });
 
-test("the text of a transaction loses no condition and no digit", () => {
+test("the JSON text of conditions is checked for duplicate fields, and numbers keep all digits", () => {
   const check = (text: string) => checkConditionText(text, (field) => new Error(`${field}!`));
   expect(() => check('{"if":[{"key":"a"}],"then":[],"i\\u0066":[]}')).toThrow("if!");
   expect(() => check('{"if":[{},{"value":"a","value":"b"}]}')).toThrow("if[1].value!");
@@ -88,7 +88,7 @@ test("the text of a transaction loses no condition and no digit", () => {
   expect([...check(text)]).toEqual([[1, "0.10000000000000001"]]);
 });
 
-test("the check of repeated operations compares no fields within a value", () => {
+test("the check for duplicate fields in operations ignores the fields inside a value", () => {
   const check = (text: string) => checkOperationText(text, (field) => new Error(`${field}!`));
   const withDropped = (value: string) => `{"then":[{"key":"a","value":${value},"value":"v"}]}`;
   expect(() => check(withDropped('{"key":1,"key":2}'))).not.toThrow();
@@ -98,7 +98,7 @@ test("the check of repeated operations compares no fields within a value", () =>
   expect(() => check(`{"then":[{"key":${nested},"key":"a"}]}`)).toThrow("body!");
 });
 
-test("beside its revision, a number that is given with all its digits is not rounded", () => {
+test("a condition with a revision compares a raw JSON number without rounding it", () => {
   // These are the bytes of a `JSON.rawJSON`, which Node.js 20 lacks.
   const encode = (text: unknown) => Buffer.from(text as string);
   const context = { codec: resolveValues("json"), hasRevisions: true, encode };

@@ -39,7 +39,7 @@ test.each<[string, string, ImportOptions?]>([
   ['{"header":{"revision":1}}', ""],
   ['{"key":"YQ","value":{"hex":"62"}}', "a,b", { keyEncoding: "base64", valueEncoding: "base64" }],
   ['\uFEFF[["a","1"]]\n\uFEFF[["b","2"]]', "a,1,b,2"],
-])("%s is read", async (input, expected, options) => {
+])("the import reader parses %s", async (input, expected, options) => {
   expect((await read(input, options)).pairs.join()).toBe(expected);
 });
 
@@ -63,7 +63,7 @@ test.each<[RegExp, string | Buffer]>([
   [/gzip data is truncated/, gzipSync('{"a":"b"}').subarray(0, -3)],
   [/spreadsheet/, "PK\x03\x04"],
   [/only titan import reads CSV/, "key,value"],
-])("refusal %s", async (message, input) => {
+])("the import reader refuses invalid input: %s", async (message, input) => {
   await expect(read(input)).rejects.toThrow(message);
 });
 
@@ -206,7 +206,7 @@ test("an export is recognized by a first line of any length", async () => {
   ]);
 });
 
-test("one mistake in a short encoded file does not make it an export", async () => {
+test("a short hex file with one invalid value is refused as ambiguous, not read as an export", async () => {
   const lines = '{"key":"6b31","value":"00ff"}\n{"key":"6b32","value":"02f"}';
   const options = { keyEncoding: "hex", valueEncoding: "hex" } as const;
   await expect(read(lines, options)).rejects.toThrow(/could be text or hex/);
@@ -226,7 +226,7 @@ test(`checkJson agrees with JSON.parse (seed ${seed})`, () => {
   }
 });
 
-test("an ObjectId of mongoexport is a key as its text, and stays JSON in a value", async () => {
+test("a mongoexport ObjectId becomes a hex string as a key, and stays JSON in a value", async () => {
   const id = "0123456789abcdef01234567";
   const record = `{"_id":{"$oid":"${id}"}}`;
   const options = { keyField: "_id", wholeRecord: true };

@@ -29,7 +29,7 @@ class Queue {
   }
 }
 
-test(`the free keys are those of a plain map (seed ${TITAN_SEED})`, () => {
+test(`the hold index lists the same unheld keys as a reference Map (seed ${TITAN_SEED})`, () => {
   const random = new SeededRandom(Number(TITAN_SEED));
   const anyKey = () => `${random.nextInt(800)}${"\0".repeat(random.nextInt(2))}`;
   const queue = new Queue();
@@ -56,19 +56,22 @@ test(`the free keys are those of a plain map (seed ${TITAN_SEED})`, () => {
   }
 });
 
-test.each([false, true])("puts among held keys do not repeat the walk (reverse: %s)", (reverse) => {
-  const queue = new Queue();
-  for (let at = 0; at < 2000; at++) {
-    const key = `${(at * 7919) % 2000}`;
-    queue.put(key);
-    const [first] = queue.free(ALL, reverse);
-    assert.equal(first, key);
-    queue.holds.hold(key, 1);
-  }
-  expect(queue.listed).toBeLessThan(2000 * 6);
-});
+test.each([false, true])(
+  "a put among held keys does not cause the held keys to be scanned again (reverse: %s)",
+  (reverse) => {
+    const queue = new Queue();
+    for (let at = 0; at < 2000; at++) {
+      const key = `${(at * 7919) % 2000}`;
+      queue.put(key);
+      const [first] = queue.free(ALL, reverse);
+      assert.equal(first, key);
+      queue.holds.hold(key, 1);
+    }
+    expect(queue.listed).toBeLessThan(2000 * 6);
+  },
+);
 
-test("a paused walk over an earlier state does not hide a new key", () => {
+test("a key that is added during an iteration of unheld keys appears in the next iteration", () => {
   const queue = new Queue();
   for (const key of "abd") queue.put(key);
   for (const key of "bd") queue.holds.hold(key, 1);

@@ -10,7 +10,7 @@ const itemsAt = (tree: SpanTree<number>, key: string): number[] =>
     .flatMap((items) => [...items])
     .sort((a, b) => a - b);
 
-test("finds what a search of all spans finds, while spans come and go", () => {
+test("a span tree finds the same overlaps as a linear search while spans are added and deleted", () => {
   const random = new SeededRandom(1);
   const anyKey = (): string => random.nextInt(64).toString(4);
   const tree = new SpanTree<number>();
@@ -42,7 +42,7 @@ test("finds what a search of all spans finds, while spans come and go", () => {
   expect(tree.isEmpty).toBe(true);
 });
 
-test("stays shallow when spans are added in order", () => {
+test("a span tree stays balanced when spans are added in sorted order", () => {
   const tree = new SpanTree<number>();
   const keyOf = (number: number): string => String(number).padStart(6, "0");
   // Without balancing, the recursion would exhaust the stack.

@@ -29,7 +29,7 @@ function setUp(settings: Partial<Settings> = {}) {
   return { world, call, burst, steady };
 }
 
-test("a burst does not flood the pool that its callbacks use, and later calls pass it", async () => {
+test("a burst of transactions neither floods their connection pool nor delays later calls", async () => {
   const { world, burst, steady } = setUp();
   const use = pool(world, 4, 20);
   let longestMs = 0;
@@ -50,16 +50,19 @@ test.each([
   { calls: 500, size: 5, useMs: 100, uses: 2 },
   { calls: 1_000, size: 10, useMs: 20, uses: 3 },
   { calls: 300, size: 1, useMs: 300, uses: 1 },
-])("a burst on a pool finishes: %o", async ({ calls, size, useMs, uses }) => {
-  const { world, burst } = setUp();
-  const use = pool(world, size, useMs);
-  const work = async () => {
-    for (let left = uses; left > 0; left--) await use();
-  };
-  burst(calls, { work });
-  await world.finish();
-  expect(failuresOf(world.calls)).toEqual([]);
-});
+])(
+  "a burst of transactions that share a connection pool completes without failures: %o",
+  async ({ calls, size, useMs, uses }) => {
+    const { world, burst } = setUp();
+    const use = pool(world, size, useMs);
+    const work = async () => {
+      for (let left = uses; left > 0; left--) await use();
+    };
+    burst(calls, { work });
+    await world.finish();
+    expect(failuresOf(world.calls)).toEqual([]);
+  },
+);
 
 test("steady calls on an overloaded pool finish, and delay no other", async () => {
   const { world, steady } = setUp();
@@ -71,7 +74,7 @@ test("steady calls on an overloaded pool finish, and delay no other", async () =
   expect(medianOf(quick)).toBe(2);
 });
 
-test("slow callbacks that keep coming faster than 2,000 a second are soon not held back", async () => {
+test("over 2,000 slow callbacks a second delay quick transactions only at first", async () => {
   const { world, steady } = setUp();
   steady(60, 3_000, { work: () => world.sleep(600) });
   const quick = steady(1, 3_000);
@@ -88,7 +91,7 @@ test("a hung callback times out on time while others succeed around it", async (
   expect(new Set(spans)).toEqual(new Set([TIMEOUT_MS]));
 });
 
-test("a slow network carries a steady load", async () => {
+test("a steady load of transactions builds no lasting queue on a slow network", async () => {
   const { world, steady } = setUp({ latencyMs: 200 });
   const calls = steady(10, 4_000);
   await world.finish();
@@ -96,7 +99,7 @@ test("a slow network carries a steady load", async () => {
   expect(Math.max(...waits)).toBeLessThan(50);
 });
 
-test("the healthy calls of a burst finish behind those for a dead shard", async () => {
+test("calls to a healthy shard finish in time although they are queued behind calls to a dead one", async () => {
   const { world, burst } = setUp();
   burst(150, { keys: ["dead"] });
   const healthy = burst(150);
@@ -113,7 +116,7 @@ test("a burst over many collections starts a bounded number of calls", async () 
   expect(failuresOf(world.calls)).toEqual([]);
 });
 
-test("maxWaitMs refuses the excess of a hot record, which still takes all the writes that it can", async () => {
+test("maxWaitMs refuses the excess writes of a hot record, while the others keep committing", async () => {
   const { world, steady } = setUp({ maxWaitMs: 200 });
   const likes = steady(30, 1_000, { collection: "posts", keys: ["hot"] });
   await world.finish();
@@ -124,7 +127,7 @@ test("maxWaitMs refuses the excess of a hot record, which still takes all the wr
   });
 });
 
-test("updates that wait for their record take none of maxConcurrentTransactions", async () => {
+test("updates that wait for their record do not count toward maxConcurrentTransactions", async () => {
   const { world, call, burst } = setUp({ maxConcurrentTransactions: 2 });
   burst(50, { collection: "posts", keys: ["hot"], work: () => world.sleep(100) });
   const other = call();
@@ -141,15 +144,18 @@ test("one hung or long-waiting call that fills maxConcurrentTransactions fails n
   expect(failuresOf(others)).toEqual([]);
 });
 
-test.each([2, 8, 100])("a burst over %i collections on one pool finishes", async (count) => {
-  const { world, call } = setUp();
-  const work = pool(world, 4, 100);
-  for (let at = 0; at < 400; at++) call({ collection: `tenant ${at % count}`, work });
-  await world.finish();
-  expect(failuresOf(world.calls)).toEqual([]);
-});
+test.each([2, 8, 100])(
+  "a burst of calls on %i collections that share one connection pool completes",
+  async (count) => {
+    const { world, call } = setUp();
+    const work = pool(world, 4, 100);
+    for (let at = 0; at < 400; at++) call({ collection: `tenant ${at % count}`, work });
+    await world.finish();
+    expect(failuresOf(world.calls)).toEqual([]);
+  },
+);
 
-test("a burst of quick calls passes an earlier burst of slow ones", async () => {
+test("a burst of quick calls overtakes an earlier burst of slow ones", async () => {
   const { world, burst } = setUp();
   burst(1_000, { work: pool(world, 4, 20) });
   await world.clock.advanceAsync(500);
@@ -158,7 +164,7 @@ test("a burst of quick calls passes an earlier burst of slow ones", async () => 
   expect(Math.max(...quick.map(durationOf))).toBeLessThan(100);
 });
 
-test("a call that reaches a pool after those that started with it finishes", async () => {
+test("a call does not time out if it reaches a shared pool later than the calls started with it", async () => {
   const { world, call, burst } = setUp();
   const use = pool(world, 1, 100);
   call({ work: () => world.sleep(50).then(use) });

@@ -16,7 +16,7 @@ function setUp(settings: Partial<Settings> = {}) {
   return { world, call, fromClients };
 }
 
-test("a queue that moves finishes, even beyond the default deadline", async () => {
+test("calls queued for a hot key may exceed the default timeout while the queue advances", async () => {
   const { world, fromClients } = setUp();
   const calls = fromClients(24, 4, { work: () => world.sleep(100) });
   await world.finish();
@@ -25,7 +25,7 @@ test("a queue that moves finishes, even beyond the default deadline", async () =
   expect(mostOf(calls, "attempts")).toBe(2);
 });
 
-test("a rush finishes although its first attempts take most of the deadline", async () => {
+test("contending transactions succeed although their first attempts take most of the timeout", async () => {
   const { world, fromClients } = setUp();
   let runs = 0;
   const calls = fromClients(24, 4, { work: () => world.sleep(++runs <= 96 ? 4_000 : 150) });
@@ -33,7 +33,7 @@ test("a rush finishes although its first attempts take most of the deadline", as
   expect(failuresOf(calls)).toEqual([]);
 });
 
-test("a call with a short deadline passes a long queue", async () => {
+test("a call with a short timeout succeeds despite a long queue for its key", async () => {
   const { world, call, fromClients } = setUp();
   fromClients(50, 4);
   await world.clock.advanceAsync(300);
@@ -42,7 +42,7 @@ test("a call with a short deadline passes a long queue", async () => {
   expect(failuresOf(world.calls)).toEqual([]);
 });
 
-test("a call that waits at the leader delays no write of its other keys", async () => {
+test("a call queued at the leader for a hot key delays no write of its other keys", async () => {
   const { world, call, fromClients } = setUp();
   fromClients(100, 1);
   await world.clock.advanceAsync(100);
@@ -59,7 +59,7 @@ test.each([
   { timeoutMs: undefined, maxWaitMs: undefined },
   { timeoutMs: 250, maxWaitMs: undefined },
   { timeoutMs: undefined, maxWaitMs: 250 },
-])("frozen clients that hold and await a turn fail no call with %o", async (limits) => {
+])("frozen clients in the leader's queue for a hot key fail no call with %o", async (limits) => {
   const { world, fromClients } = setUp({ maxWaitMs: limits.maxWaitMs });
   for (let id = -100; id < 0; id++) void world.leader.take("//hot", id, { ...TERMS, holdMs: 1e6 });
   const calls = fromClients(2, 2, { timeoutMs: limits.timeoutMs });
@@ -68,7 +68,7 @@ test.each([
   expect(world.leader.size).toBe(0);
 });
 
-test("maxWaitMs bounds the wait at the leader", async () => {
+test("maxWaitMs limits the wait in the leader's queue for a hot key", async () => {
   const { world, fromClients } = setUp({ maxWaitMs: 400 });
   const calls = fromClients(100, 1);
   await world.finish();
@@ -78,7 +78,7 @@ test("maxWaitMs bounds the wait at the leader", async () => {
   expect(mostOf(calls, "settledMs")).toBeLessThan(700);
 });
 
-test("aborted calls give up their turns and their places at once", async () => {
+test("aborted calls immediately leave the leader's queue for a hot key", async () => {
   const { world, fromClients } = setUp();
   const stop = new AbortController();
   fromClients(20, 1, { signal: stop.signal });
@@ -89,7 +89,7 @@ test("aborted calls give up their turns and their places at once", async () => {
   await world.finish();
 });
 
-test("callbacks that hang in their turns extend a deadline only by the lost attempt", async () => {
+test("callbacks that hang on a retry time out, with only the first attempt's duration added", async () => {
   const { world, fromClients } = setUp();
   let runs = 0;
   const work = () => (++runs <= 10 ? world.sleep(50) : new Promise(() => {}));
@@ -99,7 +99,7 @@ test("callbacks that hang in their turns extend a deadline only by the lost atte
   expect(mostOf(calls, "settledMs")).toBeLessThanOrEqual(TIMEOUT_MS + 90);
 });
 
-test("the late end of an expired turn does not end the next one", async () => {
+test("releasing an expired reservation of a key does not release the next caller's reservation", async () => {
   const { leader, clock } = setUp().world;
   await leader.take("key", 1, TERMS);
   await clock.advanceAsync(400);
@@ -112,7 +112,7 @@ test("the late end of an expired turn does not end the next one", async () => {
   expect(await third).toEqual({ granted: false, moved: true });
 });
 
-test("a leader keeps a bounded number of turns", async () => {
+test("a leader keeps at most 4,096 reservations of contended keys", async () => {
   const { leader, clock } = setUp().world;
   for (let id = 0; id < 4_096; id++) void leader.take(`${id}`, id, TERMS);
   expect(await leader.take("more", 0, TERMS)).toBeUndefined();

@@ -10,9 +10,12 @@ const cwd = join(import.meta.dirname, "../../..");
 const VITEST = join(createRequire(import.meta.url).resolve("vitest/package.json"), "../vitest.mjs");
 const ARGUMENTS = [VITEST, "run", "-c", join(import.meta.dirname, "vitest.config.ts")];
 
-test.each(LIVE_BUGS)("the histories find that $name", ({ name, file, before, breaks }) => {
-  expect(readFileSync(join(SOURCE, file), "utf8").split(before), before).toHaveLength(2);
-  const env = { TITAN_PLANT: name, TITAN_RUNS: "200", NO_COLOR: "1" };
-  const { stderr } = spawnSync(process.execPath, ARGUMENTS, { cwd, env, encoding: "utf8" });
-  expect(stderr).toContain(`AssertionError: ${breaks}`);
-});
+test.each(LIVE_BUGS)(
+  "the random history test detects the planted bug: $name",
+  ({ name, file, before, breaks }) => {
+    expect(readFileSync(join(SOURCE, file), "utf8").split(before), before).toHaveLength(2);
+    const env = { TITAN_PLANT: name, TITAN_RUNS: "200", NO_COLOR: "1" };
+    const { stderr } = spawnSync(process.execPath, ARGUMENTS, { cwd, env, encoding: "utf8" });
+    expect(stderr).toContain(`AssertionError: ${breaks}`);
+  },
+);

@@ -43,7 +43,7 @@ test("a merge is rate-limited once its initial burst is used up", async () => {
   expect(await restOf(fixture, MIB / 2)).toBe(500);
 });
 
-test("a merge leaves more room while writes continue or wait", async () => {
+test("a merge pauses longer while writes are running or waiting", async () => {
   let writes = 0;
   const busy = paceOf({ writes: () => ++writes });
   await restOf(busy, BURST);
@@ -53,7 +53,7 @@ test("a merge leaves more room while writes continue or wait", async () => {
   expect(await restOf(waiting, MIB / 2)).toBe(2000);
 });
 
-test("with much to reclaim, there is no rate limit and slices grow", async () => {
+test("with much space to reclaim, a merge has no rate limit and works in larger slices", async () => {
   const calm = paceOf();
   const pressed = paceOf({ pressure: 1 });
   await restOf(pressed, BURST);
@@ -69,7 +69,7 @@ test.each([
   [1, 90 * KIB, 90 * KIB],
   [1, MIB, 128 * KIB],
 ])(
-  "beside writes, at pressure %d with %d bytes owed, a slice has %d",
+  "during writes, at space pressure %d and a backlog of %d bytes, a merge slice has %d bytes",
   async (pressure, owed, bytes) => {
     const { pace } = paceOf({ pressure, owed, waiting: 1 });
     await pace.pause(0);
@@ -106,7 +106,7 @@ test("the rate limit applies again to the next background merge", async () => {
   expect(await restOf(fixture, MIB / 2)).toBe(500);
 });
 
-test("the stores of a group share the rate while any of them was written to lately", async () => {
+test("the stores of a group share one merge rate limit while any of them has recent writes", async () => {
   const clock = new ManualClock();
   const group = {};
   const member = (writes: number, isCrowded = false) => {

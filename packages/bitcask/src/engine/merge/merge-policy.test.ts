@@ -30,12 +30,12 @@ test("a half-dead file triggers a merge, which includes a quarter-dead one", () 
   expect(filesToMerge(files, THRESHOLDS)).toEqual(files.slice(0, 2));
 });
 
-test("a large file is due for its dead bytes, whatever their share", () => {
+test("a large file is merged once it has enough dead bytes, even if their proportion is low", () => {
   const files = [sealed(1000, 0.13), sealed(1000, 0.06)];
   expect(filesToMerge(files, THRESHOLDS)).toEqual([files[0]]);
 });
 
-test("tombstones that could not be dropped do not make a file due again", () => {
+test("tombstones that a merge had to keep do not trigger another merge of the file", () => {
   const kept = sealed(100, 0.5, { keptTombstoneBytes: 50 * MIB });
   expect(filesToMerge([kept], THRESHOLDS)).toEqual([]);
 });

@@ -61,7 +61,7 @@ test.each([
   expect(read(cache, 1, 50, 550)).toBe(50);
 });
 
-test("a key is remembered from when it is added until it is taken out", () => {
+test("the cache's ghost table remembers a key's hash until it is taken out", () => {
   const ghosts = new GhostTable(1000);
   expect(ghosts.takeOut(0x1234_5678)).toBe(false);
   ghosts.add(0x1234_5678);

@@ -109,7 +109,7 @@ test("an entry knows when its key expires", () => {
   expect(get(cache, 1)).toBeUndefined();
 });
 
-test("a scan fills free room and pushes out nothing", () => {
+test("a scan fills free cache space but evicts nothing", () => {
   const cache = cacheOf(1000 * EACH);
   const version = { value: VALUE, expiresAt: 0 };
   for (let record = 1; record <= 100; record++) cache.addToFreeRoom(keyOf(record), version);

@@ -66,7 +66,7 @@ test("a string that UTF-8 cannot express leaves the records before it as they we
   expect(buffer.length).toBe(length);
 });
 
-test("a batch of many small records is moved to larger memory a few times, not with each", () => {
+test("the record buffer is reallocated only a few times for a batch of many small records", () => {
   const buffer = new RecordBuffer(16, 256, PLAIN_RECORDS);
   const allocations = vi.spyOn(ByteView, "allocate");
   for (let index = 0; index < 100_000; index++) buffer.append("a key", undefined, 0, 0);

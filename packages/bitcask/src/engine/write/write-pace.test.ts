@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { ManualClock } from "../../testing/index.js";
 import { WritePace } from "./write-pace.js";
 
-test("small rounds may block, large ones and crowds may not", () => {
+test("a commit group may block the event loop only if it has few calls and few bytes", () => {
   const pace = new WritePace(new ManualClock());
   expect(pace.mayBlock(1, 100)).toBe(true);
   expect(pace.mayBlock(1000, 100)).toBe(false);
   expect(pace.mayBlock(1, 10_000_000)).toBe(false);
 });
 
-test("the event loop gets a turn after some milliseconds, and after some rounds", () => {
+test("the writer yields to the event loop after a few milliseconds, or after many commits", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
   for (let round = 0; round < 3; round++) {
@@ -24,7 +24,7 @@ test("the event loop gets a turn after some milliseconds, and after some rounds"
   expect(pace.isTurnDue(false)).toBe(true);
 });
 
-test("the event loop turns sooner while a merge runs", () => {
+test("the writer yields to the event loop sooner while a merge runs", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
   const started = pace.started();
@@ -33,7 +33,7 @@ test("the event loop turns sooner while a merge runs", () => {
   expect([pace.isTurnDue(false), pace.isTurnDue(true)]).toEqual([false, true]);
 });
 
-test("a slow disk is left to the thread pool for a while", () => {
+test("after a slow blocking write, the following writes use the thread pool for a while", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
   const started = pace.started();
@@ -46,7 +46,7 @@ test("a slow disk is left to the thread pool for a while", () => {
   expect(waited).toBeLessThan(1000);
 });
 
-test("many calls are two rounds when a sync takes less time than the calls do", () => {
+test("many calls are split into two overlapping commits if a sync is faster than the calls", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
   const syncFor = (ms: number) => {

@@ -11,7 +11,7 @@ async function isOver(rest: Promise<void> | undefined): Promise<boolean> {
   return hasSettled;
 }
 
-test("writers are not held up while there is room, nor when no merge runs", () => {
+test("writes are not throttled under low space pressure, or when no merge is running", () => {
   const load = { pressure: 1 };
   const throttle = new WriteThrottle(
     () => load.pressure,
@@ -24,7 +24,7 @@ test("writers are not held up while there is room, nor when no merge runs", () =
   expect(throttle.wrote(1000)).toBeUndefined();
 });
 
-test("near the bound the next write waits until as much has been merged as it owes", async () => {
+test("at the space limit, a write waits until a proportional number of bytes has been merged", async () => {
   const throttle = new WriteThrottle(
     () => BOUND_PRESSURE,
     () => undefined,
@@ -37,7 +37,7 @@ test("near the bound the next write waits until as much has been merged as it ow
   expect(await isOver(rest)).toBe(true);
 });
 
-test("writers do not wait for what the latest slice has merged ahead, and for no earlier one", async () => {
+test("only the bytes of the latest merge slice count as credit for later writes", async () => {
   const throttle = new WriteThrottle(
     () => BOUND_PRESSURE,
     () => undefined,
@@ -51,7 +51,7 @@ test("writers do not wait for what the latest slice has merged ahead, and for no
   expect(throttle.owedBytes).toBe(16_000);
 });
 
-test("a merge that has read all, or has failed, lets writers go: it may wait for them", async () => {
+test("throttled writes resume when a merge has finished reading or has failed", async () => {
   const throttle = new WriteThrottle(
     () => 9,
     () => undefined,
@@ -68,7 +68,7 @@ test("a merge that has read all, or has failed, lets writers go: it may wait for
   expect(await isOver(second)).toBe(true);
 });
 
-test("at the bound writers wait for the end of a merge that has read all, near it for a turn only", async () => {
+test("writes wait for a finishing merge at the space limit, but only briefly below it", async () => {
   const load = { pressure: BOUND_PRESSURE - 0.01 };
   const throttle = new WriteThrottle(
     () => load.pressure,
