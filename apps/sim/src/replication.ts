@@ -1,4 +1,4 @@
-/** Changes of the replication factor, beside the other faults of a run. */
+/** A fault that changes the cluster's replication factor while the run's other faults are active. */
 import { SimClient } from "./cluster/sim-client.js";
 import type { SimCluster } from "./cluster/sim-cluster.js";
 import type { FaultContext } from "./faults.js";
@@ -11,7 +11,7 @@ export function hasReplicas({ replicas }: SimCluster, count: number): boolean {
   );
 }
 
-/** `titan replication`, repeated for a while. The faults may keep the cluster from accepting it. */
+/** Does what `titan replication` does. It retries for a while, and may give up under faults. */
 export async function setFactor(cluster: SimCluster, factor: number): Promise<void> {
   const operator = new SimClient(cluster, "operator");
   const endMs = operator.nowMs + CHANGE_WITHIN_MS;
@@ -28,7 +28,7 @@ export async function setFactor(cluster: SimCluster, factor: number): Promise<vo
 }
 
 export const REPLICATION_FAULTS = {
-  /** 3 → 5 → 3. Now and then the second change does not wait for the first. */
+  /** Raises the factor from 3 to 5 and lowers it again, sometimes before the first change is done. */
   async "replication factor"({ cluster, random, report }: FaultContext) {
     const withinMs = random.chance(0.25) ? random.nextInt(2_000) : CHANGE_WITHIN_MS;
     report("5");

@@ -1,6 +1,7 @@
 /**
- * Rolls back the disks of a majority. Every acknowledged write must then be in the cluster, or in the
- * stale backup of a node that reports a fork. At the end the operator replaces those nodes.
+ * Simulates rolling back the disks of a majority of nodes. That can cause a *fork*, in which replicas
+ * have committed different entries. Every acknowledged write must then be either in the cluster, or in
+ * the stale backup of a node that reports a fork. At the end, the operator replaces those nodes.
  */
 import type { TitanClient } from "@titan/client";
 import { sample } from "@titan/testkit/transactions";
@@ -16,7 +17,7 @@ import { textOf } from "./recovery/feed-audit.js";
 type Plan = NonNullable<ClusterPlan["rollback"]>;
 
 const MINORITIES = ["down", "isolated", "down", "restarting", "up"] as const;
-/** Enough for elections and for two audits. */
+/** How long reconnected nodes get to detect a fork: enough for elections and two checksum audits. */
 const MEET_MS = 12_000;
 const REPLACE_WITHIN_MS = 120_000;
 const LOST_KEYSPACE = "lost";

@@ -78,7 +78,7 @@ function addClients(cluster: SimCluster, { workloads }: Scenario): void {
       pipelining: random.chance(0.8),
       discovery: random.chance(0.5),
       exactlyOnce: random.chance(0.4),
-      // Only such clients send runs.
+      // Only clients with these options send consecutive puts that a node processes together.
       ...(workloads.includes("bulk") && { pipelining: true, exactlyOnce: false }),
     };
     const client = new SimClient(cluster, name, options);
@@ -155,10 +155,10 @@ async function probeNodes(cluster: SimCluster): Promise<void> {
     const probe = SimClient.at(node, { pipelining: false });
     probe.run(async () => {
       await probe.retryUntilOk("write", async (sdk) => {
-        // One that was away for --replace-after may be taken out just as it comes back.
+        // A node that was down for --replace-after may be removed just as it comes back.
         if (!node.isRetired) await sdk.batch(writes, { allowNonAtomic: true });
       });
-      // A view of a recent cut has a timer.
+      // Each store view that is kept for a recent snapshot has a timer, which is not a leak.
       const views = groups.reduce(
         (sum, { id }) => sum + (internalsOf(node, id)?.marks?.size ?? 0),
         0,

@@ -6,7 +6,7 @@ import { SCRATCH } from "./folders.js";
 import { scenarioOf } from "./scenario.js";
 import type { Job, Report } from "./worker.js";
 
-/** In real time. A seed normally takes about a second. */
+/** The limit for one seed, in real time. A seed normally takes about a second. */
 const GIVE_UP_MS = 300_000;
 const GIVE_UP_SCALE_MS = 4 * 3_600_000;
 /** Stores allocate large buffers, for which V8 would run a full collection every few seeds. */
@@ -21,7 +21,7 @@ const V8_FLAGS = [
   "--no-memory-reducer",
   "--single-threaded-gc",
 ];
-/** Lets the kernel provide those buffers' zeros, and only for the pages that are used. */
+/** Makes malloc use mmap for large buffers, so that the kernel zeroes only the pages that are used. */
 const env = { GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=65536", ...process.env };
 const KNOWN_FLAGS = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
 const execArgv = [
@@ -42,7 +42,7 @@ export class Runner {
     this.#bundle = bundle;
   }
 
-  /** One job at a time. */
+  /** Runs a job in the child process. Calls must not overlap. */
   async run(job: Job): Promise<Report> {
     const first = startsOnFirstRelease(job) ? await (firstBundle ??= bundleFirstRelease()) : "";
     this.#child ??= fork(join(SCRATCH, "worker.mjs"), [this.#bundle], { execArgv, env });

@@ -2,6 +2,9 @@
  * Derives a scenario from a seed: a cluster, its settings, workloads and a schedule of faults. Each
  * seed uses only a few kinds of faults and workloads, since a mix of all would hide most situations
  * (Groce et al., "Swarm Testing", 2012).
+ *
+ * Clients work in *bursts* around the start and end of each fault. *Ticks* are Raft's timer ticks,
+ * which many scenarios slow down to save CPU time.
  */
 import { sample } from "@titan/testkit/transactions";
 import { TestRandom } from "@titan/testkit/world";
@@ -48,10 +51,10 @@ export const MODES = [
 export type Mode = (typeof MODES)[number];
 
 export interface PlannedFault {
-  /** Its place in the whole schedule, which stays when others are left out. */
+  /** The fault's position in the full schedule. It does not change when other faults are left out. */
   readonly number: number;
   readonly name: FaultName;
-  /** From the moment at which the workloads begin. */
+  /** When the fault starts, measured from the start of the workloads. */
   readonly atMs: number;
   readonly forMs: number;
   readonly seed: number;
@@ -79,7 +82,9 @@ const SPECIAL: readonly FaultName[] = [
   ...INDEX_FAULTS,
 ];
 const USUAL = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
-/** Most bugs need a change of members or a restart beside some other fault. */
+/**
+ * These are chosen more often: most bugs need a membership change or a restart during another fault.
+ */
 const FAVOURED: readonly FaultName[] = [
   "join",
   "join",
@@ -103,7 +108,7 @@ const SPLITS: readonly FaultName[] = [
 const LONG_EVERY = 20;
 const NEW_FACTOR_EVERY = 50;
 const MAX_CALM_MS = 3_600_000;
-/** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
+/** Simulating idle hours costs mostly ticks and checksum audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
 const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTicks: 60 };
 const PLAIN_RUN = { startsEarly: false, isUpgrade: false, isLong: false };
@@ -115,7 +120,9 @@ const SCRIPT_SETTINGS = {
   repairInterval: 1_000,
   maxHintBytes: 1_000_000,
 };
-/** The first release has known bugs under the other faults, and lacks the other calls. */
+/**
+ * Upgrade runs use only these: the first release has known bugs under other faults, and fewer calls.
+ */
 const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
 const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
 
@@ -216,7 +223,7 @@ function splitScriptScenario(seed: number, random: TestRandom): Scenario {
   };
 }
 
-/** One to three splits take the place of the later faults, and most begin beside one of the others. */
+/** Replaces the later faults with one to three shard splits, most of which start during a fault. */
 function withSplits(plain: Draft, random: TestRandom): Draft {
   const others = plain.faults.slice(0, plain.isUpgrade ? Infinity : random.pick([1, 2, 2, 3]));
   const shards = random.pick([1, 1, 2]);
@@ -280,7 +287,7 @@ function some<Item>(random: TestRandom, items: readonly Item[], most: number): I
 function quorumScenario(seed: number, random: TestRandom): Draft {
   const names = [...some(random, QUORUM_FAVOURED, 3), ...some(random, USUAL, 2)];
   const nodes = random.pick([1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5]);
-  // Raft is nearly idle in these runs, so most save its ticks.
+  // Raft is nearly idle in quorum scenarios, so most of them use slow ticks to save CPU time.
   const hasSlowTicks = random.chance(0.8);
   return {
     seed,
@@ -329,7 +336,7 @@ function raftScenario(seed: number, random: TestRandom): Draft {
     isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(RAFT_WORKLOADS) as WorkloadName[]),
     2,
   );
-  // A stale read needs a leader that wakes up deposed, which chance alone hardly ever brings about.
+  // To expose stale reads, a leader must wake up deposed. Random faults hardly ever cause that.
   if (chosen.includes("registers") && seed % 2 === 1 && !isUpgrade) {
     const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_000;
     schedule.push({ number: schedule.length + 1, name: "frozen leader", atMs, forMs: 8_000, seed });
@@ -461,7 +468,10 @@ function bulkScenario(seed: number, random: TestRandom): Draft {
   return { ...base, ...PLAIN_RUN, ...plan, ticks: LONG_TICKS };
 }
 
-/** A fault's workload runs as it begins, and again while the locks that it stranded are held. */
+/**
+ * Schedules the transaction workloads. For each fault, one runs when the fault begins, and again later,
+ * while the locks of interrupted transactions may still be held.
+ */
 function turnsOf({ faults, workloads }: Draft, random: TestRandom) {
   const order = sample(random, workloads, workloads.length);
   const turns = faults.flatMap(({ name, atMs, forMs }, at) => {
@@ -473,9 +483,9 @@ function turnsOf({ faults, workloads }: Draft, random: TestRandom) {
   return [...turns, ...others.map((workload) => ({ workload, atMs: random.pick(turns).atMs }))];
 }
 
-/** When a fault begins and ends, and in between once another node has had time to take over. */
+/** Returns the times of a fault's bursts: its start, its end and, if it is long, after a failover. */
 function burstsOf({ name, atMs, forMs }: PlannedFault): number[] {
-  // Their moves follow each other all the while.
+  // These two faults cause replica moves throughout, so their bursts are spread over that time.
   if (name === "lasting outage")
     return [atMs, atMs + 0.8 * forMs, atMs + forMs, atMs + 1.3 * forMs];
   if (name === "replication factor")

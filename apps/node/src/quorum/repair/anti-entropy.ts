@@ -1,4 +1,7 @@
-/** Compares hash trees with a peer and pushes what differs. The peer does the same in return. */
+/**
+ * Anti-entropy for quorum keyspaces: compares this node's hash trees (Merkle trees) with a peer's, and
+ * sends the peer the records that differ. The peer does the same in the other direction.
+ */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { childrenOf, type HashTree } from "./hash-tree.js";
@@ -8,7 +11,7 @@ import type { RepairContext } from "./repair-context.js";
 
 const BRANCHES_PER_CALL = 1024;
 
-/** Equal replicas cost one call, whatever their size. */
+/** Compares all shards that both nodes hold. If they are equal, that takes a single call. */
 export async function compareWith(
   context: RepairContext,
   map: ClusterMap,
@@ -34,7 +37,7 @@ export async function compareWith(
     let sent = 0;
     const ranges = differing.map((branch) => rangeOf(map, shard, branch));
     for await (const runs of records.scan(ranges)) sent += await push(context, map, peer, runs);
-    // If the tree itself is wrong, the same difference would be found for ever.
+    // No record differed, so the tree may be wrong. Rebuild these branches, or this would recur.
     if (sent === 0) for (const branch of differing) index.invalidate(shard, branch);
   }
   counters.comparisons += 1;

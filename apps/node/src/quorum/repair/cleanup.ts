@@ -1,4 +1,7 @@
-/** Removals that each node decides alone. */
+/**
+ * Removes the quorum data that a node can delete without coordinating with other replicas: the records
+ * of dropped keyspaces, and expired values.
+ */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { END, keyspaceOfKey, rangeOf } from "./key-range.js";
@@ -12,7 +15,7 @@ export async function removeDropped(
 ): Promise<void> {
   const dropped = new Set([...index.keyspaces].filter((keyspace) => isDropped(map, keyspace)));
   if (dropped.size === 0) return;
-  // A write that is still in flight lists its keyspace again.
+  // If a write is still in flight, it adds its keyspace to this set again.
   for (const keyspace of dropped) index.keyspaces.delete(keyspace);
   try {
     for await (const runs of records.scan([{ from: "", to: END }])) {

@@ -1,7 +1,12 @@
 /**
- * Runs rounds of tombstone collection on the meta leader. A tombstone is removed only when no copy
- * of a value that it covers can reach a holder any more; its age proves nothing. A round that is
- * interrupted at any step is simply abandoned. See docs/internals/quorum-repair.md.
+ * Garbage-collects the tombstones of quorum keyspaces. It runs on the leader of the *meta group*, the
+ * Raft group that stores the cluster map. A tombstone is removed only when no copy of a value that it
+ * deleted can reach a replica any more. Its age does not prove that.
+ *
+ * A round *marks* the tombstones that all replicas have, *flushes* all hints and misplaced records to
+ * their replicas, and *sweeps* (removes) the marked tombstones. Between those steps it sets a *fence*,
+ * which makes nodes reject operations that began under an older map epoch. An interrupted round is
+ * simply abandoned. See docs/internals/quorum-repair.md.
  */
 
 import { type Random, randomHex, reasonOf } from "@titan/platform";
@@ -62,7 +67,7 @@ export class Collector {
     this.#stall = undefined;
   }
 
-  /** @throws if there are some and a node is absent, since that round could not complete */
+  /** @throws if there are tombstones and a node does not respond, since a round could not complete */
   async #hasTombstones({ epoch }: ClusterMap): Promise<boolean> {
     let found = false;
     try {
@@ -82,7 +87,7 @@ export class Collector {
     // Operations that read a record before it was marked are rejected from here on.
     const first = await this.#fence(epoch);
     await this.#complete(first, { kind: "flush", id });
-    // So are delayed copies of the hints and handovers that were just delivered.
+    // The second fence rejects delayed duplicates of the hints and records that were just flushed.
     const second = await this.#fence(first);
     await this.#onEveryNode((node) => peers.call(node, second, { type: "adopt" }));
     await this.#complete(second, { kind: "sweep", id });

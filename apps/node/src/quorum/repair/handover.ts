@@ -1,4 +1,4 @@
-/** Carries records along when the holders of a shard change. */
+/** Transfers quorum records when the set of nodes that hold a shard (its *holders*) changes. */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, holdersOf, type MapShard } from "../../model/map/cluster-map.js";
@@ -24,7 +24,7 @@ export async function copyMovingShards(
     const remaining = replicas.filter((node) => node !== self && node !== move.remove);
     const targets = move.add === undefined ? remaining.filter(isReachable) : [move.add];
     if (move.add === undefined) {
-      // With a replica less, a read may ask one less, so a majority must have every record.
+      // With one replica fewer, read quorums may shrink, so a majority must have every record.
       const own = Number(self !== move.remove);
       if ((targets.length + own) * 2 <= remaining.length + own) throw tooFewReachable(shard);
     }

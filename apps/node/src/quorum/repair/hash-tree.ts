@@ -1,6 +1,7 @@
 /**
- * A sparse hash tree of one shard's records. A branch is a prefix of up to four hex digits of the
- * token, and "" is the root. Hashes are sums, so a write updates them without reading other records.
+ * A sparse hash tree of one shard's records, for anti-entropy. A *branch* is a prefix of up to four hex
+ * digits of a key's hash (its token), and "" is the root. A branch's hash is the sum of its records'
+ * hashes, so a write updates it without reading other records.
  */
 
 import { HASH_MODULUS, type TreeEntry } from "./tree-entry.js";
@@ -9,7 +10,7 @@ export interface BranchSummary {
   hash: number;
   records: number;
   tombstones: number;
-  /** No sibling expires earlier. Only `replace` raises it. */
+  /** A lower bound on the expiry times of the branch's values. Only `replace` raises it. */
   expiresAtMs: number;
 }
 
@@ -30,7 +31,7 @@ export function childrenOf(branch: string): readonly string[] {
   return branch.length === LEAF_DIGITS ? [] : DIGITS.map((digit) => branch + digit);
 }
 
-/** A branch's digits behind a leading 1. Dropping the last digit gives the parent's number. */
+/** Numbers a branch as hex 1 followed by its digits. Dropping the last digit gives the parent's ID. */
 function idOf(branch: string): number {
   let id = 1;
   for (let at = 0; at < Math.min(branch.length, LEAF_DIGITS); at++) {
@@ -47,7 +48,7 @@ function addHashes(a: number, b: number): number {
 }
 
 export class HashTree {
-  /** By {@link idOf}. */
+  /** The non-empty branches, keyed by {@link idOf}. */
   readonly #branches = new Map<number, BranchSummary>();
 
   get(branch: string): Readonly<BranchSummary> {
@@ -69,7 +70,9 @@ export class HashTree {
     for (let id = idOf(key); id > 0; id >>= 4) this.#add(id, delta);
   }
 
-  /** Takes one branch from a tree that has no records outside it. */
+  /**
+   * Replaces a branch with the contents of `source`, which must have no records outside that branch.
+   */
   replace(branch: string, source: HashTree): void {
     this.#clear(branch);
     for (const [id, summary] of source.#branches) this.#branches.set(id, summary);

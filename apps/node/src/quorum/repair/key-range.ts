@@ -1,6 +1,7 @@
 /**
- * Ranges of store keys. Repair writes keys in hex, which sorts as the bytes do and begins with the
- * token as the cluster map writes it.
+ * Ranges of record keys, for quorum repair. A key begins with its *token*, the hash that selects its
+ * shard. Repair represents keys as hex strings, which sort like the bytes, and can be compared directly
+ * with the shard boundaries in the cluster map.
  */
 
 import { countBefore } from "../../model/collections.js";

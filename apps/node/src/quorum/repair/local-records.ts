@@ -1,4 +1,7 @@
-/** Repair's view of this node's quorum store: summaries of synced records, read at a limited rate. */
+/**
+ * Gives repair access to this node's quorum store. It reads synced records as summaries (key, digest
+ * and size) at a limited rate, and merges or removes records.
+ */
 
 import { createHash } from "node:crypto";
 import { discard, encodeVersioned } from "@titan/versions";
@@ -20,7 +23,9 @@ import { keyHashOf, type TreeEntry, treeEntryOf } from "./tree-entry.js";
 
 export interface RecordVersion {
   readonly key: string;
-  /** Covers the key, the context and the dots. A dot identifies its value. */
+  /**
+   * A hash of the key and its version data. Values are left out, since their versions identify them.
+   */
   readonly digest: string;
 }
 
@@ -28,7 +33,7 @@ export interface RecordSummary extends RecordVersion, TreeEntry {
   readonly bytes: number;
 }
 
-/** Consecutive records. */
+/** The summaries of records that are consecutive in key order. */
 export type Run = readonly RecordSummary[];
 
 type ChangeListener = (
@@ -75,7 +80,7 @@ export class LocalRecords {
     return record && summarize(key, record);
   }
 
-  /** Encoded records that merge to the stored one. */
+  /** Encodes the stored record for transfer. A very large one is split into several parts. */
   encoded(key: string): readonly Uint8Array[] {
     const record = this.#store.get(fromHex(key));
     if (record === undefined) return [];
@@ -150,7 +155,7 @@ export class LocalRecords {
     );
   }
 
-  /** The context stays, so the siblings count as deleted. */
+  /** Removes expired values. The record keeps its version vector, so they count as deleted. */
   discardExpired(versions: readonly RecordVersion[], nowMs: number): Promise<number> {
     return this.#update(
       versions,
@@ -181,7 +186,7 @@ export function digestOf(run: readonly RecordVersion[]): string {
   return createHash("sha256").update(digests).digest("hex").slice(0, DIGEST_DIGITS);
 }
 
-/** A number that this map has not assigned yet may belong to a new keyspace. */
+/** Whether a keyspace was dropped. A number that `map` has not yet assigned may be a new keyspace's. */
 export function isDropped(map: ClusterMap, keyspace: number): boolean {
   return (
     keyspace < map.nextKeyspaceNumber && !map.keyspaces.some(({ number }) => number === keyspace)

@@ -1,6 +1,7 @@
 /**
- * Sends a peer the records that it does not have in the same version. Runs of consecutive records
- * are compared by digest and split where they differ, which also works within one token.
+ * Sends a peer the quorum records that it does not have in the same version. A *run*, a sequence of
+ * consecutive records, is compared by one digest, and is subdivided if it differs. Unlike the hash
+ * tree, this also narrows down differences among keys that share one hash tag.
  */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";

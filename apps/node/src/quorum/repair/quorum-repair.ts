@@ -1,4 +1,11 @@
-/** Schedules the background work on quorum keyspaces. It is idle until the first one is created. */
+/**
+ * Schedules the background work on quorum keyspaces. It is idle until the first one is created.
+ *
+ * Each periodic *pass* refills a store that was salvaged after corruption, refreshes the hash trees,
+ * hands over the records of shards that moved away, removes dropped and expired data, and runs
+ * anti-entropy with the other replicas (*holders*). A slower loop runs *rounds* of tombstone
+ * collection.
+ */
 
 import { type Random, randomHex } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -37,7 +44,7 @@ interface QuorumRepairDeps {
 }
 
 const INTERVALS_PER_COLLECTION = 6;
-/** Each pass verifies one branch of this depth, so 4,096 passes read the whole store. */
+/** Each pass rebuilds one hash tree branch of this depth, so 4,096 passes verify the whole store. */
 const SCRUB_DIGITS = 3;
 const SCRUB_BRANCHES = 16 ** SCRUB_DIGITS;
 
@@ -200,7 +207,7 @@ export class QuorumRepair {
     );
   }
 
-  /** Another node may have reported a value as expired that this one still stores. */
+  /** Saves the time if a stored value has expired, since another node may have reported that expiry. */
   async #rememberExpiries(): Promise<void> {
     const { map, clusterClock } = this.#deps;
     const nowMs = clusterClock.expiry?.nowMs() ?? -Infinity;
@@ -230,7 +237,7 @@ export class QuorumRepair {
   async #attempt(work: string, run: (map: ClusterMap) => Promise<unknown>): Promise<boolean> {
     const { map, logger } = this.#deps;
     const { signal } = this.#stopping;
-    // A keyspace number may have another meaning for the peers, so no record is sent or removed.
+    // In a diverged map, keyspace numbers may differ from the peers', so send and remove nothing.
     if (map.isForked === true) return false;
     try {
       signal.throwIfAborted();

@@ -1,6 +1,6 @@
 /**
- * The hash trees of this node's records. They live in memory and only say where to look: whatever
- * removes a record or completes a move reads the store itself.
+ * Maintains an in-memory hash tree of this node's quorum records for each shard. The trees only guide
+ * searches: code that removes a record or completes a replica move reads the store itself.
  */
 
 import type { MapView } from "../../model/map/map-source.js";
@@ -62,7 +62,7 @@ export class RecordIndex {
     this.#shard(shard).stale.add(branch);
   }
 
-  /** Calls must not overlap. */
+  /** Rebuilds the shard's stale branches from the store. Calls must not overlap. */
   async refresh(shard: number): Promise<void> {
     const index = this.#shard(shard);
     for (const branch of [...index.stale]) {

@@ -1,4 +1,9 @@
-/** Refills a salvaged store from the other replicas (see `quorum/replication/salvage.ts`). */
+/**
+ * Refills a *salvaged* quorum store, one that was rebuilt from its readable entries after corruption.
+ * Its older records are *hidden*, because they may be deleted values that the salvage revived. The
+ * other replicas push their records to it, and whatever is still hidden afterwards is removed or kept
+ * (see `quorum/replication/salvage.ts`).
+ */
 
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { Quorum } from "../replication/quorum.js";
@@ -8,7 +13,7 @@ import { push } from "./push.js";
 import type { Task } from "./repair-calls.js";
 import type { RepairContext } from "./repair-context.js";
 
-/** Pushes every record that the salvaged node should hold. @param only a shard */
+/** Pushes every record that the salvaged node should hold. @param only limits this to one shard */
 export async function refill(
   context: RepairContext,
   map: ClusterMap,
@@ -95,7 +100,7 @@ export async function recoverFromSalvage(
     if (others.includes(undefined)) continue;
     epochs.check(map.epoch);
     if (others.every((shards) => shards?.includes(shard))) {
-      // Once this node has finished, the others take it for intact and remove what it lacks.
+      // Exchange all records first: once this node is done, the others remove whatever it lacks.
       const nodes = [...new Set([self, ...replicas])];
       const keep = { kind: "keep", id, shard } as const;
       await Promise.all(nodes.map((node) => complete(context, map, node, keep)));

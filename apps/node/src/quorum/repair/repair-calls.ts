@@ -23,12 +23,12 @@ const taskSchema = z.object({
 export type Task = z.output<typeof taskSchema>;
 
 const requestSchema = z.discriminatedUnion("type", [
-  // Shard and branch.
+  // Asks for the hashes of tree branches, each given as [shard, branch].
   z.object({ type: z.literal("hashes"), branches: z.array(z.tuple([count, hex])) }),
-  // First key, number of consecutive records, and their digest.
+  // Asks whether runs of consecutive records match, each given as [first key, count, digest].
   z.object({ type: z.literal("match"), runs: z.array(z.tuple([hex, count, hex])) }),
   z.object({ type: z.literal("merge"), keys: z.array(hex) }),
-  // Key and digest.
+  // Removes tombstones if they are unchanged, each given as [key, digest].
   z.object({ type: z.literal("collect"), tombstones: z.array(z.tuple([hex, hex])) }),
   z.object({ type: z.literal("adopt") }),
   z.object({ type: z.literal("salvaged") }),

@@ -1,4 +1,4 @@
-/** What the parts of repair share on one node. */
+/** The dependencies and counters that all components of quorum repair share on one node. */
 
 import type { MapView } from "../../model/map/map-source.js";
 import type { Quorum } from "../replication/quorum.js";

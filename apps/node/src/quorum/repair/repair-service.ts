@@ -1,4 +1,4 @@
-/** Answers the repair calls of peers and of this node. */
+/** Handles the quorum repair requests (`repair-calls.ts`) that peers, or this node itself, send. */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Quorum } from "../replication/quorum.js";
@@ -72,7 +72,7 @@ async function runTask(
       await resolveShard(context, quorum, map, shard ?? 0, true);
       return;
     case "mark":
-      // The fences of a round would interrupt the refill.
+      // Tombstone collection raises the oldest accepted map epoch, which would interrupt the refill.
       if (quorum.salvage.isActive)
         throw new KvError({
           code: "CLUSTER_STATE",

@@ -1,4 +1,4 @@
-/** Runs work that outlasts a peer call. The meta leader polls until it has completed. */
+/** Runs repair tasks that take longer than one peer call. The requester polls until they complete. */
 
 import { type Timers, waitFor } from "../../model/waiting.js";
 import type { Task } from "./repair-calls.js";

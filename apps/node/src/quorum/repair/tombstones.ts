@@ -1,6 +1,8 @@
 /**
- * A node's part in a round of tombstone collection (see `collector.ts`), for the shards whose first
- * replica it is. Marks are kept in memory: after a crash the tombstones wait for the next round.
+ * Performs one node's steps of tombstone collection (see `collector.ts`), for the shards that list it
+ * as their first replica. It *marks* the tombstones that every replica (*holder*) has, and later
+ * *sweeps* (removes) them. Marks are kept in memory, so after a crash the tombstones wait for the next
+ * round.
  */
 
 import type { ClusterMap, MapShard } from "../../model/map/cluster-map.js";

@@ -1,4 +1,7 @@
-/** Drives, for the balancer, the transfers that must precede the end of a move or a departure. */
+/**
+ * Starts and polls the transfers of quorum records that must complete before the balancer may finish a
+ * replica move, or let a draining node leave the cluster.
+ */
 
 import { reasonOf } from "@titan/platform";
 import {
@@ -39,7 +42,7 @@ export async function pollTransfers(
     try {
       return (await peers.call(node, map.epoch, { type: "task", task })) ? undefined : pending;
     } catch (error) {
-      // Another move has set a fence, which only restarts this task.
+      // Another move has invalidated this map epoch. That is not a failure: the task just restarts.
       if (isStaleEpoch(error)) return pending;
       if (isForced === true) return undefined;
       if (task.shard !== undefined) failing.add(task.shard);
@@ -48,7 +51,7 @@ export async function pollTransfers(
   };
   const copy = async ({ shard, replicas }: MapShard): Promise<string | undefined> => {
     const sources = replicas.filter((node) => reachable.has(node));
-    // The others could have a write that a majority acknowledged, or still accept one.
+    // Without a majority, the unreachable replicas could have, or still accept, a write that is missed.
     if (sources.length * 2 <= replicas.length) return "too few replicas are responding";
     let pending: string | undefined;
     // One source at a time, so that the later ones send only what is still missing.

@@ -6,7 +6,7 @@
 import type { QuorumRecord } from "../replication/record-codec.js";
 
 export interface TreeEntry {
-  /** Covers the key, the context and the dots. Peers compare it, so it must not change. */
+  /** A hash of the key and its version data. Peers compare it, so its algorithm must not change. */
   readonly hash: number;
   readonly isTombstone: boolean;
   /** When the first sibling expires; Infinity if none does. */
