@@ -2,6 +2,9 @@
  * Counts a range of one shard at a cut, in steps that any replica can continue. The result is the
  * number of stored keys, which the store's index gives, minus the number of expired ones, which the
  * index of expiries lists. The expired keys come first, so a partial result is never too high.
+ *
+ * A *cut* is the state of all shards at one instant. Its *overlay* has the writes of transactions that
+ * had committed by then, but were not yet applied on this shard.
  */
 
 import { fromStoreKey, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
@@ -15,9 +18,9 @@ import type { KeyRange } from "../store/shard-store.js";
 import type { CutStore } from "./cut-store.js";
 
 /**
- * Where a count continues. Clients see it, and the index of expiries has keys that they may not
- * read. So a position in that index is a time, and the last key of the counted range that is done
- * for that time, which is empty if there is none.
+ * The position at which a count continues. Clients see it, so it must not reveal keys outside their
+ * range, which the index of expiries also has. A position in that index is therefore an expiry time,
+ * and the last key of the counted range that was processed for that time (empty if there is none).
  */
 export const COUNT_POSITION = union(
   [
@@ -33,9 +36,9 @@ const NOTHING = new Uint8Array(0);
 
 export const COUNT_START: CountPosition = { type: "expiries", atMs: 0, after: NOTHING };
 
-/** Work is measured in keys that the store counts by itself. These are the costs of other work. */
+/** The costs of operations. One unit of work is counting one key inside the store's index. */
 const COST = { copiedKey: 4, record: 16, recordByte: 1 / 256, shard: 64 };
-/** After this much work, it yields to the event loop. */
+/** A count yields to the event loop after this many units of work. */
 const SLICE_WORK = 4096;
 
 /** The work of one request on one node, which may cover several shards. */
@@ -113,7 +116,7 @@ export class CountStep {
       if (this.#spend(last === undefined ? count : limit)) await this.#pause();
       return last;
     }
-    // Until a split is trimmed, only its hash tells whether a key still belongs to the shard.
+    // After a split the store may still have the other half's keys, so check each key's hash.
     for (const key of allKeys.keysSync(range)) {
       if (owns?.(key) !== false) this.count += 1;
       if (this.#spend(COST.copiedKey)) await this.#pause();

@@ -1,4 +1,10 @@
-/** Turns a replica's view at a mark into the shard's records at the cut. */
+/**
+ * Builds a shard's records as of a *cut*, the state of all shards at one instant.
+ *
+ * It starts from the store view that the replica kept when it applied the cut's `mark` command. That
+ * view may contain prepared *parts* (this shard's shares of transactions) whose transactions had
+ * already committed. Their writes are laid over the view as the *overlay*.
+ */
 
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { filterOf, type KeyFilter, ownedView } from "../state/key-filter.js";
@@ -14,15 +20,16 @@ import type { Finishes } from "./marked-views.js";
 export interface CutStore {
   readonly store: StoreView;
   readonly overlayKeys: readonly Uint8Array[];
-  /** Has the keys of `store`, and also the foreign ones that `owns` refuses. */
+  /** The keys of `store`, and also those that a split gave away, for which `owns` is false. */
   readonly allKeys: Pick<StoreView, "keysSync" | "countPart">;
   readonly owns: KeyFilter | undefined;
 }
 
 /**
- * @param finishes give the overlay's writes their final revisions. Without them they get the mark's,
- *   as backups need: it is above the key's earlier revisions, and not above the cut's.
- * @throws what reading the store throws
+ * @param finishes the revisions at which the parts were later applied, for the overlay's writes.
+ *   Without it, they get the mark's revision. Backups need that, because it is above each key's earlier
+ *   revisions but not above the cut's.
+ * @throws any error from reading the store
  */
 export function cutStoreOf(view: StoreView, cut: ShardCut, finishes?: Finishes): CutStore {
   const branches = new Map(cut.committed.map(({ ticket, succeeded }) => [ticket, succeeded]));

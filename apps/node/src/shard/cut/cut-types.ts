@@ -1,4 +1,11 @@
-/** The messages between the shards and the coordinator of a cut (docs/internals/snapshots.md). */
+/**
+ * The messages between the shards and the coordinator of a *cut*, the state of all shards at one
+ * instant (docs/internals/snapshots.md).
+ *
+ * The coordinator first *probes* each shard's leader, and then has it log a `mark` command, at which
+ * each replica keeps a frozen *view* of its store. A *part* is a shard's share of a transaction. Its
+ * *ticket* identifies it, and its *home* is the shard that decides whether it commits.
+ */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { flag, list, struct, trailing, type ValueOf, varint } from "../../model/layout.js";
@@ -18,7 +25,9 @@ export const SHARD_CUT = struct({
   /** The revision of the mark, which also names the view. */
   revision: varint,
   nowMs: varint,
-  /** The prepared parts that had committed, each with its branch. They form the overlay. */
+  /**
+   * The prepared parts that had committed, with the branch taken. Reads add their writes to the view.
+   */
   committed: list(struct({ ticket: varint, succeeded: flag }), 2),
 });
 export type ShardCut = ValueOf<typeof SHARD_CUT>;

@@ -1,4 +1,8 @@
-/** A handle on a shard's state at a cut. Its reads wait for no lock and contact no other node. */
+/**
+ * A handle for reading one shard at a *cut*, the state of all shards at one instant. Its reads wait for
+ * no lock and contact no other node. They include the *overlay*: the writes of transactions that had
+ * committed at the cut, but were not yet applied on this shard.
+ */
 
 import type { Clock } from "@titan/platform";
 import type { ReadMemory } from "../../model/memory-budget.js";
@@ -36,7 +40,7 @@ export class CutView {
     return this.#release !== undefined && this.#records.store.isOpen;
   }
 
-  /** The stored records with the overlay, including expired ones. Walks leave out foreign keys. */
+  /** The records with the overlay, including expired ones. Scans omit keys that a split gave away. */
   get store(): StoreReader {
     return this.#records.store;
   }

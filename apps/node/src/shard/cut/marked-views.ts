@@ -1,4 +1,8 @@
-/** The views that a replica has pinned at `mark` commands, by revision. */
+/**
+ * Keeps the frozen store views from which snapshots and backups read. A replica *pins* a view when it
+ * applies a `mark` command, which fixes this shard's state for a *cut* (a cluster-wide snapshot). The
+ * view is released after a few seconds, unless a reader holds a *claim* on it.
+ */
 
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -10,16 +14,16 @@ import { viewLost } from "./cut-types.js";
 
 /** How long a view waits for its first claim. */
 const CLAIM_WITHIN_MS = 5_000;
-/** Even at the highest rate of cuts, a view stays for more than a second. */
+/** Limits the unclaimed views. Even at the highest rate of cuts, each stays for over a second. */
 const MAX_RECENT = 128;
-/** Commands and scans need most of the store's 4,096 snapshots. */
+/** Limits the claimed views, because commands and scans need most of the store's 4,096 snapshots. */
 const MAX_CLAIMED = 1024;
 
 export type Finishes = ReadonlyMap<number, Readonly<PartFinish>>;
 
 export interface MarkedView {
   readonly view: StoreView;
-  /** For the parts that were prepared at the mark, by ticket. */
+  /** For each transaction that was prepared at the mark, the revision at which it later finished. */
   readonly finishes: Finishes;
 }
 

@@ -1,4 +1,14 @@
-/** A replica's part in cuts: the leader's three steps, and claims on any replica. */
+/**
+ * Implements a replica's side of a *cut*, the state of all shards at one instant.
+ *
+ * The coordinator calls three steps on each shard's leader. `probe` confirms the leadership. `mark`
+ * logs a command at which every replica keeps a frozen *view* of its store, and *freezes* the shard's
+ * writes. Once all shards are marked, `release` ends the freeze. Readers then `claim` the view on any
+ * replica.
+ *
+ * A *part* is one shard's share of a transaction, and its *home* is the shard that has the *verdict*,
+ * commit or abort. The writes of parts that are committed but unapplied form an *overlay* on the view.
+ */
 
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -103,7 +113,7 @@ export class ReplicaCuts {
   ): Promise<Marked & { readonly atMs: number }> {
     const { machine, proposer, time } = this.#deps;
     this.#assertLeader();
-    // Waiting for the unseal would keep the other shards frozen.
+    // Fail during a split, since waiting for its end would keep the other shards frozen.
     if (machine.isSealed) throw wrongShard(machine.generation);
     const body = { type: "mark", forBackup } as const;
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });

@@ -1,7 +1,7 @@
 /**
- * Keeps a leader from proposing anything between a cut's mark and its release.
- *
- * Bound: a command waits for one freeze at most, since a new freeze first ends the current one.
+ * Pauses a leader's proposals while a cluster-wide snapshot is taken. The *freeze* lasts from the
+ * `mark` command, which fixes this shard's state, until the snapshot's coordinator releases it. A
+ * command waits for at most one freeze, because a new freeze first ends the current one.
  */
 
 import type { RaftGroup } from "@titan/raft";

@@ -1,7 +1,7 @@
 /**
- * The changes from before a replica was opened: from the file of a clean stop or from the journal, or
- * else rebuilt from the log. Only watches and backups that resume need them, so a start does not wait
- * for them. They are loaded when they are first asked for, or a little later.
+ * Loads a shard's change history from before the replica was opened. The source is the file saved at a
+ * clean stop, or the history journal, or else a replay of the Raft log. Only watches and backups that
+ * resume need these changes, so they are loaded on first use or after a delay, and not during startup.
  */
 
 import { type Clock, MalformedBytes } from "@titan/platform";
@@ -148,7 +148,7 @@ async function latestOf(
   return { latest: latest.reverse(), isAll };
 }
 
-/** A part with the time at which it was evaluated. */
+/** This shard's part of a transaction, with the time at which it was evaluated. */
 type TimedPart = Part & { readonly atMs: number };
 
 /** Thrown when a command needs a value that cannot be known any more. */
@@ -156,7 +156,7 @@ class Unknowable extends Error {}
 
 class PastState implements WritableState {
   readonly #lookup: Lookup;
-  /** Keys that were last written up to here are in the store as they were. */
+  /** A stored record whose revision is at most this has not been changed by the replayed commands. */
   #floor: number;
   /** What the replayed commands have left under each key; undefined after a removal. */
   readonly #left = new Map<string, Uint8Array | undefined>();
@@ -188,13 +188,13 @@ class PastState implements WritableState {
       }
       if ("range" in body) return this.#findRemoved();
       if (!isKeyWrite(body)) {
-        // Trimmed keys live on in another shard.
+        // Neither changes a key for watches: a trim only removes keys that a split has moved elsewhere.
         if (body.type === "trim" || body.type === "mark") return [];
         // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
         if (hasTrait(data, "walksKeys")) throw new Unknowable();
         return [];
       }
-      // One with a write id may be the repetition of an earlier one.
+      // A command with a write ID may have been a retry without effect, so consult the store instead.
       if (writeId !== undefined || !this.#apply(body)) this.#findWritten(body);
       return this.#changes;
     } catch {
@@ -282,7 +282,7 @@ class PastState implements WritableState {
     return this.#changes;
   }
 
-  /** A write of one key shows in the store when it was the key's last. */
+  /** Recovers a single-key write from the store, which works only if it was the key's last write. */
   #findWritten(write: ShardWrite): void {
     if (!("key" in write)) throw new Unknowable();
     const storeKey = toStoreKey(write.keyspace, write.key);

@@ -1,7 +1,7 @@
 /**
- * The memory for the watch histories of all replicas of a node. Beyond it, the largest history drops
- * its oldest changes. So a single or busy shard can use all of it, and a new replica gets its share
- * at once.
+ * Limits the total memory of the watch histories of all replicas on a node. When the limit is exceeded,
+ * the largest history drops its oldest changes. One busy shard can therefore use the whole budget,
+ * while a new replica still gets its share at once.
  */
 
 export interface HistorySize {

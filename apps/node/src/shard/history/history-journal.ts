@@ -26,7 +26,7 @@ import type { StoreReader } from "../store/shard-store.js";
 import { synced } from "../store/store-errors.js";
 import { INDEX_BYTES, toHistoryFile } from "./earlier-history.js";
 
-/** Twice the longest interval between a backup's cuts. */
+/** Journaling stops this long after a backup's last snapshot: twice the longest backup interval. */
 const FOLLOWED_MS = 7_200_000;
 const MIN_FILE_BYTES = 256 * 1024;
 /** A chunk's length and CRC-32. */

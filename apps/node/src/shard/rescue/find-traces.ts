@@ -1,4 +1,11 @@
-/** Finds a shard's transactions that are partly missing from another shard's pin. */
+/**
+ * Searches a shard's log for transactions that are partly missing from a *rescue*, a backup of the
+ * surviving replicas after a majority was lost.
+ *
+ * Another shard is *behind* if its saved state lacks an entry on which this shard depends. Each
+ * affected transaction is reported as a *trace* with its keys. A shard for which the search cannot list
+ * all of them is reported as *unexplained*. A transaction's *home* is the shard that decides it.
+ */
 
 import { fromStoreKey } from "../../model/kv/keyspace.js";
 import { decode } from "../../model/layout.js";
@@ -32,7 +39,7 @@ class TraceSearch {
   readonly #request: SettleRequest;
   readonly #behind: ReadonlyMap<number, Behind>;
   readonly #forgotten: ReadonlySet<string>;
-  /** By ticket. */
+  /** The prepare commands found in the log, by the revision at which they ran (their ticket). */
   readonly #prepares = new Map<number, Prepare>();
   readonly #traces: Trace[] = [];
   readonly #unexplained = new Set<number>();
@@ -48,7 +55,7 @@ class TraceSearch {
   run(log: ReplicaLog): Findings {
     const { index, revisionOffset = 0 } = readShardHead(this.#view);
     const { commands, after } = commandsThrough(log, index);
-    // A child's log begins at its split, and its dependencies may be older.
+    // The log of a shard that was split off begins at the split, but its dependencies may be older.
     const completeAfter = revisionOffset === 0 ? after : Math.max(after, 1) + revisionOffset;
     for (const one of this.#request.behind) {
       if (completeAfter > one.after) this.#unexplained.add(one.shard);
@@ -126,7 +133,7 @@ class TraceSearch {
     }
   }
 
-  /** @param others the shards on the other side of the doubt */
+  /** @param others the shards to report as unexplained if the trace's keys cannot all be listed */
   #add(trace: Trace, others: readonly number[]): void {
     const bytes = this.#bytes + listedBytes(trace.keys);
     if (bytes > MAX_LISTED_BYTES || !trace.hasAllKeys) this.#giveUp(others);

@@ -4,7 +4,9 @@ import type { Command } from "@titan/raft";
 import { bodyOf, type CommandBody } from "../commands/command-codec.js";
 
 export interface ReplicaLog {
-  /** The commands up to an index, newest first. They end with `true` if none came before. */
+  /**
+   * Yields the commands up to an index, newest first. It returns `true` if it reaches the very first.
+   */
   commands(through: number): Iterable<Command>;
   termAt(index: number): number | undefined;
   /** It keeps rising while the shard has a majority. */

@@ -1,4 +1,13 @@
-/** What a rescue asks of the pin of each shard (docs/internals/transactions.md#rescue). */
+/**
+ * The messages of a *rescue*, a backup of the surviving replicas after a majority was lost
+ * (docs/internals/transactions.md#rescue).
+ *
+ * A *pin* is the frozen store view that a replica keeps for the backup. A *survey* asks how far
+ * committed log entries can advance it, and which revisions of other shards it then depends on.
+ * *Settling* fixes its final state, and lists the transactions that may be partial. A *part* is one
+ * shard's share of a transaction, identified by a *ticket*. The *home* shard keeps the *verdict*,
+ * commit or abort.
+ */
 
 import { flag, list, oneOf, sizedBytes, struct, type ValueOf, varint } from "../../model/layout.js";
 import { LOG_POSITION } from "../tracking.js";
@@ -6,7 +15,9 @@ import { LOG_POSITION } from "../tracking.js";
 const PART_NAME = struct({ shard: varint, ticket: varint });
 
 export const SURVEY_REQUEST = struct({
-  /** The revision of an earlier survey. Without one, the replica goes by its commit index at the pin. */
+  /**
+   * The revision that an earlier survey reached. If 0, the replica uses its commit index at the pin.
+   */
   atLeast: varint,
   /** Entries that other shards know to be committed. */
   committed: list(LOG_POSITION, 2),
@@ -32,13 +43,15 @@ export type Survey = ValueOf<typeof SURVEY>;
 const BEHIND = struct({
   shard: varint,
   revision: varint,
-  /** Its pin depends on this revision here, so the entries up to it depend on nothing it lacks. */
+  /**
+   * The revision of this shard on which that pin depends. Entries up to it need nothing that it lacks.
+   */
   after: varint,
 });
 export type Behind = ValueOf<typeof BEHIND>;
 
 export const SETTLE_REQUEST = struct({
-  /** That of the last survey. */
+  /** The revision that the last survey reached. */
   revision: varint,
   /** The prepared parts to include. */
   committed: list(struct({ ticket: varint, succeeded: flag }), 2),

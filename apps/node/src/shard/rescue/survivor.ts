@@ -1,8 +1,10 @@
 /**
- * The pinned state of a surviving replica, together with its log.
+ * Prepares a surviving replica's state for a *rescue*, a backup after a majority was lost. It starts
+ * from the *pin*, a frozen view of the store, and replays later log entries on it in memory. `survey`
+ * reports how far that gets, and `settle` produces the final view.
  *
- * Invariant: it applies only entries that are known to be committed. The rest of the log may have been
- * replaced on the lost replicas, and other shards depend on what replaced it.
+ * Only entries that are known to be committed are replayed. The rest of the log may have been replaced
+ * on the lost replicas, and other shards may depend on what replaced it.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -81,7 +83,7 @@ async function advance(
   const { view, log } = survivor;
   const { index, revisionOffset: offset = 0 } = readShardHead(view);
   const tail = commandsAfter(log, index);
-  // A live shard goes no further than it must, since its later entries depend on yet later ones.
+  // If the shard still commits, advance only as far as needed: later entries add new dependencies.
   const wanted = Math.max(committedAtPin, highestOf(committed) - offset);
   const commitIndex = Math.min(log.commitIndex, wanted);
   // A leader's entries up to a committed one of its term are committed, as are all before them.
@@ -102,7 +104,7 @@ function highestOf(positions: SurveyRequest["committed"]): number {
   return Math.max(0, ...positions.map(({ revision }) => revision));
 }
 
-/** Ends where revisions jump, or where the shard gives keys to a child that the backup lacks. */
+/** Truncates `tail` before a jump in revisions, or a split whose new shard the backup lacks. */
 function beforeRenumbering({ view, shardCount }: Survivor, tail: readonly LoggedCommand[]) {
   let child = readLayout(view)?.seal?.child ?? 0;
   for (const [at, { body }] of tail.entries()) {

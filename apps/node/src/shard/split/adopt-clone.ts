@@ -1,4 +1,7 @@
-/** Turns the clone of a sealed store into the first state of the child. */
+/**
+ * Initializes the store of the new (*child*) shard in a split. That store starts as a clone of the
+ * parent's, taken while the parent was *sealed* against writes.
+ */
 
 import { encodeLayout, readLayout, UNTRIMMED } from "../state/layout-record.js";
 import {
@@ -15,8 +18,9 @@ import type { ShardStore, StoreChange } from "../store/shard-store.js";
 const BOOTSTRAP_INDEX = 1;
 
 /**
- * Does nothing unless the store is sealed for `shard` as its child. Clones may have been taken at
- * any index of the seal. They differ only in the head and the transaction records, which go here.
+ * Does nothing unless the store is a clone that was made for `shard`. Replicas may have cloned at
+ * different log indexes during the seal. Such clones differ only in the head record (the applied index
+ * and time) and the transaction records, both of which are rewritten here.
  */
 export async function adoptClone(db: ShardStore, shard: number | undefined): Promise<void> {
   const parent = readLayout(db);

@@ -1,6 +1,7 @@
 /**
- * Serves a call only if its router knew the same range for the shard as this replica. A call waits
- * while the shard is sealed, or while the replica has yet to apply a split that the router knows.
+ * Checks that a call was routed by the same shard layout that this replica has. Both sides compare the
+ * shard's *generation*, a number that rises with each split. A call waits while the shard is *sealed*
+ * (paused for a split), or while the replica has yet to apply a split that the router knows.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -30,7 +31,7 @@ export class GenerationCheck {
   /** Call it after the read barrier. @returns undefined if the read need not wait */
   beforeRead(freshness: Freshness, deadline: Deadline): Promise<void> | undefined {
     const machine = this.#machine;
-    // The child may have taken writes already, so a sealed state is of unknown age.
+    // The new shard may already have accepted writes, so a sealed state is of unknown age.
     const isAnyAge = freshness.type === "stale" && freshness.maxStalenessMs === 0;
     const isReady = (): boolean =>
       (isAnyAge || !machine.isSealed) && machine.generation >= (freshness.generation ?? 0);

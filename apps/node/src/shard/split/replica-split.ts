@@ -1,4 +1,8 @@
-/** One replica's part in splits: it reports its clone, and frees the space of trimmed keys. */
+/**
+ * Handles one replica's local work in a shard split. While the *parent* shard is *sealed* against
+ * writes, each replica clones its store for the new shard. Later, each half *trims* (deletes) the other
+ * half's keys. This class reports on the clone, and merges the data files to free the trimmed space.
+ */
 
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -7,7 +11,7 @@ import type { ShardMachine } from "../shard-machine.js";
 import type { ShardStatus } from "../shard-replica.js";
 import type { StoreStats } from "../store/shard-store.js";
 
-/** Until then, watches that lag can still read the other half's large values from the parent. */
+/** The trim waits this long, so that lagging watches can still read the other half's large values. */
 const TRIM_DELAY_MS = 10_000;
 /** This much garbage this soon after a split means that a restart interrupted the merge. */
 const RECLAIM = { withinMs: 3_600_000, deadShare: 0.1 };
@@ -105,7 +109,7 @@ export class ReplicaSplit {
     return this.#machine.revision < revision;
   }
 
-  /** By the shard's clock; Infinity if there is nothing to trim now. */
+  /** When the trim is due, by the shard's clock. It is Infinity if there is nothing to trim now. */
   get trimDueMs(): number {
     const { layout } = this.#machine;
     const isDue = layout?.trim !== undefined && layout.seal === undefined;

@@ -1,4 +1,7 @@
-/** Clones a replica's store while it is sealed, one attempt at a time. */
+/**
+ * Clones a replica's store for the new (*child*) shard of a split, one attempt at a time. This happens
+ * while the parent shard is *sealed*, which means that it accepts no writes.
+ */
 
 import type { Seal } from "../state/layout-record.js";
 import type { Opened } from "../store-lifecycle.js";

@@ -1,6 +1,6 @@
 /**
- * Keeps usage by *cell*: a range of tokens that splits are not expected to divide. So both halves of
- * a split know their usage at once, without counting their keys again.
+ * Counts quota usage per *cell*: a range of key hashes (tokens) so small that shard splits are not
+ * expected to divide it. Both halves of a split therefore know their usage without a recount.
  */
 
 import { TOKEN_SPACE, type Token, TokenRanges, toToken } from "@titan/ring";
@@ -14,7 +14,7 @@ export interface Usage {
   bytes: number;
 }
 
-/** The initial shards, halved until there are as many as a cluster can have. */
+/** Computes the cells by halving the initial shards until there are at least `MAX_SHARDS` ranges. */
 export function cellsOf(layout: ShardLayout): TokenRanges {
   let starts: Token[] = Array.from({ length: layout.foundingCount }, (_, shard) =>
     toToken(layout.rangeOf(shard).start),

@@ -1,9 +1,10 @@
 /**
- * The keys of a shard that a take has put on hold. Each hold is a record in the store, ordered by
- * its end (`system-keys.ts`), and is indexed by key in memory.
+ * Tracks a shard's *holds*. A `take` call can put a key on hold, so that other takes skip it for a
+ * time. Each hold is a record in the store, ordered by its end (`system-keys.ts`), and is indexed in
+ * memory.
  *
- * A `HoldIndex` lets a take seek past held keys. It may differ between replicas, because reads
- * remove ended holds from it: it changes the cost of a take, never its result.
+ * A `HoldIndex` lets a take seek past held keys. It may differ between replicas, because reads remove
+ * ended holds from it. That changes the cost of a take, but never its result.
  */
 
 import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/kv-common";
@@ -14,7 +15,7 @@ import type { StoreReader } from "../store/shard-store.js";
 import { spanOf } from "./lock-index.js";
 import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js";
 
-/** Most holds of one shard, which bounds their memory. */
+/** The maximum number of holds in one shard, which bounds their memory. */
 export const MAX_HOLDS = 100_000;
 const NOTHING = new Uint8Array(0);
 

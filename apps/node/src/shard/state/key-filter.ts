@@ -1,4 +1,7 @@
-/** Hides the keys that a split has given to another shard, until they are trimmed. */
+/**
+ * Hides *foreign* keys from scans: those that a split has given to another shard, but that are not yet
+ * deleted (trimmed) from this store. A key's *token*, the hash of its hash tag, decides its shard.
+ */
 
 import { routingKey, TOKEN_SPACE, TokenRanges, toToken } from "@titan/ring";
 import { fromStoreKey, keyspaceOf, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
@@ -6,7 +9,7 @@ import { derivedView } from "../store/overlay-view.js";
 import type { KeyRange, StoreView } from "../store/shard-store.js";
 import type { ReplicaLayout } from "./layout-record.js";
 
-/** Whether a store key is the shard's. Its own records always are. */
+/** Whether a store key belongs to the shard. Internal records always do. */
 export type KeyFilter = (storeKey: Uint8Array) => boolean;
 
 /** After this many foreign keys in a row, a walk tries to seek past their hash tag. */

@@ -1,4 +1,8 @@
-/** What a replica's own state says about splits. A shard that was never sealed has no such record. */
+/**
+ * The stored record of a shard's range of key hashes (*tokens*) and of its splits. A split *seals* the
+ * shard against writes, gives the upper half of the range to a *child* shard, and later *trims*
+ * (deletes) the keys outside the new range. A shard that never took part in a split has no such record.
+ */
 
 import {
   converted,
@@ -53,7 +57,7 @@ const LAYOUT_FIELDS = struct({
   end: TOKEN,
   /** The revision at which the shard was split off; 0 for an initial shard. */
   startRevision: varint,
-  /** The number of log entries of its ancestors, which keeps the sessions' order of use. */
+  /** The log length of its ancestors. Adding it to log indexes keeps sessions ordered by last use. */
   inheritedEntries: varint,
   /** The shard's time when its range last changed. */
   splitAtMs: varint,

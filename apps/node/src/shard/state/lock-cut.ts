@@ -1,4 +1,7 @@
-/** Finds the part of a range that a take can use while an overdue transaction blocks the rest. */
+/**
+ * Shortens the range of a `take` call so that it ends before the first locked key. This lets the call
+ * proceed when a lock is *overdue*: its transaction has been prepared for longer than expected.
+ */
 
 import type { TextSpan } from "@titan/kv-common";
 import { KEYSPACE_PREFIX_BYTES } from "../../model/kv/keyspace.js";
@@ -6,7 +9,7 @@ import type { ShardRange } from "../shard-replica.js";
 import { spanOf } from "./lock-index.js";
 import type { PreparedTable } from "./prepared-table.js";
 
-/** @returns undefined unless a lock in the range is overdue, and a key can precede all locks */
+/** @returns undefined if no lock in the range is overdue, or if the shortened range would be empty */
 export function beforeOverdueLock(
   prepared: PreparedTable,
   range: ShardRange,

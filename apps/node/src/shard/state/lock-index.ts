@@ -1,4 +1,7 @@
-/** Finds conflicts between the keys and ranges that commands use. */
+/**
+ * An index that finds conflicts between commands. Each *owner* in it has a *footprint*: the keys and
+ * key ranges (*spans*) that it reads or writes. A key's *name* is its store key as a string.
+ */
 
 import { AFTER_ALL_KEYS, SpanTree, type TextSpan } from "@titan/kv-common";
 import { ChurnMap } from "@titan/platform";
@@ -30,7 +33,7 @@ export function covers({ keys, spans }: Footprint, name: string): boolean {
 export class LockIndex<Owner extends { readonly footprint: Footprint }> {
   readonly #byKey = new ChurnMap<string, Owner[]>();
   readonly #bySpan = new SpanTree<Owner>();
-  /** The names in `#byKey`, in order. They are kept only from a query for a span on. */
+  /** The names in `#byKey`, sorted. This tree is built only when a query first has a span. */
   #names: SpanTree<string> | undefined;
 
   get isEmpty(): boolean {

@@ -1,4 +1,10 @@
-/** The prepared parts of transactions and their locks. Each part is in the store and in memory. */
+/**
+ * Keeps a shard's prepared transactions and their locks, both in the store and in memory.
+ *
+ * A *part* is this shard's share of a two-phase commit. Its *ticket* is the revision at which it was
+ * prepared, its *home* is the shard that decides the outcome, and its *footprint* is the set of keys
+ * and ranges that it locks. It stores the writes of both *branches*, for conditions that hold or fail.
+ */
 
 import { ByteReader, ByteWriter, ChurnMap } from "@titan/platform";
 import { KEYSPACE_PREFIX_BYTES, toMapKey } from "../../model/kv/keyspace.js";
@@ -59,7 +65,7 @@ const HEAD_FIELDS = struct({
 const HEAD = versioned(1, "a prepared part", HEAD_FIELDS);
 type PartHead = ValueOf<typeof HEAD>;
 
-/** Separate from its part, so that a cut can keep it without keeping the part's values in memory. */
+/** This is separate from the part, so that a snapshot can keep it without retaining the values. */
 export interface PartFinish {
   /** The revision of the command that finished the part, and so of its writes. */
   revision?: number;

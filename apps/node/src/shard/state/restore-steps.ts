@@ -1,4 +1,8 @@
-/** The highest step of the latest restores, in one record. Both halves of a split inherit it. */
+/**
+ * Records the progress of recent restores, so that a shard can refuse their delayed or superseded
+ * writes. A restore labels its writes with a *run* (its attempt) and a *step* within that run. One
+ * record has the highest label of each restore, and both halves of a split inherit it.
+ */
 
 import { decode, encode, list, struct, text, varint, versioned } from "../../model/layout.js";
 import type { StoreReader } from "../store/shard-store.js";

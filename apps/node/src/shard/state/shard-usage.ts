@@ -2,6 +2,9 @@
  * Counts the keys and bytes that keyspaces with a quota have in one replica. The counts are kept in
  * memory only, so they change neither the store nor its digest. A cursor walks over the keys that
  * exist, and every write to a key that it has passed adjusts the count.
+ *
+ * A split *seals* the shard against writes, gives the upper half of its range to a *child* shard, and
+ * *narrows* the parent to the rest. The counts are divided between them (`cell-usage.ts`).
  */
 
 import { TokenRanges } from "@titan/ring";

@@ -12,6 +12,9 @@
  *     9  the highest stamp of an ended session: nothing
  *    10  layout     nothing
  *    11  the steps of restores: nothing
+ *
+ * The *head* is the applied log position. An *answer* is a result that a session keeps for retries. A
+ * *hold* reserves a key for a `take` call, and a *ticket* identifies a prepared transaction.
  */
 
 import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
