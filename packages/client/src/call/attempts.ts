@@ -5,6 +5,10 @@
  * - A retry of a call that reached a server takes a token from the retry budget.
  * - A write whose outcome is unknown is sent again only if its retry policy allows that.
  * - Once any try of a write had an unknown outcome, so has the error of the call.
+ *
+ * A *try* is one request to one node, over a *route*: an endpoint with its open connection. A *copy* is
+ * a hedged try that runs in parallel with a slow one. The call's *scope* holds its deadline and abort
+ * signal. A node is *fit* if it answers health probes and is in contact with its cluster.
  */
 import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
 import type { CallScope } from "../model/call-scope.js";
@@ -24,11 +28,14 @@ import type { RetryBudget } from "./backoff.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
-/** An answer that is less late than this may only have met a pause, such as a garbage collection. */
+/** A delay shorter than this may be a mere pause of the server, such as a garbage collection. */
 export const BRIEF_SILENCE_MS = 250;
 /** A node that has not been heard for this long is probed before it gets a call. */
 const TRUST_MS = 1_000;
-/** Quorum writes that cannot move to another node risk more, since no election ends their wait. */
+/**
+ * A shorter limit for quorum writes that cannot be resent elsewhere, since no election would unblock
+ * them.
+ */
 const QUORUM_TRUST_MS = 250;
 /** A try waits for the probes of at most this many nodes. */
 const MAX_CHECKS = 4;
@@ -103,7 +110,8 @@ export class Attempts {
     const route = this.#choose();
     if (route === undefined) return this.#find(undefined);
     if (this.#isInDoubt(route)) {
-      // A read that can move need not wait: it moves as soon as the probe is late.
+      // A read that can be hedged does not wait for the probe. It is sent elsewhere if the probe is
+      // late.
       const canMove = !this.#policy.writes && this.#scope.onSlow !== undefined;
       if (!canMove || route.link.health !== "fit") return this.#find(route);
       void this.#context.routes.health.check(route);
@@ -366,7 +374,7 @@ export class Attempts {
     return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message });
   }
 
-  /** A call that was sent only shortly before its deadline says nothing about the server. */
+  /** Whether the server has sent nothing since this try began, and for at least half of the timeout. */
   #metSilence({ link }: Route): boolean {
     const sentForMs = this.#context.clock.monotonicMs() - this.#sentAtMs;
     return link.heardAtMs < this.#sentAtMs && 2 * sentForMs >= this.#scope.timeoutMs;

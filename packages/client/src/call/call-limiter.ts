@@ -1,7 +1,13 @@
-/** Bounds how many calls are on the wire and how many wait for that, first come first served. */
+/**
+ * A FIFO semaphore that limits the calls in flight. A running call holds a *slot*, and the others wait
+ * in a bounded queue, the *line*.
+ */
 import { type CallEnd, listenTo, nothing } from "../model/call-scope.js";
 
-/** A place in a ring. A `Set` would search past all removed items for its first, at each call. */
+/**
+ * A node of a circular doubly linked list. A `Set` would be slow as a queue, because finding its first
+ * item scans past the deleted ones.
+ */
 class Place {
   previous: Place = this;
   next: Place = this;
@@ -31,7 +37,7 @@ export class CallLimiter {
   readonly #maxWaiting: number;
   #running = 0;
   #waiting = 0;
-  /** Nobody's place: the first in line follows it, and the last precedes it. */
+  /** The sentinel of the list: its `next` is the first waiter, and its `previous` is the last. */
   readonly #line = new Place();
 
   constructor(maxRunning: number, maxWaiting: number) {
@@ -78,7 +84,9 @@ export class CallLimiter {
     });
   }
 
-  /** Gives up `count` slots permanently. Those in use go when they are released. */
+  /**
+   * Lowers the limit by `count` permanently. Running calls keep their slots until they release them.
+   */
   shrink(count: number): void {
     this.#maxRunning -= count;
   }

@@ -1,10 +1,13 @@
 /**
- * Keeps calls that wait for a failed shard from taking all slots. A quarter of the slots is a
- * reserve, of which each shard may use a share when the common slots are in use.
+ * Divides the client's concurrency limit among shards, so that calls stuck on a failed shard cannot
+ * block all others. Each call in flight holds one *slot*.
  *
- * Load is never exactly even, so with fixed shares some calls would wait while slots are free, and
- * frames would get smaller. A shard that answers its calls from the reserve may use two shares.
- * Many such shards can fail together, so each shard that holds no slot has one kept for it.
+ * Three quarters of the slots are *common* to all calls. The rest is a *reserve*, which is split into
+ * equal *shares* per shard and is used once the common slots are taken.
+ *
+ * Load is never exactly even, so fixed shares would leave slots unused while calls wait. A shard whose
+ * calls succeed may therefore use twice its share. Since many such shards can fail together, one slot
+ * is always kept free for each shard that holds none.
  */
 import type { GetClusterMapResponse } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
@@ -21,7 +24,7 @@ export interface Slot {
 
 /** One shard's use of the reserve. */
 interface Share extends Slot {
-  /** It has no slots of its own, and only keeps the order of the shard's waiting calls. */
+  /** The queue of the shard's waiting calls. This limiter has no slots, and only keeps their order. */
   readonly line: CallLimiter;
   held: number;
   limit: number;
@@ -32,15 +35,16 @@ export class CallSlots {
   readonly #maxWaiting: number;
   readonly #common: CallLimiter;
   /**
-   * Calls that pause for a quota have no slots. So that a burst does not flood its quota, a keyspace with
-   * such calls has a limit of its own, which counts them too. It is half of the slots, so that the
-   * writes that wait for the sessions of paused ones cannot take all slots.
+   * An extra concurrency limit for each keyspace that has hit its rate quota. Calls that back off for a
+   * quota release their slots, so without this limit a burst would keep flooding the keyspace. It
+   * counts paused calls too, and allows half of all slots, so that writes which wait for the sessions
+   * of paused calls cannot occupy every slot.
    */
   readonly #throttles = new Map<string, CallLimiter>();
   #ranges: TokenRanges | undefined;
   /** The shards' numbers, in token order. */
   #numbers: readonly number[] = [];
-  /** One for calls without a shard, and then by shard. */
+  /** Index 0 is for calls without a shard, and index n + 1 is for shard n. */
   readonly #shares: Share[] = [];
   #reserve = 0;
   #size = 0;

@@ -1,8 +1,10 @@
 /**
- * Releases what a call has taken on the servers, if its caller gives up or closes the client.
+ * Releases a server-side resource, such as a lock or snapshot, that a call may have acquired although
+ * the call timed out, was aborted, or its client was closed.
  *
- * The call itself ends on time. But a sent request is not cancelled, since only the answer says what it
- * took, and a release that was sent at once could overtake it.
+ * The call itself rejects on time, but a request that was already sent continues in the background.
+ * Only its response says what was acquired, and a release that was sent at once could arrive before the
+ * request.
  */
 
 import { onAbort, waitFor } from "@titan/platform";
@@ -31,10 +33,10 @@ export interface Effect<Answer> {
   readonly isUncertain: boolean;
 }
 
-/** It must be idempotent. It resolves to true if it found something to release. */
+/** Releases the resource, and resolves to true if there was one. It must be idempotent. */
 type Release<Answer> = (effect: Effect<Answer>, options?: CallOptions) => Promise<boolean>;
 
-/** In the options of a call, the cleanup that follows its requests. */
+/** The key under which a call's options carry the `Cleanup` that tracks its requests. */
 export const CLEANUP: unique symbol = Symbol("cleanup");
 
 export interface CleanupOptions extends CallOptions {

@@ -64,7 +64,8 @@ export class HistoryPlaces {
         this.nextKey = Buffer.from(nextKey, "hex");
         continue;
       }
-      // A count of other keys' changes means nothing here, and a repeat is better than a gap.
+      // The count is ignored if it was taken for other keys. That may repeat changes, but never skips
+      // any.
       this.#places.set(shard, { revision, changes: counted === keys ? changes : 0 });
     }
   }

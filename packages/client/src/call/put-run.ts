@@ -1,7 +1,8 @@
 /**
- * The puts of a `putMany` that begin together (docs/internals/design.md#runs-of-puts). Their first
- * tries share a scope, and so a timer and a timeout. Each put has its own slot, route and place in
- * the pipeline, and continues as an ordinary call if its first try fails.
+ * A fast path for `putMany`. A *run* is a group of its puts that start at the same time
+ * (docs/internals/design.md#runs-of-puts). Their first attempts share one `CallScope`, and so one
+ * deadline timer. Each put still counts toward the concurrency limit and is routed separately. If its
+ * first attempt fails, it continues as an ordinary call.
  */
 
 import type { PutRequest } from "@titan/proto";
@@ -25,7 +26,7 @@ export class PutRun {
   readonly options: CallOptions;
   readonly #caller: Caller;
   readonly #policy: RetryPolicy;
-  /** It is open while first tries are in flight. */
+  /** The shared scope, which exists while any first attempt is in flight. */
   #scope: CallScope | undefined;
   #cancels: ((reason: Error) => void)[] = [];
   #inFlight = 0;
@@ -36,7 +37,7 @@ export class PutRun {
     this.#policy = policy;
   }
 
-  /** Settles as `Caller.call` would. A put that cannot be sent at once is left to that. */
+  /** Sends a put. If the fast path cannot send it immediately, it falls back to `Caller.call`. */
   send(put: PutRequest): Promise<unknown> {
     const caller = this.#caller;
     const sent = this.#isPlain(put) ? this.#sendAtOnce(put) : undefined;

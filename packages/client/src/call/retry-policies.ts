@@ -4,7 +4,9 @@ import type { ClientError, ClientErrorCode } from "../model/errors.js";
 import type { RetryPolicy } from "../transport/failure-mapping.js";
 
 export const READ: RetryPolicy = { writes: false, retryUnknown: false, mayOverlap: true };
-/** A read that waits at the server. It takes no slot, so whoever makes such calls must bound them. */
+/**
+ * A long poll. It is exempt from `maxConcurrentCalls`, so its callers must limit such calls themselves.
+ */
 export const POLL: RetryPolicy = { ...READ };
 export const WRITE: RetryPolicy = { writes: true, retryUnknown: false };
 /** A write that may safely happen twice. */
@@ -12,7 +14,7 @@ export const REPEATABLE_WRITE: RetryPolicy = { writes: true, retryUnknown: true 
 /** A write that the cluster deduplicates, so that even two tries at once are safe. */
 export const RECOGNISED_WRITE: RetryPolicy = { writes: true, retryUnknown: true, mayOverlap: true };
 
-/** What the contract says about a method. */
+/** Returns the default policy of a method, according to its kind in the gRPC contract. */
 export function retryPolicyOf({ kind }: (typeof CALLS)[keyof typeof CALLS]): RetryPolicy {
   if (kind === "read") return READ;
   return kind === "write" ? WRITE : REPEATABLE_WRITE;

@@ -4,6 +4,9 @@
  *
  * Only a page without a cursor, or the limit, ends a scan. A stream that ends with status OK proves
  * nothing, since a proxy may have cut it short. The deadline counts the wait for each page.
+ *
+ * The *pipeline* is the shared stream that multiplexes a connection's unary calls. A *slot* is one unit
+ * of `maxConcurrentScans`, which a scan holds while it has a request or a stream open.
  */
 import { Consistency, type ScanRequest, type ScanResponse } from "@titan/proto";
 import { type CallScope, nothing, ScopeEnd, takesScopes } from "../model/call-scope.js";
@@ -18,7 +21,7 @@ import type { ScanSlots, SlotHolder } from "./scan-slots.js";
 const LATE = "timed out waiting for the next page";
 /** How long a server may take to end a stream after its last page. */
 const END_MS = 1_000;
-/** A server gets this much more time than the client has, so that a timeout is the client's. */
+/** The server's deadline is this much later than the client's, so that the client times out first. */
 const GRACE_MS = 250;
 /** The assumed number of entries in a page, until a scan has seen one. */
 const FIRST_PAGE_ENTRIES = 100;
@@ -72,10 +75,10 @@ export class ScanRun implements SlotHolder {
     this.#request = request;
     scope.onSlow = () => this.#leaveSilent();
     scope.slot = { pause: () => this.giveUpSlot(), acquire: () => this.#regainSlot() };
-    // Small pages are asked for by readers that expect several.
+    // A caller that sets a page size probably reads several pages, so its scan opens a stream at once.
     this.#mayPipeline =
       request.pageSize === 0 || (request.limit > 0 && request.limit <= request.pageSize);
-    // A stale scan stays with the usual node, whose state does not go back.
+    // A stale scan stays on the preferred node, since another node could show an older state.
     const isStale = request.read?.consistency === Consistency.STALE;
     const prefers = isStale ? undefined : caller.context.routes.nextForScan();
     this.#attempts = new Attempts(caller.context, scope, READ, { prefers });

@@ -1,9 +1,10 @@
 /**
- * Enforces `maxConcurrentScans`. A scan has a slot only while it has a request or a stream open.
+ * Enforces `maxConcurrentScans`. A scan holds one *slot* of that limit while it has a request or a
+ * stream open.
  *
- * A stream stays open while the program handles a page, and the program may itself be waiting for
- * another scan. So a scan that finds no slot takes that of such a stream, which is opened again at its
- * cursor when it is needed.
+ * A stream stays open while the program processes a page, and the program may meanwhile be waiting for
+ * another scan. To avoid that deadlock, a scan that finds no free slot takes the slot of such an idle
+ * stream. The idle scan reopens its stream at its cursor when it needs the next page.
  */
 import type { CallScope } from "../model/call-scope.js";
 import type { Clock } from "../model/ports.js";
@@ -22,7 +23,7 @@ export interface SlotHolder {
 export class ScanSlots {
   readonly #clock: Clock;
   readonly #graceMs: number;
-  /** The lines of the `Scanner` bound the number of scans that wait here. */
+  /** Its queue needs no limit, because `Scanner` already limits how many scans get this far. */
   readonly #limiter: CallLimiter;
   /** The holders whose readers are busy with a page, longest first. */
   readonly #idle = new Set<SlotHolder>();

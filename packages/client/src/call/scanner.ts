@@ -1,6 +1,8 @@
 /**
- * Decides when the scans of a client may read. They stand in one line for each keyspace and shard, so
- * those that wait for a quota or a failed shard leave slots for the others.
+ * Admission control for a client's scans. A scan needs a *slot*, one unit of `maxConcurrentScans`, to
+ * read a page. Scans wait for it in a *line*, a queue of which there is one per keyspace and shard.
+ * Each line may use only part of the slots, so scans that are stuck on a quota or a failed shard do not
+ * block the others.
  */
 import {
   type Admission,

@@ -1,4 +1,7 @@
-/** Sends one call: tries in sequence, and a parallel try when a server is slow. */
+/**
+ * Sends one unary call. It retries failed attempts in sequence, and *hedges* a slow attempt by sending
+ * the same request to another node in parallel. `Attempts` makes the routing and retry decisions.
+ */
 
 import { isThenable } from "@titan/kv-common";
 import type { UnaryCalls } from "../gen/unary-calls.js";
@@ -13,8 +16,9 @@ export type Method = keyof UnaryCalls;
 export type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
 
 /**
- * A call while it is being sent. As an object literal, V8 would allocate it in the old generation
- * permanently once a burst of calls has waited, and from there it would keep all of its call alive.
+ * The state of a call while it is being sent. This is a class, because after a burst of long-lived
+ * calls V8 would pretenure an object literal: it would allocate all later ones in the old generation,
+ * where they keep their calls' data alive.
  */
 export class Sending<M extends Method> {
   constructor(

@@ -1,9 +1,12 @@
 /**
- * Gives writes their ids for transactions and `exactlyOnce`. Sessions are opened on demand: one is
- * enough until a slow write holds up its window.
+ * Assigns write IDs for transactions and `exactlyOnce`. A write ID consists of a *session*, which the
+ * client opens on the cluster, and a sequence number. The cluster uses it to deduplicate retries.
  *
- * A session leaves out the shards that are down, and is extended when a write needs one. No write
- * reaches a shard before its session does, so `SESSION_EXPIRED` from a shard is final.
+ * A session has a sliding *window* of `WINDOW` sequence numbers that starts at its oldest unfinished
+ * write. One slow write can therefore fill it, and the pool then opens another session.
+ *
+ * A session is not opened on shards that are down, and is *extended* to such a shard when a write needs
+ * it. No write reaches a shard before its session does, so `SESSION_EXPIRED` from a shard is final.
  */
 import type { OpenSessionResponse, SessionShard, WriteId } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
@@ -14,8 +17,8 @@ import { keysOfWrite } from "./write-keys.js";
 /** With this many sessions open and full, a write waits for room. */
 const MAX_SESSIONS = 64;
 /**
- * A few writes that wait for their keyspace's quota can hold up all those sessions. So many further
- * ones are reserved for the keyspaces that hold up none of them.
+ * A few writes that wait for their keyspace's quota can block all `MAX_SESSIONS` sessions. This many
+ * extra sessions are reserved for the keyspaces that block none of them.
  */
 const RESERVED_SESSIONS = 16;
 
@@ -31,9 +34,14 @@ export interface WriteTicket {
 /** Opens or extends a session within the deadline of a write. */
 type Open = (scope: CallScope, extend?: SessionShard) => Promise<OpenSessionResponse>;
 
-/** Stands for the opening of a new session, among those of single shards. */
+/**
+ * The key in `#openings` for a new session. The other keys are shards to which one is being extended.
+ */
 const NEW_SESSION = -1;
-/** An isolated write polls for another's opening at this interval, and then opens by itself. */
+/**
+ * With `isolatesCalls`, a write cannot await another call's promise. It polls for that call's session
+ * at this interval, and opens one itself after `MAX_WAIT_MS`.
+ */
 const POLL_MS = 10;
 const MAX_WAIT_MS = 1_000;
 
@@ -126,7 +134,8 @@ export class SessionPool {
       await scope.race(opening.done);
     } catch (error) {
       const { end, ranOut } = opening.by;
-      // If the opening only ended with the write that began it, this write tries by itself.
+      // If opening failed only because the other write timed out or was aborted, this write tries
+      // itself.
       if (scope.end !== undefined || (end === undefined && !ranOut)) throw error;
     }
   }

@@ -1,4 +1,9 @@
-/** Sends writes in sessions, so that the cluster applies each once. Opens and closes the sessions. */
+/**
+ * Sends writes in sessions, so that the cluster applies each once. Opens and closes the sessions.
+ *
+ * A *session* is a client's registration on the cluster. Each write takes a *ticket* from it, with the
+ * write ID by which the cluster recognizes a retry (see `session-pool.ts`).
+ */
 import type { OpenSessionResponse, SessionShard } from "@titan/proto";
 import type { CallScope } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
@@ -71,7 +76,7 @@ export class Sessions {
       if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
       // A gateway that passes only some methods, or a full disk, may still allow the write itself.
       if (isOptional && (isWithheld(error) || error.code === "CLIENT_RESOURCE_EXHAUSTED")) {
-        // A try in an expired session may have left this, and it would send a parallel try.
+        // An earlier attempt may have set this hedging callback, which is unsafe without a session.
         scope.onSlow = undefined;
         return undefined;
       }

@@ -1,6 +1,9 @@
 /**
- * One call's use of the `CallSlots`. A call that a rate quota has refused gives up its slot until it
- * tries again, so that the calls of other keyspaces can use it.
+ * Acquires and releases one call's *slot*, its unit of `maxConcurrentCalls` (see `call-slots.ts`).
+ *
+ * A call that a rate quota has refused releases its slot until it retries, so that calls to other
+ * keyspaces can run. Its keyspace then gets a *throttle*: an extra concurrency limit, which calls must
+ * pass first.
  */
 import { type CallScope, ScopeEnd } from "../model/call-scope.js";
 import { notApplied } from "../model/errors.js";

@@ -1,17 +1,19 @@
 /**
- * `update`: read, change, compare-and-set, and again while somebody else was faster.
+ * Implements `update`: it reads the key, calls the user's function, writes the result with
+ * compare-and-set, and retries after a conflict.
  *
- * Updates of one key in one client do not compete. They wait in a queue, and a round applies all
- * waiting functions one after the other and writes the last value, so that n updates cost one write
- * instead of n² tries. Nobody is answered before that write, since a function may have seen a value
- * that is never stored. There is no back-off: each conflict is another client's success, and its
- * answer brings the value to try with.
+ * A client's concurrent updates of one key are queued and combined. A *round* applies all waiting
+ * functions in order and writes only the final value, so n updates cost one write instead of n²
+ * attempts. No update resolves before that write, since its function may have seen a value that is
+ * never stored. Retries need no backoff: a conflict means that another client succeeded, and the
+ * response includes the new value.
  *
- * The write validates the read, so the leader may answer that without confirming that it still leads.
- * If nothing is written after such a read, the key is read again before anybody is answered.
+ * The write validates the read, so the read may be *unconfirmed*: the leader serves it without checking
+ * that it still leads. If the round then writes nothing, it reads the key again before it resolves any
+ * update.
  *
- * A queue outlives the call that started it. Each function therefore runs in the async context of its
- * own call, and each request in that of an update which it serves.
+ * A queue outlives the call that created it. Each function therefore runs in the async context of its
+ * own call, and each request in the context of one of the updates that it serves.
  */
 
 import { REMOVE, type Remove, retryConflicts, withTimeLeft } from "@titan/kv-common";
@@ -32,7 +34,9 @@ import type { Caller } from "./caller.js";
 
 /** A round waits this long for asynchronous functions; a slower one joins a later round. */
 const ROUND_WAIT_MS = 100;
-/** Calls end this much before their updates, so that their more telling errors come first. */
+/**
+ * Requests time out this much before their updates, so that their more specific errors are reported.
+ */
 const CALL_MARGIN_MS = 5;
 
 type Value = Uint8Array | undefined;
@@ -69,7 +73,7 @@ export interface UpdateRequest {
   readonly change: (old: Value) => Promise<Value | Remove>;
 }
 
-/** What a function made of `old`. */
+/** The result of calling an update's function on `old`: a new value or an exception. */
 type Proposal = { readonly old: Value } & (
   | { readonly next: Value | Remove }
   | { readonly error: unknown }
@@ -81,13 +85,13 @@ interface Update extends UpdateRequest {
   phase: "waiting" | "changing" | "writing";
   /** The proposal is reused, without calling the function again, while the value is the same. */
   proposal?: Proposal;
-  /** Set after a round was refused, since only rounds of one show whose value was the reason. */
+  /** Set after a round was rejected as invalid. Its updates are retried singly to find the culprit. */
   goesAlone?: true;
   resolve(value: Value): void;
   reject(error: unknown): void;
 }
 
-/** The updates of one write, and what they come to. */
+/** The updates that share one write, and the value that results from them. */
 interface Round {
   readonly members: { readonly update: Update; readonly answer: () => void }[];
   value: Value;
@@ -98,7 +102,9 @@ interface Round {
   writer: Update | undefined;
 }
 
-/** An unconfirmed read pays only if a write follows, which is predicted from the client's last round. */
+/**
+ * Predicts from the last round whether the next will write. Only then is an unconfirmed read useful.
+ */
 interface Forecast {
   expectsWrite: boolean;
 }
@@ -154,7 +160,9 @@ class KeyQueue {
   users = 0;
   #waiting = new Set<Update>();
   #isRunning = false;
-  /** Halved by each round that waited in vain, so that the waits for hung functions stay short. */
+  /**
+   * The wait for slow functions. It halves after a round in which none returned, since they may hang.
+   */
   #roundWaitMs = ROUND_WAIT_MS;
   readonly #closing = new AbortController();
 

@@ -1,6 +1,10 @@
 /**
- * Reads the frames of a watch. When a stream breaks, the next one begins where it ended, on any
- * node. A server that has failed, or misses its progress interval, is left for another.
+ * Reads the *frames* (response messages) of a watch. When a stream breaks, it opens a new one at the
+ * same position, on any node. It also switches nodes when a server fails or misses its progress
+ * interval.
+ *
+ * Only `MAX_STARTING` streams of a client may be starting at once. A stream holds such a *turn* until
+ * its first frame arrives.
  */
 import { type BackoffBounds, equalJitterMs } from "@titan/platform";
 import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
@@ -218,7 +222,7 @@ class WatchRun {
       try {
         await stream.waitForTurn();
       } finally {
-        // Nodes that answer the others are not silent.
+        // Time spent in the queue does not count as silence if other watches received frames meanwhile.
         this.#heardAtMs = Math.max(this.#heardAtMs, this.#startQueue.heardAtMs);
       }
     }
@@ -299,7 +303,7 @@ class WatchAttempt {
     this.#open = { route, frames };
   }
 
-  /** Its result goes to `heard`, and its failure to `recover`. */
+  /** Waits for the next frame. The caller must then call `heard`, or `recover` if this fails. */
   next(): Promise<IteratorResult<WatchResponse>> {
     const { route, frames } = this.#opened;
     const scope = this.#scope;

@@ -97,7 +97,10 @@ export class ClusterIdentity {
     );
   }
 
-  /** A list of endpoints of two clusters would lead to one or the other by chance. */
+  /**
+   * Checks that all configured endpoints belong to one cluster. Otherwise chance would pick the
+   * cluster.
+   */
   async #compareEndpoints(
     address: string,
     { clusterId, nodes }: GetClusterMapResponse,

@@ -1,4 +1,9 @@
-/** Keeps the connection to one endpoint, and backs off after it has failed. */
+/**
+ * Keeps the connection to one endpoint, and backs off after it has failed.
+ *
+ * A connection is *worn* when its transport asks for it to be replaced. It stays in use until the new
+ * one is ready. An endpoint is *silent* if calls have waited for `SILENT_MS` without any response.
+ */
 import {
   type BackoffBounds,
   equalJitterMs,
@@ -23,7 +28,9 @@ const RECONNECT: BackoffBounds = { baseMs: 50, maxMs: 1_000 };
 /** A discovered address that has never worked may be unreachable from here, so it waits longer. */
 const FIRST_CONNECT: BackoffBounds = { baseMs: 50, maxMs: 30_000 };
 
-/** An endpoint that leaves calls unanswered this long is skipped, but for one probe as often. */
+/**
+ * An endpoint that has not responded for this long is skipped, except for one trial call per interval.
+ */
 const SILENT_MS = 1_000;
 
 const NOT_TRIED = "not tried";
@@ -48,7 +55,7 @@ export class EndpointLink {
   #connection: Connection | undefined;
   #hasConnected = false;
   #attempt: Promise<Connection> | undefined;
-  /** Made on first use, since Workers allow none outside a request. */
+  /** Created on first use, since Cloudflare Workers forbid an `AbortController` outside a request. */
   #closer: AbortController | undefined;
   /** Whether the endpoint is a load balancer, whose connection is never dropped or probed. */
   readonly isBalanced: boolean;

@@ -5,6 +5,9 @@
  * that meet it first. Connecting happens in rounds that all waiting calls share. A round dials the
  * endpoints that are not backing off, each when the one before has failed or STAGGER_MS have
  * passed, and the first to answer wins (as in RFC 8305).
+ *
+ * A *link* manages the connection to one endpoint. It is *fit* if its node is responsive and in contact
+ * with the cluster, and *silent* if recent calls to it have had no response.
  */
 
 import { waitFor } from "@titan/platform";
@@ -42,7 +45,7 @@ export class EndpointPool {
   readonly #given: number;
   #preferred: number;
   #round: Promise<Route> | undefined;
-  /** Made on first use, since Workers allow none outside a request. */
+  /** Created on first use, since Cloudflare Workers forbid an `AbortController` outside a request. */
   #closer: AbortController | undefined;
 
   /** @param endpoints at least one, no two with the same address */
@@ -196,7 +199,7 @@ export class EndpointPool {
     return this.#links.find((each) => each.endpoint.address === address);
   }
 
-  /** Prefers another endpoint from now on, without holding anything against this one. */
+  /** Moves the preference to the next endpoint, without marking this one as failed. */
   turnFrom(link: EndpointLink): void {
     if (this.#links[this.#preferred] !== link) return;
     this.#preferred = (this.#preferred + 1) % this.#links.length;

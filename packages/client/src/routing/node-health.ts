@@ -1,9 +1,11 @@
 /**
- * Finds out which nodes are frozen or cut off from their cluster, before calls are sent to them.
+ * Detects nodes that are frozen or partitioned from their cluster, before calls are sent to them. All
+ * other nodes are *fit*.
  *
- * A write cannot be taken back from such a node, so a node that has not been heard lately is probed
- * first. Its answer also names the nodes that the cluster has lost. A node that is not fit gets
- * calls only as a last resort, until it answers a probe well.
+ * A write that was sent to such a node has an unknown outcome. So a node that has not responded
+ * recently first gets a *probe*, a cheap health request, whose response also lists the nodes that the
+ * cluster considers failed. An unfit node gets calls only as a last resort, until a probe finds it fit
+ * again.
  */
 
 import { within } from "@titan/platform";
@@ -33,7 +35,7 @@ interface Probe {
 export class NodeHealth {
   /** Called when a node has stopped being fit, so that calls which wait for it can move. */
   onUnfit: (link: EndpointLink) => void = nothing;
-  /** Older servers cannot be probed cheaply, and do not say if they are cut off. */
+  /** Whether the servers report their health. Older ones do not, and cannot be probed cheaply. */
   isReported = false;
   readonly #pool: EndpointPool;
   readonly #clock: Clock;
@@ -104,7 +106,7 @@ export class NodeHealth {
     this.isReported ||= health !== undefined;
     const own = this.#pool.find(address);
     if (own !== undefined) this.#mark(own, health?.cutOff === true ? "cut-off" : "fit");
-    // A node that is cut off takes the healthy ones for dead.
+    // Ignore a partitioned node's view of the others, since it sees the healthy nodes as failed.
     if (health === undefined || health.cutOff) return;
     this.#failed = health.failed;
     for (const failed of health.failed) {

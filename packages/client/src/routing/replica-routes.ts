@@ -1,7 +1,8 @@
 /**
- * Chooses the coordinator of a call on a quorum keyspace: the key's first replica that answers
- * promptly. Using the same one keeps contexts small and batches large.
- * A node that was slow or found no quorum is avoided until it answers a probe in time.
+ * Chooses the node that coordinates a call on a quorum (leaderless) keyspace: the key's first replica
+ * that responds promptly. Always using the same node keeps the key's version vector small and makes
+ * batches larger. A node that was slow or could not reach a quorum is avoided until it answers a probe
+ * in time.
  */
 
 import { type Clock, type Connection, RpcFailure } from "../model/ports.js";
@@ -83,7 +84,9 @@ export class ReplicaRoutes {
     return true;
   }
 
-  /** A user's write cannot be the probe, since it could not be taken back from a frozen node. */
+  /**
+   * Probes with a request for the map. A user's write to a frozen node would have an unknown outcome.
+   */
   async #probe({ link, connection }: Route): Promise<void> {
     const stop = new AbortController();
     const cancel = this.#clock.schedule(this.slowMs, () => stop.abort());

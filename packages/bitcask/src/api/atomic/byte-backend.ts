@@ -22,8 +22,10 @@ import type {
 import type { ByteResult, ByteTxn } from "./transaction.js";
 
 /**
- * Where `StoreApi` has its calls done: in this process, or by the owner of a shared store. Arguments
- * are checked and encoded. A coding is passed only where the caller's code has to see values.
+ * The interface to which `StoreApi` delegates its calls. One implementation runs them in this process,
+ * and the other sends them to the process that serves a shared store. The arguments have already been
+ * validated and encoded as bytes. A `Coding` is passed only where the caller's code needs decoded
+ * values.
  */
 export interface ByteBackend {
   /** The same object for all views of the store. */

@@ -1,6 +1,11 @@
 /**
- * The keys that `take` has handed out with `holdMs`, as of the latest queued write. A write to a key
- * ends its hold. Holds live in memory only, because their takers end with the process.
+ * Tracks *holds*. A `take` with `holdMs` leaves its entries in the store, but hides them from other
+ * takes until the time is up or the key is written. Holds are kept only in memory, because their takers
+ * end with the process.
+ *
+ * Holds reflect all queued writes, so they are rolled back if a *commit group* (a batch of writes that
+ * are appended together) fails. The index also caches *runs*: key ranges with nothing to take, which
+ * takes skip.
  */
 import { HoldIndex } from "@titan/kv-common";
 import type { CommitGroup } from "../../engine/write/write-backlog.js";

@@ -1,4 +1,8 @@
-/** Reads the stored keys of a range: within a step, or ahead of it if the disk is slow. */
+/**
+ * Opens cursors over key ranges for atomic operations such as `take`. Such an operation reads and
+ * writes in one synchronous *step*, in which a slow disk would block the event loop. `warmRange`
+ * therefore reads the range into the caches asynchronously beforehand.
+ */
 import { AFTER_ALL_KEYS, type TextSpan } from "@titan/kv-common";
 import { ScanProgress } from "../../engine/read/read-ahead.js";
 import { toRange } from "../../engine/read/scan-range.js";
@@ -14,9 +18,9 @@ const MAX_ROWS = 4096;
 /** How much of a range a step will read. */
 interface Extent {
   readonly rows: number;
-  /** Without it, no values are read. */
+  /** The limit on the bytes of values. If it is absent, only keys are read. */
   readonly bytes?: number;
-  /** Deleted and expired keys. @default no limit */
+  /** The most deleted and expired keys to skip. @default no limit */
   readonly hiddenKeys?: number;
 }
 

@@ -1,4 +1,10 @@
-/** Walks a range of the latest state in order, merging the index with the queued puts. */
+/**
+ * Iterates over a key range as it will be once all queued writes are applied, by merging the index with
+ * the queued puts. `take` uses this, and so does `deleteRange`, which is also implemented here.
+ *
+ * A *step* reads and queues its writes synchronously. A *held* key is one that a `take` has temporarily
+ * hidden from other takes. A *fence* makes later writes wait for a range deletion in progress.
+ */
 
 import { AFTER_ALL_KEYS, BOUNDS, prefixEnd, type TextSpan } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";

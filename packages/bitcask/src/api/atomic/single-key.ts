@@ -1,4 +1,8 @@
-/** Writes that are decided in one step. Counters are stored as decimal text, as in a cluster. */
+/**
+ * Implements `increment`, changes of expiry, and plain writes with a timeout or signal. Each reads the
+ * latest state and queues its records synchronously, which makes it atomic. Counters are stored as
+ * decimal text, as in a cluster.
+ */
 import { checkCounter, checkPositive, counterSum, type ResolvedCodec } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { checkCall, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";

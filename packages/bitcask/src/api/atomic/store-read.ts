@@ -4,11 +4,14 @@ import { type KeyRead, TextEntry } from "@titan/kv-common";
 import type { Version } from "./latest-state.js";
 
 export interface StoreRead extends KeyRead {
-  /** Set if it was at hand. */
+  /** The key as a Latin-1 string, if the read had already computed it. */
   readonly keyText: string | undefined;
   readonly expiresAt: number;
   readonly identity?: unknown;
-  /** The rounds of writes that had been applied at the read, or -1 if it needs a new lookup. */
+  /**
+   * How many batches of writes the store had applied at the read. While that count is unchanged, the
+   * commit can skip looking the key up again. -1 forces the lookup.
+   */
   readonly roundCount: number;
 }
 

@@ -1,4 +1,8 @@
-/** `take`: hands the first entries of a range to one caller, and removes or holds them. */
+/**
+ * Implements `take`, which atomically gives the first entries of a range to one caller. It either
+ * deletes them or, with `holdMs`, *holds* them: they stay stored, but other takes skip them for that
+ * time.
+ */
 
 import { checkPositive, TAKE_OPTIONS } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";

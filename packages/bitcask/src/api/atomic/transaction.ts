@@ -1,4 +1,7 @@
-/** `txn`: checks conditions and writes one of two lists as a batch. `cas` is a special case. */
+/**
+ * Implements `txn`, which evaluates conditions and then atomically runs either its `then` or its
+ * `otherwise` operations. `cas` is a `txn` with one condition.
+ */
 import {
   type ComparedEntry,
   type Condition,

@@ -1,6 +1,8 @@
 /**
- * Takes with `waitMs`. Those of one range form a line. Only the first in line is woken by a put or
- * by the end of a hold, and it wakes the next when it leaves, so a put does not wake every worker.
+ * Implements the waiting of `take` with `waitMs`. The calls that wait for the same range form a FIFO
+ * queue, a *line*. An entry becomes available through a put, or when its *hold* (the time for which an
+ * earlier take hides it) ends. That wakes only the first call in the line, which wakes the next when it
+ * leaves, so one put does not wake every worker.
  */
 import { SpanTree, WaitingTake } from "@titan/kv-common";
 import { type Clock, Deadline } from "@titan/platform";

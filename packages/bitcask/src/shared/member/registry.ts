@@ -1,4 +1,8 @@
-/** Handles with the same directory and options share one member, which the last of them closes. */
+/**
+ * Lets the `openShared` calls of a process that have the same directory and options share one `Member`,
+ * which is the connection to the process that has the store open (the *owner*). The member is reference
+ * counted, and closes with its last handle.
+ */
 import { createHmac } from "node:crypto";
 import { realpathSync } from "node:fs";
 import { KeyTurns, type TransactionRunner } from "@titan/kv-common";
@@ -55,7 +59,10 @@ export async function join(path: string, settings: Settings): Promise<Membership
   }
 }
 
-/** Handles that differ in any of this meet over the socket, where the handshake checks them. */
+/**
+ * Returns the registry key. Handles with different keys connect separately, and the handshake checks
+ * that their options are compatible.
+ */
 async function nameOf({ directory, identity, settings, keys }: Target): Promise<string> {
   const { given, options, timeoutMs, isGuest } = settings;
   const keyId = keys.currentKeyId;

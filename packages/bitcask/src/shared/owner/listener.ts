@@ -5,11 +5,16 @@ import { Channel } from "../wire/channel.js";
 import { listenAt } from "../wire/endpoint.js";
 import { greetAsBusy } from "../wire/handshake.js";
 
-/** Further connections displace the oldest one that has not proved its access. */
+/**
+ * The limit on *strangers*: connections that have not completed the handshake. The oldest is dropped.
+ */
 const MAX_STRANGERS = 256;
 const HANDSHAKE_MS = 30_000;
 
-/** Accepts connections from the moment the store is locked until it is unlocked. */
+/**
+ * The socket on which the process that has a shared store open accepts the other processes. It listens
+ * for as long as this process holds the store's lock.
+ */
 export class Listener {
   readonly id = randomHex(new SystemRandom(), 16);
   readonly #clock: Clock;

@@ -1,8 +1,10 @@
 /**
- * Proves from the log that a range is as it was at an earlier position, so that a scan which began
- * under another owner still shows one instant, and finds the changes that a watch has missed. Files that no merge
- * has written hold consecutive sequence numbers, so a count shows whether all records since that
- * position are still there.
+ * Reads the end of the log, so that scans and watches can resume after a different process has become
+ * the *owner* of a shared store. For a scan, it verifies that the remaining range is unchanged since an
+ * earlier *position* (sequence number). For a watch, it reconstructs the missed changes.
+ *
+ * Data files that were not produced by a merge hold consecutive sequence numbers, so counting the
+ * records shows whether all those after the position still exist.
  *
  * For example, a scan of `user:` began at position 100, and the store is now at 102. It continues if
  * records 101 and 102 are both found, and neither has a key that the scan has yet to reach.

@@ -14,6 +14,9 @@
  *
  * Example: two takes get the receipts (job A, end 8) and (job B, end 9). The owner appends record 7
  * and is killed, and the file is sealed with 8. The first take returns job A; the second runs again.
+ *
+ * The *owner* is the process that has the shared store open, and a *member* is any process that uses
+ * it.
  */
 import { readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";

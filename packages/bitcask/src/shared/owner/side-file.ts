@@ -1,6 +1,7 @@
 /**
- * A file of checksummed records that an owner leaves to the next one, encrypted if the store is. It
- * is never synced, because it serves only processes, and they do not outlive the machine.
+ * A file of checksummed records, by which the *owner* of a shared store (the process that has it open)
+ * passes state to the next owner. It is encrypted if the store is. It is never synced, because its
+ * content matters only to running processes, which a machine crash ends too.
  */
 import { createHmac } from "node:crypto";
 import { readFileSync, renameSync, statSync } from "node:fs";
@@ -22,9 +23,9 @@ import type { Store } from "../../engine/store.js";
 import { removeQuietly } from "../wire/endpoint.js";
 
 const NO_BYTES = new Uint8Array(0);
-/** A signal can end a write only between pages. */
+/** A write within one page is atomic even if the process is killed. */
 const PAGE_BYTES = 4096;
-/** Reads as a record that is incomplete. */
+/** A reader interprets this filler as an incomplete record, and stops there. */
 const PADDING = 0xff;
 
 type Fields = (writer: ByteWriter) => void;
@@ -70,7 +71,7 @@ export class SideFile {
     const aside = join(dirname(this.path), `lock.${randomHex(this.#random, 16)}.new`);
     let file: FileHandle | undefined;
     try {
-      // The port gives a file of root to the directory's user, who may be the next owner.
+      // Under root, `fileSystem` assigns the file to the directory's user, who may run the next owner.
       file = this.#store.options.fileSystem.openSync(aside, "create-exclusive");
       file.writeSync(record, 0);
       // Windows cannot replace an open file.
@@ -115,7 +116,10 @@ export class SideFile {
     this.#size = Math.max(this.#size, this.bytes);
   }
 
-  /** The next owner would take a shorter or older file for the whole truth. */
+  /**
+   * Throws if the file was replaced or truncated, since the next owner would assume that it is
+   * complete.
+   */
   #assertInPlace(): void {
     const { ino, size } = statSync(this.path);
     if (ino === this.#inode && size >= this.#size) return;

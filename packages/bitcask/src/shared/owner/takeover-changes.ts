@@ -1,6 +1,7 @@
 /**
- * The first changes after a takeover. The watches of the previous owner reconnect a moment later
- * than the first writes arrive, and would otherwise always have a gap.
+ * Buffers the first changes after this process has taken over a shared store. The watches that the
+ * previous process served reconnect slightly later than the first writes arrive, and would otherwise
+ * miss them.
  */
 import { AFTER_ALL_KEYS } from "@titan/kv-common";
 import type { Store } from "../../engine/store.js";

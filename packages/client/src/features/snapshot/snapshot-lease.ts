@@ -1,4 +1,8 @@
-/** One snapshot on the servers: it is renewed in the background until its handles are released. */
+/**
+ * Keeps a snapshot open on the servers. They hold it under a *lease*, which expires unless it is
+ * renewed. Several callers can share the snapshot, each through its own *handle*, and the lease is
+ * renewed in the background until all handles are released.
+ */
 
 import { PageGrowth, reasonOf } from "@titan/platform";
 import type { OpenSnapshotResponse } from "@titan/proto";
@@ -18,10 +22,10 @@ const RELEASE: CallOptions = { timeoutMs: 1_000 };
 const MAX_PAGES = 64;
 /** A client that accepts only smaller responses reads one page at a time. */
 const JOINED_MESSAGE_BYTES = 64 * 1024 * 1024;
-/** What an entry takes in a response beside its value. */
+/** The estimated size of an entry in a response, excluding its value. */
 const ENTRY_BYTES = 48;
 
-/** One caller's use of a lease. All its readers refer to it, so as garbage it counts as released. */
+/** One caller's reference to a snapshot. A handle that is garbage collected counts as released. */
 export class SnapshotHandle {
   readonly lease: SnapshotLease;
   #released: Promise<void> | undefined;
@@ -90,7 +94,7 @@ export class SnapshotLease implements HeldLease {
     this.growth = new PageGrowth(caller.context.clock, maxPages);
     this.#leaseMs = Math.max(leaseMs, RETRY_MS);
     this.#renewedMs = caller.context.clock.monotonicMs();
-    // An isolated request may vanish with its timers, and would then stay listed for ever.
+    // A serverless runtime may discard a request and its timers, which would leak this entry.
     if (caller.options.isolatesCalls !== true) caller.holdings.add(this);
     this.#renewIn(this.#leaseMs / RENEWALS_PER_LEASE);
   }
@@ -113,7 +117,7 @@ export class SnapshotLease implements HeldLease {
     if (this.#handles.size === 0) await this.#end();
   }
 
-  /** Other nodes may still hold parts of it, so it is released too. */
+  /** Marks the snapshot as lost, and releases it, since other nodes may still hold parts of it. */
   lose(message: string, cause: unknown): Promise<void> {
     this.loss ??= () => lostError(message, cause);
     return this.#end();

@@ -1,6 +1,7 @@
 /**
- * Opens the snapshots of a client. Beyond a few requests at once for a keyspace, callers wait and share
- * the next one. It is sent after all of them have called, so it has every write that they may expect.
+ * Opens the snapshots of a client. At most `OPENS_AT_ONCE` requests per keyspace and prefix are in
+ * flight. Further callers wait and share the next request. That request is sent after all of them have
+ * called, so its snapshot includes every write that completed before any of their calls.
  */
 
 import { PART_OF, type PartOptions, type WholeCall } from "@titan/kv-common";
@@ -37,7 +38,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** A second attempt at the same time would open a second snapshot. */
+/** Opening is never hedged, since a parallel attempt would open a second snapshot. */
 const OPEN: RetryPolicy = { writes: false, retryUnknown: false };
 const OPENS_AT_ONCE = 4;
 
@@ -141,9 +142,12 @@ export class SnapshotOpener {
   }
 }
 
-/** Only the answer names a snapshot, so one whose answer never arrives ends with its lease. */
+/**
+ * Releases a snapshot whose caller has given up. Without a response its ID is unknown, and it expires.
+ */
 function newCleanup(caller: Caller): Cleanup<OpenSnapshotResponse> {
-  // An isolated request may vanish with its timers, and would then stay listed forever.
+  // A serverless runtime may discard a request and its timers, which would leak its entry in
+  // `holdings`.
   const holdings = caller.options.isolatesCalls === true ? new Set<HeldLease>() : caller.holdings;
   return new Cleanup({ clock: caller.context.clock, holdings }, async ({ answer }, options) => {
     if (answer === undefined) return false;

@@ -14,7 +14,9 @@ const KEY_BYTES_PER_CALL = 128 * 1024;
 const LANES = 4;
 /** Large values are fetched one after the other, so a batch stays small. */
 const KEYS_PER_BATCH = 64;
-/** One key can cause these, and must not fail the others. */
+/**
+ * Errors that a single key can cause. After one of them, the keys of a batch are retried separately.
+ */
 const KEY_ERRORS: ReadonlySet<string> = new Set([
   "CLIENT_INVALID_ARGUMENT",
   "CLIENT_PERMISSION_DENIED",
@@ -31,7 +33,7 @@ interface Batch {
 /** The batch of each snapshot that has not been sent yet. */
 const gathering = new WeakMap<SnapshotHandle, Batch>();
 
-/** Reads one key. Reads of one turn share a call, unless they have a deadline or signal of their own. */
+/** Reads one key. Reads in the same tick are batched, unless they have their own timeout or signal. */
 export async function readKey(
   handle: SnapshotHandle,
   request: Pick<Batch, "keyspace" | "keysOnly">,

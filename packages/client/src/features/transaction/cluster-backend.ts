@@ -1,12 +1,14 @@
 /**
- * The requests of one `transaction()`. Reads go to each key's leader, and the commit validates
- * their revisions. A shard never reuses a revision, so a keyspace that was dropped and created again
- * is an ordinary conflict.
+ * Sends the requests of one optimistic `transaction()` to a cluster. Reads go to each key's leader, and
+ * the commit validates their revisions. A shard never reuses a revision, so a keyspace that was dropped
+ * and recreated causes an ordinary conflict.
  *
- * The first attempt guesses: it skips the reads that it was told to expect, and the leader answers
- * the others without confirming that it still leads. Its result, its exception and a refusal of its
- * writes all count only once its reads are validated. An attempt that takes a turn on a hot key guesses
- * too, by repeating the other reads of the attempt before.
+ * To save round trips, the first attempt *guesses*, that is, it reads speculatively. It skips the reads
+ * whose result was predicted through `expect`, and the leader serves the others without confirming its
+ * leadership. The attempt's result or error is reported only after its reads have been validated.
+ *
+ * After a conflict, a retry may wait for its *turn* in the leader's queue for the contended key. Such
+ * an attempt also guesses, by reusing the previous attempt's reads of the other keys.
  */
 import {
   type BufferedWrite,
@@ -300,7 +302,10 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     }
   }
 
-  /** A late read outlasts the transaction, whose own error says what took the time. */
+  /**
+   * Returns the deadline for a read. Near the transaction's deadline the read gets a later one, so that
+   * the transaction times out first, with an error that says where the time went.
+   */
   #readBounds(call: TransactionCall): PartOptions {
     const leftMs = call.remainingMs();
     const isLate = leftMs < Math.max(this.lateMs, 2 * MARGIN_MS);
@@ -309,7 +314,10 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   }
 }
 
-/** A wrong guess costs an attempt, so a call whose attempts are counted makes none. */
+/**
+ * Whether this attempt may guess. A wrong guess costs an attempt, so a call with `maxAttempts` never
+ * does.
+ */
 function mayGuess({ attempt, mayGiveWay }: TransactionCall): boolean {
   return attempt === 1 && mayGiveWay === true;
 }

@@ -1,6 +1,10 @@
 /**
- * The requests for one attempt's turn on a hot key. The turn begins with the answer to a get of that key,
- * and ends with the commit. An older server ignores both fields, and answers the get as usual.
+ * Requests a *turn* for one attempt of a transaction. A shard's leader queues the transactions that
+ * conflict on a hot key, and lets them proceed one at a time; a turn is the time at the head of that
+ * queue.
+ *
+ * The client asks for the turn in a get of the key, whose response the leader delays until the turn
+ * begins. The commit ends it. An older server ignores the `turn` fields, and answers the get at once.
  */
 import {
   PART_OF,
@@ -30,7 +34,7 @@ const ANSWER_SHARE = 0.25;
 /** A callback that reads the key later than this reads it again, since plain writes take no turns. */
 const FRESH_MS = 20;
 const LEAVE: TurnTerms = { waitMs: 0, holdMs: 0, seniorityMs: 0 };
-/** By then the turn is about to expire anyway. */
+/** The timeout for giving up a turn. It is short, because the turn soon expires anyway. */
 const LEAVE_TIMEOUT_MS = 1_000;
 
 /** What the turns of one client share. */

@@ -1,10 +1,11 @@
 /**
- * Sends the commits of one client. Each is a request of its own, so that it has its own revision,
- * outcome and interceptors. Concurrent commits share only the frames of the pipeline.
+ * Sends the transaction commits of one client. Each commit is a separate request, with its own
+ * revision, outcome and interceptors. It is sent immediately, with two exceptions:
  *
- * A commit is sent at once, with two exceptions. Under load, one that has read a key which another is
- * writing waits for that one, instead of queueing for its locks on the servers. One that its deadline
- * would probably cut off is held back, so that its outcome is known.
+ * - Under load, a commit that has read a key which another commit in flight writes waits for that
+ *   commit here, instead of waiting for its locks on the servers.
+ * - A commit that would probably not finish before its deadline is not sent, so that it fails as
+ *   "not-applied" and not with an unknown outcome.
  */
 import {
   type CommitRequest,
@@ -101,7 +102,7 @@ export class CommitQueue {
     this.#slowestMs = Math.max(0.9 * this.#slowestMs, tookMs);
   }
 
-  /** A commit that its deadline cuts off has an unknown outcome. One that is never sent has not. */
+  /** Whether enough time remains to send the commit, judging by the duration of recent ones. */
   #hasTime(sender: CommitSender, call: TransactionCall): boolean {
     const lateMs = this.#requests > 0 ? 2 * sender.lateMs : sender.lateMs;
     return call.remainingMs() >= Math.min(lateMs, 2 * this.#slowestMs + MARGIN_MS);

@@ -1,4 +1,4 @@
-/** `getMany` with `consistent`. */
+/** Implements `getMany` with `consistent: true`, which reads all keys atomically in one request. */
 import type { GetResponse } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { notApplied } from "../../model/errors.js";

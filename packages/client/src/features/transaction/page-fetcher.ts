@@ -1,4 +1,7 @@
-/** The client's side of `ScanAndFetch`: one `GetMany` with a scan. */
+/**
+ * Implements `ScanAndFetch` for a cluster. This is the fast path by which a collection reads a page: a
+ * single `GetMany` request scans a range of index entries and fetches the records that they point to.
+ */
 import {
   classifyError,
   type FetchedPage,
@@ -67,7 +70,7 @@ export class PageFetcher {
   }
 }
 
-/** The smaller requests and answers of a transaction may be within them. */
+/** Whether a request exceeded a size limit, which the smaller requests of a transaction may not. */
 function isBeyondLimits(error: unknown): boolean {
   if (!isClientError(error)) return false;
   const { kind } = classifyError(error);

@@ -15,7 +15,8 @@ export interface Read extends KeyRead {
 /** @param maxBytes that of the request, which nodes up to release 0.4.0 ignore */
 export function toRead(key: Uint8Array, response: GetResponse, maxBytes: number = Infinity): Read {
   const { found, value, revision, ttlMs, valueOmitted } = response;
-  // After a guess, this error only ends the attempt.
+  // The limit applies only to a speculative first attempt, which is retried without it after this
+  // error.
   if (valueOmitted || value.length > maxBytes)
     throw transactionError("TRANSACTION_TOO_LARGE", "a value is larger than expected");
   return { key, value: found ? value : undefined, revision, ttlMs };

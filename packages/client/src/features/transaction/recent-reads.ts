@@ -1,10 +1,16 @@
-/** The keys that a client's transactions may assume to be unchanged, since their commits check that. */
+/**
+ * A short-lived cache of reads of keys that rarely change, such as a collection's definition. A
+ * transaction may use a cached read instead of a request, because its commit validates the read's
+ * revision.
+ */
 
 import { nameInKeyspace } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";
 import type { Read } from "./reads.js";
 
-/** A rollback of the cluster can repeat revisions, but takes longer than this. */
+/**
+ * Entries expire after this time. A cluster rollback can reuse revisions, but takes longer than this.
+ */
 const KEEP_MS = 1_000;
 const MAX_KEYS = 1_024;
 const MAX_VALUE_BYTES = 16 * 1024;

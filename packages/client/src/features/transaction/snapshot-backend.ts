@@ -1,4 +1,7 @@
-/** The requests of one `transaction()` with `readOnly`. */
+/**
+ * Sends the requests of one `transaction()` with `readOnly`, which reads from a snapshot of the
+ * cluster.
+ */
 import {
   type KeySpan,
   PART_OF,
@@ -93,7 +96,10 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
   }
 }
 
-/** A read that begins late outlasts the transaction, whose own error then advises more time. */
+/**
+ * Returns the deadline for a request. Near the transaction's deadline the request gets a later one, so
+ * that the transaction times out first, with an error that advises a longer timeout.
+ */
 export function boundsOf(call: TransactionCall): PartOptions {
   const leftMs = call.remainingMs();
   const timeoutMs = wholeMs(leftMs < LATE_MS ? LATE_MS : leftMs - MARGIN_MS);

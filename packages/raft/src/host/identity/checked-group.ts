@@ -6,7 +6,10 @@ import type { ResolvedHostOptions } from "../options.js";
 import type { HostPorts } from "../ports.js";
 import type { WireMessage } from "../wire/host-message.js";
 
-/** What the checks of a history need from their group. `HostedGroup` documents these members. */
+/**
+ * The part of a Raft group that the checks for diverged logs use. `HostedGroup` documents these
+ * members.
+ */
 export interface CheckedGroup {
   readonly id: number;
   readonly host: {

@@ -1,18 +1,19 @@
 /**
- * Decides which side stops when two histories meet. Their messages are dropped in any case, so this
- * concerns only availability: a member that cannot win must say so, and a stray must not stop a
- * group that works.
+ * Decides which side stops when members of one Raft group have different *histories*, that is, logs
+ * that were bootstrapped separately or have diverged. A member with another history is *foreign*. Its
+ * messages are always dropped, so this affects only availability: a member that can never make progress
+ * should fail with an error, but one stray node must not stop a working group.
  *
- * While foreign messages arrive, a member asks its voters for their histories, in at most one round
- * per election timeout. A leader that a quorum has answered claims its foreign members. A member
- * stops if
+ * While foreign messages arrive, a member asks its voters for their histories, in at most one *round*
+ * per election timeout. A leader whose history a quorum has confirmed sends its foreign members a
+ * *claim*, which tells them to stop. A member stops if
  * - so many of its voters are foreign that no quorum is left; or
- * - it is claimed by a leader with at least as many voters; or
- * - it is claimed by any leader, and has had none of its own for `GRACE_ROUNDS` election timeouts.
+ * - it gets a claim from a leader with at least as many voters; or
+ * - it gets a claim from any leader, and has had no leader itself for `GRACE_ROUNDS` election timeouts.
  *
- * A leader that this member cannot answer, for want of its address, never claims it. But a leader
- * without a quorum steps down within two election timeouts, so heartbeats of one term in more than
- * `GRACE_ROUNDS` rounds count as the claim of a sole voter.
+ * If this member lacks a foreign leader's address, it cannot respond and never gets a claim. But a
+ * leader without a quorum steps down within two election timeouts. So heartbeats of one term that
+ * continue for more than `GRACE_ROUNDS` rounds count as a claim from a leader with one voter.
  */
 
 import type { NodeId } from "../../core/ids.js";

@@ -1,7 +1,10 @@
 /**
- * Detects a fork within one history. Members whose disks were lost or rolled back can elect a
- * leader that lacks committed entries. A member that has those entries must stop rather than follow
- * that leader.
+ * Detects a *fork*: two members of a Raft group have committed different entries at the same index.
+ * This can happen when members whose disks were lost or rolled back elect a leader that lacks committed
+ * entries. A member that has those entries must stop rather than follow that leader.
+ *
+ * A *lineage* summarizes a log by its commit position and by the first index and random ID of each
+ * term.
  */
 
 import { type LogPosition, shiftIndex } from "../../core/ids.js";
@@ -30,7 +33,7 @@ export function compareLineages(
   const ownEntries = committedEntries(ownTerms, own.committed);
   const theirEntries = committedEntries(theirTerms, theirs.committed);
   const certain =
-    // A term has one leader, which draws one ID.
+    // The same term with two different IDs must have had two leaders, which proves a fork.
     theirTerms.find(({ term }) => ownTerms.some((start) => start.term === term)) ??
     theirTerms.find(
       (start) => start.index <= theirs.committed.index && excludes(start, ownEntries),

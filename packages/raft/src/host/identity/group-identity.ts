@@ -12,6 +12,10 @@
  * or draws one for a new empty entry once all members have reported that they have none.
  *
  * Copies of one founding can also fork, which `term-starts.ts` and `fork.ts` find.
+ *
+ * A *founding* is one bootstrap of a group, its *founders* are the initial members, and a *history* is
+ * the log that descends from it. A *fork* means that two copies have committed different entries. A
+ * *lineage* lists where each term of a log begins.
  */
 
 import { crc32 } from "node:zlib";

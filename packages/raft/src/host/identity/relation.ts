@@ -1,4 +1,9 @@
-/** What a member does with a message, given its own history and the sender's. */
+/**
+ * Decides what a Raft member does with a message, by comparing its own *history* with the sender's. A
+ * history identifies one bootstrap of a group. It has a random ID that the first leader chose (0 if
+ * there is none yet), the position of the entry to which that ID is tied, and a checksum of the initial
+ * members, the *founders*. See `group-identity.ts`.
+ */
 
 import type { LogPosition } from "../../core/ids.js";
 import type { RaftCore } from "../../core/raft-core.js";
@@ -30,7 +35,7 @@ export function compareHistories(
   }
   if (theirs.id === 0 || theirs.id === own.id) return "accept";
   if (own.id === 0) return contradictsCommitted(theirs, log) ? "foreign" : "accept";
-  // A term has one leader, which draws one ID.
+  // A term has only one leader, so two IDs for the same entry must come from separate bootstraps.
   const isSameStart =
     own.start.index === theirs.start.index && own.start.term === theirs.start.term;
   if (isSameStart || (own.isCommitted && theirs.isCommitted)) return "foreign";

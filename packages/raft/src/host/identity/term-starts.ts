@@ -1,9 +1,11 @@
 /**
- * Remembers where the terms of a log begin, so that a fork can be found after compaction too. A
- * majority that was rolled back can use a term again, so each leader draws an ID for its term.
+ * Remembers the first index of each term of a log, so that a *fork* (members that have committed
+ * different entries) can be detected even after compaction. A majority that was rolled back can reuse a
+ * term number, so each leader also gives its term a random ID.
  *
- * The list travels beside the entries, where earlier releases skip it. It may therefore have gaps,
- * and every item is a fact of its own: this log has, or had before compaction, that entry.
+ * Members exchange this list, their *lineage*, in a part of each message that earlier releases ignore.
+ * The list may therefore have gaps. Each item states only that this log has that entry, or had it
+ * before compaction.
  */
 
 import { type LogIndex, type NodeId, shiftIndex, TERM_ZERO } from "../../core/ids.js";
