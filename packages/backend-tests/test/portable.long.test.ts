@@ -65,7 +65,7 @@ async function agreed(label: string, step: (view: ViewOf) => Promise<unknown>): 
   return results[0];
 }
 
-test(`${CALLS} random calls give the same results on every backend (TITAN_SEED=${SEED})`, async () => {
+test(`${CALLS} random calls agree (TITAN_SEED=${SEED})`, async () => {
   const kinds = new Set<unknown>();
   for (let at = 0; at < CALLS; at++) {
     const call = randomCall(`${SEED}/${at}`);

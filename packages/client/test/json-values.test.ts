@@ -42,7 +42,7 @@ const LOSSY: readonly unknown[] = [
   runInNewContext("new Set([1])"),
 ];
 
-test(`a value that JSON cannot represent is refused with its path (TITAN_SEED=${seed})`, () => {
+test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, () => {
   const property = fc.property(
     fc.array(fc.boolean()),
     fc.jsonValue({ maxDepth: 2 }),

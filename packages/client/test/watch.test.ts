@@ -178,7 +178,7 @@ describe("a watch's output", () => {
     [{ progressIntervalMs: 99 }, "progressIntervalMs"],
     [{ giveUpAfterMs: 0 }, "giveUpAfterMs"],
   ] as const) {
-    test(`is an error, without any request, for invalid options: ${message}`, async () => {
+    test(`is nothing for wrong options: ${message}`, async () => {
       const { client, requests } = rig();
       await expect(client.watch(options).next()).rejects.toThrow(message);
       expect(requests).toEqual([]);

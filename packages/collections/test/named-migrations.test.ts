@@ -163,7 +163,7 @@ describe("a named migration", () => {
   });
 });
 
-describe("a query is right or refused", () => {
+describe("queries during a migration", () => {
   test("only the index that a migration changes waits for it", async () => {
     const { deploy } = await withItems(3);
     const items = await deploy([toCents], { build: false });

@@ -62,7 +62,7 @@ describe("messages do not touch each other", () => {
     expect(PutRequest.decode(encoded)).toEqual({ ...put, keyspace: "inside" });
   });
 
-  test("two begun before either is finished are both right", () => {
+  test("two interleaved encodes both produce correct messages", () => {
     const one = PutRequest.encode({ ...put, keyspace: "one" });
     const two = PutRequest.encode({ ...put, keyspace: "two" });
     expect(PutRequest.decode(one.finish()).keyspace).toBe("one");
@@ -70,7 +70,7 @@ describe("messages do not touch each other", () => {
   });
 });
 
-test("lengths that need more than one byte move what was written before them", () => {
+test("nested messages round-trip when their length prefix needs more than one byte", () => {
   for (const length of [127, 128, 16_383, 16_384, 2_097_152]) {
     const key = new Uint8Array(length).fill(3);
     const message = BatchRequest.create({

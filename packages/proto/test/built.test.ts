@@ -21,11 +21,14 @@ const PROGRAM = `
 test.each([
   ["commonjs", 'require("./dist/index.cjs")'],
   ["module", 'await import("./dist/index.js")'],
-])("as %s it is strict and exact, and needs no global TextDecoder", (type, load) => {
-  const program = `delete globalThis.TextDecoder; const proto = ${load}; ${PROGRAM}`;
-  const printed = execFileSync(process.execPath, [`--input-type=${type}`, "-e", program], {
-    cwd: new URL("..", import.meta.url),
-    encoding: "utf8",
-  });
-  expect(printed).toBe("true PROTO_OUT_OF_RANGE PROTO_OUT_OF_RANGE PROTO_MALFORMED undefined\n");
-});
+])(
+  "the %s build refuses malformed and out-of-range input, and needs no global TextDecoder",
+  (type, load) => {
+    const program = `delete globalThis.TextDecoder; const proto = ${load}; ${PROGRAM}`;
+    const printed = execFileSync(process.execPath, [`--input-type=${type}`, "-e", program], {
+      cwd: new URL("..", import.meta.url),
+      encoding: "utf8",
+    });
+    expect(printed).toBe("true PROTO_OUT_OF_RANGE PROTO_OUT_OF_RANGE PROTO_MALFORMED undefined\n");
+  },
+);

@@ -57,7 +57,7 @@ const cases = MESSAGE_TYPES.map((type) => ({
   reference: theirs[type.name]!,
 }));
 
-test("the contract's messages are all there", () => {
+test("every message has both a generated codec and a reference codec", () => {
   expect(cases.length).toBeGreaterThan(40);
   expect(cases.filter(({ mine, reference }) => !mine || !reference)).toEqual([]);
 });
@@ -65,7 +65,7 @@ test("the contract's messages are all there", () => {
 describe.each(cases)("$name", ({ type, mine, reference }) => {
   const message = arbitraryMessage(type);
 
-  test("is encoded to the very bytes of the twin, and decoded to the message it was", () => {
+  test("encodes to the same bytes as the reference codec, and decodes to the original message", () => {
     check(
       fc.property(message, (fields) => {
         const encoded = Uint8Array.from(mine.encode(fields).finish());
@@ -78,7 +78,7 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
     );
   });
 
-  test("is completed from a part of itself as the twin does, and so encoded", () => {
+  test("is completed by fromPartial as in the reference codec, and encodes the same when partial", () => {
     const part = message.chain((fields) =>
       fc.subarray(Object.keys(fields)).map((kept) => pick(fields, kept)),
     );
@@ -91,7 +91,7 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
     );
   });
 
-  test("is refused when damaged wherever the twin refuses it, and never read differently", () => {
+  test("is, when damaged, either refused or decoded exactly as by the reference codec", () => {
     const damaged = fc
       .tuple(message, fc.nat(), fc.nat({ max: 255 }), fc.boolean())
       .map(([fields, at, byte, cut]) => damage(mine.encode(fields).finish(), at, byte, cut));

@@ -57,7 +57,7 @@ test("the error details that Titan sends can be printed", () => {
   expect(delay?.message?.typeName).toBe("google.protobuf.Duration");
 });
 
-test("the reasons are the contract's, without their prefix", () => {
+test("ERROR_REASONS matches the ErrorReason enum without its prefix", () => {
   const described = registry.getEnum("titan.v1.ErrorReason")?.values.map(({ name }) => name) ?? [];
   expect(described[0]).toBe("ERROR_REASON_UNSPECIFIED");
   expect(described.slice(1)).toEqual(ERROR_REASONS.map((reason) => `ERROR_REASON_${reason}`));

@@ -33,7 +33,7 @@ async function serve(parts: Partial<KvServiceImplementation>): Promise<KvService
   return createClient(KvServiceDefinition, channel);
 }
 
-test("a request arrives complete, its bytes plain, although the caller left most of it out", async () => {
+test("a partial request reaches the server with defaults filled in and plain Uint8Arrays", async () => {
   let seen: PutRequest | undefined;
   const client = await serve({
     put: async (request) => {
@@ -82,7 +82,7 @@ test("a request that cannot be encoded fails at the caller and is not sent", asy
   expect(calls).toBe(0);
 });
 
-test("calls that change nothing say so, for whoever retries", () => {
+test("read-only methods declare an idempotency level", () => {
   const methods = { ...KvServiceDefinition.methods, ...ClusterServiceDefinition.methods };
   const harmless = Object.values(methods)
     .filter(({ options }) => "idempotencyLevel" in options)

@@ -26,7 +26,7 @@ const cas = (expected: string | undefined, value: string): Action => ({
 });
 
 describe("linearizable histories", () => {
-  test("nothing", () => {
+  test("an empty history is accepted", () => {
     expect(checkHistory([]).isLinearizable).toBe(true);
   });
 
@@ -45,7 +45,7 @@ describe("linearizable histories", () => {
     expect(checkHistory(operations).isLinearizable).toBe(true);
   });
 
-  test("reads beside a write see it or not, in an order", () => {
+  test("reads concurrent with a write may see the old value and then the new one", () => {
     const history = new History();
     const write = history.invoke("writer", "k", put("a"));
     history.invoke("one", "k", get).answered({ value: undefined });
@@ -54,7 +54,7 @@ describe("linearizable histories", () => {
     expect(checkHistory(history.operations()).isLinearizable).toBe(true);
   });
 
-  test("a write that nobody answered appears later", () => {
+  test("an unanswered write may take effect after later operations", () => {
     const history = new History();
     history.invoke("lost", "k", put("a")).unknown();
     history.invoke("p", "k", get).answered({ value: undefined });
@@ -88,29 +88,29 @@ describe("non-linearizable histories", () => {
     expect(violations[0]?.operations).toHaveLength(left);
   };
 
-  test("a stale read", () => {
+  test("a stale read is reported as a violation", () => {
     expectViolation(
       oneByOne([put("a"), {}], [get, { value: "a" }], [put("b"), {}], [get, { value: "a" }]),
       3,
     );
   });
 
-  test("a lost update", () => {
+  test("a lost update is reported as a violation", () => {
     expectViolation(oneByOne([put("a"), {}], [get, { value: undefined }]), 2);
   });
 
-  test("two increments with the same answer", () => {
+  test("two increments with the same result are reported as a violation", () => {
     expectViolation(oneByOne([increment, { value: "1" }], [increment, { value: "1" }]), 2);
   });
 
-  test("a deleted value that comes back", () => {
+  test("a deleted value that reappears is reported as a violation", () => {
     expectViolation(
       oneByOne([put("a"), {}], [remove, { existed: true }], [get, { value: "a" }]),
       3,
     );
   });
 
-  test("two compare-and-sets that both won", () => {
+  test("two conflicting compare-and-sets that both succeed are reported as a violation", () => {
     const history = new History();
     const [one, two] = ["one", "two"].map((name) =>
       history.invoke(name, "k", cas(undefined, name)),
@@ -120,7 +120,7 @@ describe("non-linearizable histories", () => {
     expectViolation(history.operations(), 2);
   });
 
-  test("reads that see two writes in both orders", () => {
+  test("reads that see two writes in both orders are reported as a violation", () => {
     const history = new History();
     const writes = ["a", "b"].map((value) => history.invoke(value, "k", put(value)));
     for (const value of ["a", "b", "a"]) history.invoke("p", "k", get).answered({ value });
@@ -128,7 +128,7 @@ describe("non-linearizable histories", () => {
     expectViolation(history.operations(), 5);
   });
 
-  test("a write that was never answered and is seen, gone, and seen again", () => {
+  test("an unanswered write that is read, overwritten and read again is a violation", () => {
     const history = new History();
     history.invoke("lost", "k", put("a")).unknown();
     history.invoke("p", "k", get).answered({ value: "a" });
@@ -137,7 +137,7 @@ describe("non-linearizable histories", () => {
     expect(checkHistory(history.operations()).isLinearizable).toBe(false);
   });
 
-  test("a write that was refused as not applied, and is seen", () => {
+  test("a visible write that was refused as not applied is reported as a violation", () => {
     const history = new History();
     history.invoke("p", "k", put("a")).notApplied();
     history.invoke("p", "k", get).answered({ value: "a" });
@@ -162,7 +162,7 @@ test("a counterexample is shown with its spans", () => {
   `);
 });
 
-test("beyond its bound the checker says that it does not know", () => {
+test("the checker reports a key as undecided when it exceeds maxConfigurations", () => {
   const history = new History();
   const calls = Array.from({ length: 24 }, (_, i) =>
     history.invoke(`p${i}`, "k", { kind: "increment", delta: 2 ** i }),
@@ -172,7 +172,7 @@ test("beyond its bound the checker says that it does not know", () => {
   expect(verdict).toMatchObject({ isLinearizable: false, violations: [], undecided: ["k"] });
 });
 
-test("a recorded call ends once", () => {
+test("recording a second outcome for the same call throws", () => {
   const call = new History().invoke("p", "k", get);
   call.answered({ value: undefined });
   expect(() => call.notApplied()).toThrow("has ended before");

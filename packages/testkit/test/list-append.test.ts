@@ -53,7 +53,7 @@ test.each([
   ["internal", "x+1 x="],
   ["internal", "x=1 x+1"],
   ["internal", "x+1 x+2 ; x=21"],
-])("finds %s in %s", (type, text) => {
+])("the list-append checker finds the anomaly %s in %s", (type, text) => {
   expect(checkListAppend(parse(text))[0]?.type).toBe(type);
   expect(hasSerialOrder(parse(text))).toBe(false);
 });
@@ -65,7 +65,7 @@ test.each([
   ["an unknown one that never commits", "? x+1 y+1 ; x+2 ; x=2 y="],
   ["an unknown one that commits late", "? x+1 y+1 ; x= y= ; x+2 ; x=21 y=1"],
   ["inconsistent reads that did not commit", "x+1 y+1 | ! x=1 y= | ? x= y=1 z+1 ; z="],
-])("accepts %s", (_title, text) => {
+])("the list-append checker accepts %s", (_title, text) => {
   expect(checkListAppend(parse(text))).toEqual([]);
 });
 

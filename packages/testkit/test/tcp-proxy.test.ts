@@ -118,7 +118,7 @@ test("delayed bytes are not there before their time", async () => {
   expect(dialler.received).toBe("");
 });
 
-test("more than the buffers hold is held back at the sender, and nothing of it is lost", async () => {
+test("a blocked proxy applies backpressure to the sender and loses no data", async () => {
   const weather: Partial<Record<"forth" | "back", Weather>> = {};
   const proxy = await proxyWith(weather);
   const dialler = new Dialler(proxy.address);

@@ -39,7 +39,7 @@ test.each([
   'require("node:fs").promises.stat(".")',
   'require("node:zlib").gzip("", () => {})',
   'require("some-package").start()',
-])("%s fails the run, though the program catches the error", async (call) => {
+])("%s fails the simulation, even if the program catches the error", async (call) => {
   const { world } = await run([`try { ${call} } catch {}`]);
   expect(world.violation?.checker).toBe("guard");
 });

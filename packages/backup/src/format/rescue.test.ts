@@ -10,7 +10,7 @@ test.each([
   ["the node runs an older release", [pin, undefined], "proved"],
   ["", [pin, undefined], "proved"],
 ])(
-  "without cross-shard commits, rescued shards with %j and the pins %j get the verdict %s",
+  "without cross-shard commits, a rescue with the check error %j and shard snapshots %j is %s",
   (unproved, pins, verdict) => {
     expect(verdictOf({ ...found, unproved }, pins).verdict).toBe(verdict);
   },

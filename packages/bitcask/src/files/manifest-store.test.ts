@@ -7,7 +7,7 @@ import type { Health } from "../model/health.js";
 import type { Manifest } from "./format/manifest.js";
 import { ManifestStore } from "./manifest-store.js";
 
-test("an amendment comes after the replacements that were requested before it", async () => {
+test("a manifest amendment is applied after the replacements that were requested before it", async () => {
   const directory = mkdtempSync(join(tmpdir(), "titan-manifest-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const health = { assertSound: () => {} } as Health;

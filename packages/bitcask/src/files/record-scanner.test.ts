@@ -24,7 +24,7 @@ async function fileOf(sizes: readonly number[], unsynced: number) {
   return { fileSystem, starts, end, source: { handle, salt: SALT, cipher: undefined, path: "/f" } };
 }
 
-test("every record is visited once, across windows and beyond their size", async () => {
+test("a scan visits every record once, even records that span or exceed its read buffer", async () => {
   const sizes = [10, 3_000_000, 0, 600_000, 600_000, 1];
   const { source, starts, end } = await fileOf(sizes, 0);
   const seen: number[][] = [];
@@ -61,7 +61,7 @@ test("a later record proves corruption only if it shows that the damaged bytes h
   }
 });
 
-test("a record within a value is not mistaken for a witness of another file", async () => {
+test("records checksummed with another file's salt are not accepted as proof of corruption", async () => {
   const { source, end } = await fileOf([50, 50], 0);
   const other = { ...source, salt: SALT + 1 };
   expect(await findWitness(other, 0, end, 0)).toBeUndefined();

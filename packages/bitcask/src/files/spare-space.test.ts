@@ -4,7 +4,7 @@ import { SpareSpace } from "./spare-space.js";
 
 const MIB = 1024 * 1024;
 
-test("a large store on a nearly full disk keeps half of the room, however often it is opened", async () => {
+test("a store's reserve file takes half of a nearly full disk's free space, even after reopening", async () => {
   const fileSystem = new MemoryFileSystem();
   await fileSystem.makeDirectory("/store");
   fileSystem.capacityBytes = 20 * MIB;

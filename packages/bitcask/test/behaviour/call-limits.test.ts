@@ -48,47 +48,57 @@ async function open() {
   return { db: raw.view(), clock: fixture.clock, stall };
 }
 
-test.each(Object.entries({ ...WRITES, ...OTHERS }))("%s checks its limits", async (name, call) => {
-  const { db } = await open();
-  const aborted = call(db, { signal: AbortSignal.abort("why") });
-  await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED", cause: "why" });
-  if (!LENIENT.includes(name)) await expect(call(db, { timeoutMs: 0 })).rejects.toThrow(RangeError);
-  expect(await db.getEntry("k")).toEqual(UNCHANGED);
-  await call(db, { timeoutMs: 10, signal: new AbortController().signal });
-});
+test.each(Object.entries({ ...WRITES, ...OTHERS }))(
+  "%s honours an aborted signal and accepts a valid timeoutMs",
+  async (name, call) => {
+    const { db } = await open();
+    const aborted = call(db, { signal: AbortSignal.abort("why") });
+    await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED", cause: "why" });
+    if (!LENIENT.includes(name))
+      await expect(call(db, { timeoutMs: 0 })).rejects.toThrow(RangeError);
+    expect(await db.getEntry("k")).toEqual(UNCHANGED);
+    await call(db, { timeoutMs: 10, signal: new AbortController().signal });
+  },
+);
 
-test.each(Object.entries(WRITES))("%s is withdrawn from a full queue", async (_, call) => {
-  const { db, clock, stall } = await open();
-  const resume = await stall();
-  const others = ["a", "b"].map((key) => db.put(key, "v".repeat(400)));
-  const stop = new AbortController();
-  const ended = Promise.allSettled([
-    call(db, { timeoutMs: 10 }),
-    call(db, { signal: stop.signal }),
-  ]);
-  others.push(db.put("later", "v"));
-  stop.abort();
-  clock.advance(10);
-  const results = await ended.finally(resume);
-  expect(results).toMatchObject([
-    { reason: { code: "BITCASK_TIMEOUT", outcome: "not-applied" } },
-    { reason: { code: "BITCASK_ABORTED", outcome: "not-applied" } },
-  ]);
-  await Promise.all(others);
-  expect(await db.getEntry("k")).toEqual(UNCHANGED);
-});
+test.each(Object.entries(WRITES))(
+  "%s is not applied if it times out or is aborted while waiting for a full queue",
+  async (_, call) => {
+    const { db, clock, stall } = await open();
+    const resume = await stall();
+    const others = ["a", "b"].map((key) => db.put(key, "v".repeat(400)));
+    const stop = new AbortController();
+    const ended = Promise.allSettled([
+      call(db, { timeoutMs: 10 }),
+      call(db, { signal: stop.signal }),
+    ]);
+    others.push(db.put("later", "v"));
+    stop.abort();
+    clock.advance(10);
+    const results = await ended.finally(resume);
+    expect(results).toMatchObject([
+      { reason: { code: "BITCASK_TIMEOUT", outcome: "not-applied" } },
+      { reason: { code: "BITCASK_ABORTED", outcome: "not-applied" } },
+    ]);
+    await Promise.all(others);
+    expect(await db.getEntry("k")).toEqual(UNCHANGED);
+  },
+);
 
-test.each(Object.entries(WRITES))("a queued %s times out as unknown", async (_, call) => {
-  const { db, clock, stall } = await open();
-  const resume = await stall();
-  const stop = new AbortController();
-  const write = call(db, { timeoutMs: 10, signal: stop.signal }).finally(resume);
-  stop.abort();
-  clock.advance(10);
-  await expect(write).rejects.toMatchObject({ code: "BITCASK_TIMEOUT", outcome: "unknown" });
-  await db.sync();
-  expect(await db.getEntry("k")).not.toEqual(UNCHANGED);
-});
+test.each(Object.entries(WRITES))(
+  "a %s that times out after entering the write queue has an unknown outcome",
+  async (_, call) => {
+    const { db, clock, stall } = await open();
+    const resume = await stall();
+    const stop = new AbortController();
+    const write = call(db, { timeoutMs: 10, signal: stop.signal }).finally(resume);
+    stop.abort();
+    clock.advance(10);
+    await expect(write).rejects.toMatchObject({ code: "BITCASK_TIMEOUT", outcome: "unknown" });
+    await db.sync();
+    expect(await db.getEntry("k")).not.toEqual(UNCHANGED);
+  },
+);
 
 test("a scan ends at its signal, and does not count the consumer's time", async () => {
   const { db, clock } = await open();
@@ -120,17 +130,20 @@ test.each(Object.entries(WRITES))("%s takes null as no limit", async (_, call) =
   expect(await db.getEntry("k")).not.toEqual(UNCHANGED);
 });
 
-test.each(LENIENT)("%s leaves out an invalid limit, and keeps a valid one", async (name) => {
-  const { db } = await open();
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
-  for (const limits of [{ timeoutMs: 0 }, { timeoutMs: "1" }, { signal: null }, { signal: "x" }])
-    await OTHERS[name]?.(db, limits as never);
-  const aborted = OTHERS[name]?.(db, { timeoutMs: 0, signal: AbortSignal.abort() });
-  await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
-  // An earlier test has had the one warning of get().
-  if (name !== "get" && name !== "snapshot") expect(warn).toHaveBeenCalledOnce();
-});
+test.each(LENIENT)(
+  "%s ignores an invalid timeoutMs or signal, and still applies a valid one",
+  async (name) => {
+    const { db } = await open();
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    onTestFinished(() => warn.mockRestore());
+    for (const limits of [{ timeoutMs: 0 }, { timeoutMs: "1" }, { signal: null }, { signal: "x" }])
+      await OTHERS[name]?.(db, limits as never);
+    const aborted = OTHERS[name]?.(db, { timeoutMs: 0, signal: AbortSignal.abort() });
+    await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
+    // An earlier test has had the one warning of get().
+    if (name !== "get" && name !== "snapshot") expect(warn).toHaveBeenCalledOnce();
+  },
+);
 
 test("calls that were released without options still compile as callbacks", async () => {
   const { db } = await open();

@@ -13,7 +13,7 @@ const YEARS = 10 * 365 * 24 * HOUR;
 
 const keysOf = (db: Bitcask) => [...db.keysSync()].map(text);
 
-test("a clock that was years ahead for a moment leaves no trace", async () => {
+test("a clock that was briefly years ahead does not affect later expiry times", async () => {
   const fixture = new StoreFixture();
   fixture.clock.jumpWall(YEARS);
   const db = await fixture.open();
@@ -114,7 +114,7 @@ test("copies of a store whose time differs from the clock's keep their expiries"
   await restored.close();
 });
 
-test("copies of a healed store, or of one that is still to heal, have all its keys", async () => {
+test("copies of a store whose time was stuck have all its keys, before and after the correction", async () => {
   const { fileSystem, clock } = new StoreFixture();
   const ports = { fileSystem, clock };
   const frozen = join(import.meta.dirname, "../golden/v1-frozen");
@@ -177,7 +177,7 @@ test("copies made under a clock that is ahead have all keys once it is right", a
   }
 });
 
-test("a store whose time stood still in an earlier release heals when it is opened", async () => {
+test("a store whose time got stuck in an earlier release is corrected when it is opened", async () => {
   const directory = await mkdtemp(join(tmpdir(), "bitcask-frozen-"));
   try {
     // Written with a clock that was ten years ahead for 20 ms.
@@ -274,7 +274,7 @@ test("an overwritten value does not return when its successor expires and is mer
   await again.close();
 });
 
-test("a repaired store keeps its time", async () => {
+test("repair preserves expiry times after a clock jump", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   fixture.clock.jumpWall(YEARS);
@@ -292,7 +292,7 @@ test("a repaired store keeps its time", async () => {
   await again.close();
 });
 
-test("a store keeps its time whichever byte of its manifest was bad", async () => {
+test("repair preserves expiry times whichever byte of the manifest was corrupted", async () => {
   const fixture = new StoreFixture();
   const { fileSystem, clock } = fixture;
   const db = await fixture.open();
@@ -386,7 +386,7 @@ test("a correction does not shift the expiries of writes after a power cut", asy
   expect(keysOf(db)).toEqual(["kept", "login"]);
 });
 
-test("a backup that could not be restored for its many corrections is refused", async () => {
+test("a backup is refused if the store has too many clock corrections for it to be restored", async () => {
   const fixture = new StoreFixture();
   await (await fixture.open()).close();
   const manifest = decodeManifest(await fixture.read("manifest"), "manifest");

@@ -28,7 +28,7 @@ const damaged = ["key-42", "key-70"];
 const sound = KEYS.filter((key) => !damaged.includes(key));
 
 describe("a damaged value", () => {
-  test("is named with key, file and offset, and with what to do", async () => {
+  test("is reported with its key, file and offset, and with advice to run repair", async () => {
     const reading = db.get("key-42");
     await expect(reading).rejects.toMatchObject({ code: "BITCASK_CORRUPT", file: FILE });
     const [{ reason }] = (await Promise.allSettled([reading])) as [PromiseRejectedResult];
@@ -65,7 +65,7 @@ describe("a damaged value", () => {
     expect(lost).toEqual([...damaged, ...damaged, ...damaged]);
   });
 
-  test("is reported by a scan without a `this`", () => {
+  test("is passed to a scan's onDamage with this undefined", () => {
     const receivers: unknown[] = [];
     function onDamage(this: unknown) {
       receivers.push(this);

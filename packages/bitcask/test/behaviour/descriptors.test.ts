@@ -24,7 +24,7 @@ test("data files, runs and the files being written share maxOpenFiles", async ()
   expect(seen.peak).toBeLessThanOrEqual(16);
 });
 
-test("reads of large values in many files take turns", async () => {
+test("concurrent reads of large values from many files stay within maxOpenFiles", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open({ sync: "never", maxOpenFiles: 16, dataFileMaxBytes: 1024 });
   const keys = Array.from({ length: 40 }, (_, key) => keyOf(key));
@@ -43,7 +43,7 @@ test("a process with fewer descriptors than maxOpenFiles goes on writing and rea
   expect(await collect(db.values())).toHaveLength(600);
 });
 
-test("without any descriptor, reads fail instead of missing their keys", async () => {
+test("without a free file descriptor, reads fail instead of reporting keys as missing", async () => {
   const fixture = new StoreFixture();
   const before = await fixture.open({ ...DISK, dataFileMaxBytes: 1024, autoMerge: false });
   await fill(before, 600);

@@ -185,7 +185,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     expect(distinct.size).toBe(nonces.size);
   });
 
-  test("notices a record that was moved from one place to another, as no checksum would", async () => {
+  test("detects tampering with a record that a checksum alone would miss", async () => {
     const fixture = new ModeFixture(mode);
     const db = await fixture.open(ONE);
     await db.put("a", "1", { expiresAtMs: 10 ** 13 });

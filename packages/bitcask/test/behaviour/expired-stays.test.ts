@@ -64,13 +64,16 @@ describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
     expect([text(db.getSync("session")), text(db.getSync("lease"))]).toEqual([undefined, "1"]);
   });
 
-  test.each(Object.entries(MAINTENANCE))("an expiry stays after %s", async (_, maintain) => {
-    const fixture = new StoreFixture();
-    const expiresAtMs = fixture.clock.wallMs() + 5 * HOUR;
-    await maintain(await expired(fixture), fixture);
-    await using db = await fixture.open();
-    expect(db.getEntrySync("lease")?.expiresAtMs).toBe(expiresAtMs);
-  });
+  test.each(Object.entries(MAINTENANCE))(
+    "a key's expiry time is unchanged after %s",
+    async (_, maintain) => {
+      const fixture = new StoreFixture();
+      const expiresAtMs = fixture.clock.wallMs() + 5 * HOUR;
+      await maintain(await expired(fixture), fixture);
+      await using db = await fixture.open();
+      expect(db.getEntrySync("lease")?.expiresAtMs).toBe(expiresAtMs);
+    },
+  );
 });
 
 test("a correction of the clock that the disk refused is recorded later", async () => {

@@ -18,7 +18,7 @@ test("a key is there until its time, then absent for every kind of read", async 
   await db.close();
 });
 
-test("a put without expiry makes the key stay", async () => {
+test("a put without a TTL removes the key's earlier expiry", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 10 });
@@ -45,7 +45,7 @@ test("what was seen as expired stays so when the clock jumps back, also after a 
   await again.close();
 });
 
-test("an expiry that was seen is recorded on its own when no write follows", async () => {
+test("an observed expiry is persisted even if no write follows", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 100 });

@@ -68,7 +68,7 @@ describe.each(Object.entries(KINDS))("with a %s", (_, kind) => {
   });
 });
 
-test("a store of an earlier release, which kept no space, needs room for its lock only, and says so", async () => {
+test("an older store without reserved space opens on a full disk once there is room for its lock", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -88,17 +88,20 @@ test("a store of an earlier release, which kept no space, needs room for its loc
 test.each([
   ["write", "ENOSPC"],
   ["sync", "EDQUOT"],
-] as const)("a lock that finds no room at its %s leaves nothing", async (kind, code) => {
-  const fixture = new StoreFixture();
-  await (await fixture.open()).close();
-  const names = fixture.names();
-  const times = Number.POSITIVE_INFINITY;
-  fixture.fileSystem.faults.add({ kind, path: /lock/, fault: { type: "error", code }, times });
-  await expect(fixture.open()).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
-  expect(names).toEqual(expect.arrayContaining(fixture.names()));
-});
+] as const)(
+  "opening leaves no files behind if the disk is full at the lock file's %s",
+  async (kind, code) => {
+    const fixture = new StoreFixture();
+    await (await fixture.open()).close();
+    const names = fixture.names();
+    const times = Number.POSITIVE_INFINITY;
+    fixture.fileSystem.faults.add({ kind, path: /lock/, fault: { type: "error", code }, times });
+    await expect(fixture.open()).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+    expect(names).toEqual(expect.arrayContaining(fixture.names()));
+  },
+);
 
-test("the owner is killed, and others take all space: what is deleted then makes room again", async () => {
+test("deleting and merging frees space after a crash, even if other programs have filled the disk", async () => {
   const fixture = new StoreFixture();
   const killed = await fixture.open();
   for (let n = 0; n < 100; n += 1) await killed.put(`key-${n}`, new Uint8Array(20_000));
@@ -116,7 +119,7 @@ test("the owner is killed, and others take all space: what is deleted then makes
   await again.close();
 });
 
-test("deletions ahead of a refused write are done, those behind it are not", async () => {
+test("on a full disk, deletes queued before a refused write succeed, and those after it fail", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   for (let n = 0; n < 4; n += 1) await db.put(`key-${n}`, "x");

@@ -61,7 +61,7 @@ test.each(Object.entries(ORDERS))(
   },
 );
 
-test("puts beside a merge do not take the space that it has borrowed", async () => {
+test("puts during a merge do not use up the reserved disk space that the merge has borrowed", async () => {
   const fixture = new StoreFixture();
   const db = await filled(fixture, ORDERS["all over the files"]);
   const spareBytes = () => fixture.fileSystem.contents(fixture.path("spare")).length;

@@ -49,7 +49,7 @@ test("a lookup reads the pieces of the index that it needs, once", async () => {
   await db.close();
 });
 
-test("a lookup of a long key reads no more than the pieces with its record and its end", async () => {
+test("a lookup of a long key reads only the image blocks with its hash slot, record and suffix", async () => {
   const { fixture } = await onOwnDisk();
   const db = await fixture.open(options);
   const reads = imageReads(fixture);

@@ -61,7 +61,7 @@ test.each([
   }
 });
 
-test("writes add up over openings until the image is written again", async () => {
+test("replayed writes accumulate across reopenings until the index image is rewritten", async () => {
   const { fixture, db } = await withTail();
   await db.close();
   for (const replayed of [6, 36, 0, 30]) {
@@ -75,18 +75,21 @@ test.each([
   ["a merge", (db: Bitcask) => db.merge(), false],
   ["many records", (db: Bitcask) => putMany(db, 100, "newer"), true],
   ["many bytes", (db: Bitcask) => db.put("large", "x".repeat(1024 * 1024)), true],
-])("after %s, an image is used if one of its files is left", async (_, change, isUsed) => {
-  const { fixture, db, image } = await withTail();
-  await change(db);
-  const seen = shown(db);
-  fixture.kill();
-  await fixture.write(IMAGE, image);
-  await using again = await fixture.open(OPTIONS);
-  expect(shown(again)).toEqual(seen);
-  expect(fixture.names().includes(IMAGE)).toBe(isUsed);
-});
+])(
+  "after %s, an index image is used only if one of its data files still exists",
+  async (_, change, isUsed) => {
+    const { fixture, db, image } = await withTail();
+    await change(db);
+    const seen = shown(db);
+    fixture.kill();
+    await fixture.write(IMAGE, image);
+    await using again = await fixture.open(OPTIONS);
+    expect(shown(again)).toEqual(seen);
+    expect(fixture.names().includes(IMAGE)).toBe(isUsed);
+  },
+);
 
-test("an image that fails while records are replayed only costs time", async () => {
+test("a store opens with all its data if reading the index image fails during replay", async () => {
   const { fixture, db, seen } = await withTail();
   await db.close();
   const fault = { type: "error", code: "EIO" } as const;

@@ -50,7 +50,7 @@ test.each([1000, 1_000_000])("overwriting values of %i bytes takes bounded memor
   expect(peak).toBeLessThan(80);
 });
 
-test("the command finds no store under the name, and says why", () => {
+test("the bitcask command refuses :memory: and explains why", () => {
   const cwd = newDirectory();
   for (const args of [["stat"], ["merge"], ["repair"]]) {
     const options = { cwd, input: "", encoding: "utf8" } as const;

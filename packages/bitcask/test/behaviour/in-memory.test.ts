@@ -32,7 +32,7 @@ test("each opening is a new store, and nothing reaches the disk", async () => {
   expect([first.directory, readdirSync("."), warnings]).toEqual([MEMORY, [], []]);
 });
 
-test("a newcomer's mistakes are answered with their remedies", async () => {
+test("common mistakes in options, keys and expiry times get messages that name the fix", async () => {
   await expect(Bitcask.open(MEMORY, { value: "json" } as object)).rejects.toThrow("are values, ");
   await using db = await Bitcask.open(MEMORY, TEXT);
   await expect(db.put(["a", 1] as never, "v")).rejects.toThrow("encodeKey()");
@@ -40,7 +40,7 @@ test("a newcomer's mistakes are answered with their remedies", async () => {
   expect(warnings).toEqual([expect.stringContaining("multiply seconds by 1000")]);
 });
 
-test("each adapter has its own, also after a change of directory", async () => {
+test("each adapter gets its own in-memory store, even after the working directory changes", async () => {
   const keyvs = [new KeyvBitcask(MEMORY), new KeyvBitcask(MEMORY)] as const;
   const levels = [new BitcaskLevel(MEMORY, { errorIfExists: true }), new BitcaskLevel(MEMORY)];
   mkdirSync("other");
@@ -79,20 +79,23 @@ testWithDirectory(
   },
 );
 
-test.each(["memory", "disk"] as const)("copies reach the disk (%s index)", async (index) => {
-  await using db = await Bitcask.open(MEMORY, { index, dataFileMaxBytes: 4096 });
-  for (const at of range(4)) await db.put(`k${at}`, "v".repeat(3000));
-  await db.merge({ all: true });
-  await db.put("last", "v");
-  const report = await db.checkpoint("copy", { indexImage: true });
-  expect(report.copiedBytes).toBe(report.bytes);
-  await restore(db.backup(), "restored");
-  for (const directory of ["copy", "restored"]) {
-    expect((await verify(directory)).ok).toBe(true);
-    await using copy = await Bitcask.open(directory, TEXT);
-    expect([copy.stats().keys, await copy.get("k0")]).toEqual([5, "v".repeat(3000)]);
-  }
-});
+test.each(["memory", "disk"] as const)(
+  "checkpoints and backups of an in-memory store open from disk (%s index)",
+  async (index) => {
+    await using db = await Bitcask.open(MEMORY, { index, dataFileMaxBytes: 4096 });
+    for (const at of range(4)) await db.put(`k${at}`, "v".repeat(3000));
+    await db.merge({ all: true });
+    await db.put("last", "v");
+    const report = await db.checkpoint("copy", { indexImage: true });
+    expect(report.copiedBytes).toBe(report.bytes);
+    await restore(db.backup(), "restored");
+    for (const directory of ["copy", "restored"]) {
+      expect((await verify(directory)).ok).toBe(true);
+      await using copy = await Bitcask.open(directory, TEXT);
+      expect([copy.stats().keys, await copy.get("k0")]).toEqual([5, "v".repeat(3000)]);
+    }
+  },
+);
 
 testWithDirectory("a store in a directory of that name still opens, with a warning", async () => {
   const old = await Bitcask.open(`./${MEMORY}`, TEXT);

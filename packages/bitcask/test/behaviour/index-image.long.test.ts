@@ -48,7 +48,7 @@ test("a closed store reopens from its image with the same data, without reading 
   await third.close();
 });
 
-test("a reader uses the image, and leaves it", async () => {
+test("a read-only store opens from the index image and does not delete it", async () => {
   const { fixture, seen } = await onOwnDisk();
   const reader = await fixture.open({ ...options, readOnly: true });
   expect(reader.stats().open).toMatchObject({ recordsScanned: 0, ignoredHints: [] });

@@ -60,7 +60,7 @@ describe("a store whose index is at its memory limit", () => {
     await again.close();
   });
 
-  test("refuses to open what would not fit, with nothing changed", async () => {
+  test("refuses to open if its keys exceed maxKeydirBytes, and changes nothing", async () => {
     const fixture = new StoreFixture();
     const db = await fixture.open({ sync: "never" });
     for (let batch = 0; batch < 20; batch++) {

@@ -6,7 +6,7 @@ import { StoreFixture } from "./store-fixture.js";
 const KEYS = 1_100_000;
 const BATCH = 50_000;
 
-test("clear() reaches its end, although each key that it deletes leaves a version for its scan", async () => {
+test("clear() completes on a large store, although its scan retains a version of each deleted key", async () => {
   const db = await new StoreFixture().open({ sync: "never", autoMerge: false, indexImage: false });
   const put = (at: number) => ({ type: "put", key: at.toString(36), value: "" }) as const;
   for (let from = 0; from < KEYS; from += BATCH) {

@@ -37,7 +37,7 @@ test("a read that fails beyond a record does not fail the record", async () => {
   expect(valuesOf(db)).toEqual(times(50, (index) => `{"n":${index}}`));
 });
 
-test("interleaved scans keep their own moments, also across a merge", async () => {
+test("interleaved scans each keep their own snapshot, even across a merge", async () => {
   const { db } = await filled(200, { valueCacheBytes: 0, dataFileMaxBytes: 4096 });
   const early = db.entriesSync();
   for (let row = 0; row < 5; row++) early.next();

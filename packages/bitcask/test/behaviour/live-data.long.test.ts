@@ -87,7 +87,7 @@ test(`scans and snapshots are right while blocks come and go (seed ${TITAN_SEED}
   }
 });
 
-test("a take does not pass held keys again after a put, a delete or the end of a hold", async () => {
+test("a take does not rescan held keys after a put, a delete or the expiry of a hold", async () => {
   const fixture = new StoreFixture();
   await using raw = await fixture.open();
   const db = raw.view();
@@ -106,14 +106,17 @@ test("a take does not pass held keys again after a put, a delete or the end of a
   expect(reads).toBeLessThan(1000);
 });
 
-test.each(["take", "deleteRange"] as const)("%s does not repeat queued work", async (call) => {
-  await using db = await new StoreFixture().open();
-  await db.putMany(jobs(500));
-  using find = vi.spyOn(LatestState.prototype, "find");
-  await Promise.all(jobs(500, "job:9").flatMap(({ key }) => [db.put(key, ""), db[call](JOBS)]));
-  expect(db.stats().keys).toBe(call === "take" ? 500 : 0);
-  expect(find.mock.calls.length).toBeLessThanOrEqual(1500);
-});
+test.each(["take", "deleteRange"] as const)(
+  "concurrent calls of %s do not rescan the keys that queued calls have removed",
+  async (call) => {
+    await using db = await new StoreFixture().open();
+    await db.putMany(jobs(500));
+    using find = vi.spyOn(LatestState.prototype, "find");
+    await Promise.all(jobs(500, "job:9").flatMap(({ key }) => [db.put(key, ""), db[call](JOBS)]));
+    expect(db.stats().keys).toBe(call === "take" ? 500 : 0);
+    expect(find.mock.calls.length).toBeLessThanOrEqual(1500);
+  },
+);
 
 test("a put or the end of a hold wakes only a take of its own range", async () => {
   const fixture = new StoreFixture();
@@ -134,7 +137,7 @@ test("a put or the end of a hold wakes only a take of its own range", async () =
 });
 
 test.each(["k", "k".repeat(90)])(
-  "a full index takes a key for each deleted one (%#)",
+  "a full index accepts a new key for each deleted one (%#)",
   async (k) => {
     await using db = await new StoreFixture().open(BOUNDED);
     const count = await fill(db, `${k}a`);

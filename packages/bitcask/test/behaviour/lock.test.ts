@@ -50,7 +50,7 @@ test("of many that take over a dead process's lock at once, exactly one gets it"
   }
 });
 
-test("a holder on another machine is respected, with advice", async () => {
+test("a lock held on another machine is not taken over, and the error says what to do", async () => {
   const fixture = new StoreFixture();
   await fixture.open();
   fixture.kill();

@@ -53,7 +53,7 @@ test("background merges are rate-limited again once no caller waits", async () =
   await db.close();
 });
 
-test("a merge of everything that is asked for during another rewrites every file", async () => {
+test("merge({ all: true }) rewrites every file even if it is called during another merge", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 600, autoMerge: false });
   for (let key = 0; key < 30; key++) await db.put(`kept-${key}`, "x".repeat(50));
@@ -94,7 +94,7 @@ test("on a disk that takes 2.5 ms, a writer yields to a merge after each put", a
   await db.close();
 });
 
-describe("a hint that is in progress when a merge is asked for", () => {
+describe("a hint file that is being written when a merge is requested", () => {
   /** @returns a store that is reading its first file, and whether it has written that file's hint */
   async function hinting(keys: number) {
     const fixture = new StoreFixture();

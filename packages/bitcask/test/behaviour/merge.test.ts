@@ -37,7 +37,7 @@ test("a background merge reports its start, progress and end", async () => {
   await db.close();
 });
 
-test("an observer that throws disturbs nothing", async () => {
+test("an onEvent listener that throws does not affect a merge", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({
     ...SMALL_FILES,
@@ -111,7 +111,7 @@ test("with room for little, files are merged one by one, and those without live 
   await db.close();
 });
 
-test("after a full disk the background tries again by itself", async () => {
+test("a background merge that failed on a full disk is retried automatically", async () => {
   const fixture = new StoreFixture();
   const filled = await fixture.open({ ...SMALL_FILES, autoMerge: false });
   await overwrite(filled, 300);

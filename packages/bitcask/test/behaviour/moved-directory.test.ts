@@ -27,7 +27,7 @@ async function keysIn(path: string): Promise<number> {
   return keys;
 }
 
-test("one that was opened by a relative path continues when the working directory changes", async () => {
+test("a store opened by a relative path keeps working when the working directory changes", async () => {
   const before = process.cwd();
   const opening = Bitcask.open(relative(before, directory), SMALL_FILES);
   process.chdir(folder);
@@ -45,7 +45,7 @@ test("one that was opened by a relative path continues when the working director
 
 // Windows cannot move or delete a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "one whose directory is renamed goes on there, and leaves another at the old path alone",
+  "a store follows its renamed directory, and does not touch a new store at the old path",
   async () => {
     const moved = join(folder, "moved");
     const db = await Bitcask.open(directory, SMALL_FILES);
@@ -67,7 +67,7 @@ test.skipIf(process.platform === "win32")(
 
 // Windows cannot move or delete a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "one whose directory is deleted says so, and leaves a new one at its path alone",
+  "a store whose directory is deleted fails, and does not touch a new store at that path",
   async () => {
     const db = await Bitcask.open(directory);
     await db.put("old", "");
@@ -86,7 +86,7 @@ test.skipIf(process.platform === "win32")(
 
 // Windows cannot move or delete a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "nothing is made again of a deleted directory",
+  "closing a store does not recreate its deleted directory",
   async () => {
     const db = await Bitcask.open(directory, { sync: "never" });
     await db.put("old", "");

@@ -63,7 +63,7 @@ test.each([
   expect(await scannedAfterKill(fixture, db, options)).toBe(300);
 });
 
-test("stores with equal loads do not all save at once", async () => {
+test("stores with equal loads save their index images at different times", async () => {
   const savedAfter = new Set<number>();
   for (let seed = 1; seed <= 6; seed++) {
     const fixture = new StoreFixture();
@@ -89,7 +89,7 @@ test("stores with equal loads do not all save at once", async () => {
   expect(savedAfter.size).toBeGreaterThan(2);
 });
 
-test("a busy store saves in proportion to its writes, and an idle one only once", async () => {
+test("a busy store saves its index image in proportion to its writes, and an idle one only once", async () => {
   const { fixture, db } = await saved(OPTIONS, 2000);
   let saves = 0;
   fixture.fileSystem.onOperation = ({ kind, path }) => {
@@ -149,7 +149,7 @@ test("a nearly full disk loses its image, and gets no new one until there is spa
   expect(await scannedAfterKill(fixture, db)).toBe(0);
 });
 
-test("only durable writes wait for the sync of a save", async () => {
+test("only durable writes wait for the sync that precedes saving an index image", async () => {
   const { fixture, db } = await saved();
   const fault = { type: "delay", milliseconds: 5000 } as const;
   fixture.fileSystem.faults.add({ kind: "sync", path: /data$/, fault });
@@ -165,7 +165,7 @@ test("only durable writes wait for the sync of a save", async () => {
   expect(await scannedAfterKill(fixture, db)).toBe(2);
 });
 
-test("a failed sync during a save stops the store", async () => {
+test("a failed sync while saving an index image stops the store", async () => {
   const { fixture, db } = await saved();
   fixture.fileSystem.faults.add({
     kind: "sync",
@@ -179,7 +179,7 @@ test("a failed sync during a save stops the store", async () => {
   expect(text((await fixture.open(OPTIONS)).getSync("k1"))).toBe("old");
 });
 
-test("closing cancels a save and leaves nothing open", async () => {
+test("closing cancels a background save of the index image, and leaves nothing open", async () => {
   const { fixture, db } = await saved();
   const fault = { type: "delay", milliseconds: 500 } as const;
   fixture.fileSystem.faults.add({ kind: "write", path: /image/, fault });
@@ -220,7 +220,7 @@ test("an image is discarded when a corrected clock changes its expiry times", as
 test.each([
   ["wait for a save that has copied much", 20, false, 2],
   ["abandon a save at its memory limit", 40, true, 17_002],
-])("writes %s", async (_, copiedMib, isAnswered, scanned) => {
+])("while an index image is being saved, writes %s", async (_, copiedMib, isAnswered, scanned) => {
   const fixture = new StoreFixture();
   const db = await fixture.open(OPTIONS);
   await putMany(db, 17_000, "old");

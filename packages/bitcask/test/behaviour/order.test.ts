@@ -18,7 +18,7 @@ test("a write shows when its promise resolves, and not before", async () => {
   await db.close();
 });
 
-test("writes take effect in the order of the calls, whatever they ask for", async () => {
+test("writes take effect in call order, whatever their sync modes", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 300, maxQueuedBytes: 200 });
   const modes = ["always", "never", "interval"] as const;

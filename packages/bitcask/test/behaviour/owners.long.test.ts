@@ -132,16 +132,21 @@ test("a disk without hard links has a lock too", async () => {
   await db.close();
 });
 
-test.runIf(process.geteuid?.() === 0)("root leaves another user's store to that user", async () => {
-  await chown(folder, 65_534, 65_534);
-  const db = await Bitcask.open(folder);
-  await db.put("a", "1");
-  await db.close();
-  const files = await Promise.all((await readdir(folder)).map((name) => stat(join(folder, name))));
-  expect(new Set(files.map(({ uid }) => uid))).toEqual(new Set([65_534]));
-});
+test.runIf(process.geteuid?.() === 0)(
+  "files that root creates in another user's store belong to that user",
+  async () => {
+    await chown(folder, 65_534, 65_534);
+    const db = await Bitcask.open(folder);
+    await db.put("a", "1");
+    await db.close();
+    const files = await Promise.all(
+      (await readdir(folder)).map((name) => stat(join(folder, name))),
+    );
+    expect(new Set(files.map(({ uid }) => uid))).toEqual(new Set([65_534]));
+  },
+);
 
-test("a frozen process is respected", async () => {
+test("the lock of a process stopped by SIGSTOP is not taken over", async () => {
   const { child } = await start([]);
   child.kill("SIGSTOP");
   await expect(Bitcask.open(directory)).rejects.toThrow(`process ${child.pid}`);
@@ -163,7 +168,7 @@ describe.runIf(canBeApart)("in containers", () => {
     await (await Bitcask.open(directory)).close();
   });
 
-  test("the same holds where there is no flock(1), by a socket in the directory", async () => {
+  test("without flock(1), a socket in the directory ensures that only one container opens the store", async () => {
     const by = "env PATH=/nowhere";
     const first = await startApart({ host: "app", by });
     const second = await startApart({ host: "app", by });
@@ -180,7 +185,7 @@ describe.runIf(canBeApart)("in containers", () => {
     expect((await startApart({ host: "app-7d9f", prepare })).said).toBe("open");
   });
 
-  test("the machine that exports the directory respects another that holds it as a share", async () => {
+  test("an NFS server does not take over a lock that one of its clients holds", async () => {
     const [boot, nfs] = [join(folder, "boot"), join(folder, "nfs.cjs")];
     await writeFile(boot, "11111111-2222-4333-8444-555555555555\n");
     await writeFile(nfs, 'require("node:fs").statfsSync = () => ({ type: 0x6969 });');

@@ -190,7 +190,7 @@ test("an exception inside of a commit stops the store instead of leaving writes 
 describe("without a descriptor left", () => {
   const outOfDescriptors = { type: "error", code: "EMFILE" } as const;
 
-  test("a rotation refuses its write, and continues when there is one", async () => {
+  test("a write that needs a new data file is refused until a descriptor is free", async () => {
     const fixture = new StoreFixture();
     const db = await fixture.open({ dataFileMaxBytes: 512 });
     await db.put("a", new Uint8Array(400));
@@ -210,7 +210,7 @@ describe("without a descriptor left", () => {
     await again.close();
   });
 
-  test("a rotation waits for one to sync the directory, at any of its syncs", async () => {
+  test("a file rotation waits for a descriptor at each of its directory syncs", async () => {
     for (const skip of [0, 1]) {
       const fixture = new StoreFixture();
       const db = await fixture.open({ dataFileMaxBytes: 512 });
@@ -226,7 +226,7 @@ describe("without a descriptor left", () => {
     }
   });
 
-  test("a read gives up a descriptor of another file", async () => {
+  test("a read closes another data file to free a descriptor", async () => {
     const fixture = new StoreFixture();
     const db = await fixture.open({ dataFileMaxBytes: 512, autoMerge: false });
     for (const key of ["a", "b", "c"]) await db.put(key, new Uint8Array(400));

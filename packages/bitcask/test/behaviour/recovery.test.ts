@@ -78,7 +78,7 @@ test("after a clean close even the last record is known to be damaged", async ()
   await expect(fixture.open()).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
 });
 
-test("a file that was removed, cut or swapped is found", async () => {
+test("opening detects a data file that was removed, truncated or swapped", async () => {
   const tiny = { dataFileMaxBytes: 256, autoMerge: false };
   const damage: ((fixture: StoreFixture) => Promise<void>)[] = [
     (fixture) => fixture.fileSystem.unlink(fixture.path(ACTIVE)),
@@ -95,7 +95,7 @@ test("a file that was removed, cut or swapped is found", async () => {
   }
 });
 
-test("a damaged hint costs a scan and nothing else", async () => {
+test("a store with a damaged hint file opens by scanning the data file instead", async () => {
   const tiny = { dataFileMaxBytes: 256, autoMerge: false };
   const fixture = new StoreFixture();
   const full = await filled(fixture, tiny);

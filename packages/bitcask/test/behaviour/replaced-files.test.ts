@@ -157,7 +157,7 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
-test("a manifest that is touched, or replaced by the same text, stops nothing", async () => {
+test("a store keeps working if its manifest is touched or replaced by an identical copy", async () => {
   const db = await Bitcask.open(directory);
   await db.put("before", "1");
   fs.copyFileSync(at("manifest"), join(folder, "same"));

@@ -27,7 +27,7 @@ test("durable writes preallocate zeros, which closing truncates", async () => {
   expect(sizeOf(fixture, ACTIVE)).toBe(used);
 });
 
-test("writes that are not synced at once reserve nothing", async () => {
+test("writes that are not synced immediately preallocate no space", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   await db.put("a", "1");
@@ -82,7 +82,7 @@ test("a zeroed last commit group is indistinguishable from preallocated space, a
   await again.close();
 });
 
-test("a sealed file has no reserve", async () => {
+test("a sealed data file has no preallocated space", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 1000, autoMerge: false });
   await db.put("a", "x".repeat(500));
@@ -93,7 +93,7 @@ test("a sealed file has no reserve", async () => {
   await db.close();
 });
 
-test("a write torn in the middle of the reserve is cut and reported", async () => {
+test("a torn write within preallocated space is truncated and reported", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -109,7 +109,7 @@ test("a write torn in the middle of the reserve is cut and reported", async () =
   await again.close();
 });
 
-test("zeros in place of what had been synced are damage, not a reserve", async () => {
+test("zeros in place of synced data are reported as corruption, not as preallocated space", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -124,7 +124,7 @@ test("zeros in place of what had been synced are damage, not a reserve", async (
   });
 });
 
-test("zeros ahead of a record that proves them synced are damage", async () => {
+test("zeroed bytes are reported as corruption if a later record proves that they were synced", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");

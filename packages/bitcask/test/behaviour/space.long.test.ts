@@ -95,7 +95,7 @@ test("a writer that outpaces merges is throttled, so disk usage stays bounded", 
 test.each([
   ["sealed files", MIB],
   ["the file that takes writes", 256 * MIB],
-])("what is deleted leaves %s although nothing more is written", async (_, dataFileMaxBytes) => {
+])("deleted data is reclaimed from %s even without further writes", async (_, dataFileMaxBytes) => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never", dataFileMaxBytes });
   for (let n = 0; n < 30; n++) await db.put(`key-${n}`, Buffer.alloc(400 * KIB));

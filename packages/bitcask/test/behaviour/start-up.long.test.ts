@@ -75,7 +75,7 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
     expect((await run(join(copy, file))).value).toEqual([1]);
   });
 
-  test("a bundler follows what is loaded on demand", async () => {
+  test("a bundled build includes the modules that are loaded on demand", async () => {
     const outDir = temporaryDirectory();
     const entry = { bundle: join(DIST, file) };
     const outExtension = () => ({ js: ".cjs" });

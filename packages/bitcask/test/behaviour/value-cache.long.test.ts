@@ -76,7 +76,7 @@ test("by default gets are cached, writes and scans take no memory, and 0 turns i
   expect(off.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 0 });
 });
 
-test("scans start a cache of a given size once they have read some hundred rows", async () => {
+test("scans begin to fill an explicitly sized cache after a few hundred rows", async () => {
   await using db = await new StoreFixture().open({ valueCacheBytes: 1024 * 1024 });
   await Promise.all(Array.from({ length: 100 }, (_, at) => db.put(`key ${at}`, `${at}`)));
   const first = [...db.entriesSync()];
@@ -110,7 +110,7 @@ test("a key that expired and was forgotten does not get its cached value back", 
   expect(text(db.getSync("a"))).toBe("new");
 });
 
-test("the default cache stays beside readers, and is emptied by overwrites alone", async () => {
+test("the default cache is kept while there are reads, and emptied under a write-only load", async () => {
   await using db = await new StoreFixture().open({ sync: "never" });
   for (const readCount of [300, 0]) {
     for (let round = 0; round < 6; round++) {

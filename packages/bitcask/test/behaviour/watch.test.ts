@@ -81,7 +81,7 @@ describe.each<[string, InternalOptions]>([
     expect(await rest(watch)).toBe(`expire:${key} expire:b b=2 expire:c BITCASK_CLOSED`);
   });
 
-  test("initial gives one moment, and then the changes made meanwhile", async () => {
+  test("a watch with initial yields a snapshot, and then the changes made since", async () => {
     const { raw, db } = await open(options);
     await db.putMany(
       ["a", "b"].map((key) => ({ key, value: "old" })),
@@ -113,7 +113,7 @@ test.each<[Omit<WatchOptions, "keysOnly">, string]>([
   [{ start: "bb", end: "" }, "bb= c= "],
   [{ end: "b" }, "a= "],
   [{ gt: "c", lt: "a" }, ""],
-])("%j selects its keys", async (range, expected) => {
+])("a watch with %j reports only the matching keys", async (range, expected) => {
   const { raw, db } = await open();
   const watch = await begun(db.watch({ ...range, initial: true }));
   await db.putMany(["a", "b", "bb", "c"].map((key) => ({ key, value: "" })));

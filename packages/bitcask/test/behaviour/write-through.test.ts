@@ -30,7 +30,7 @@ vi.mock("node:fs", async (original) => {
   return { ...real, writeSync, fdatasync, fdatasyncSync: () => disk.calls.push("sync") };
 });
 
-describe.runIf(process.platform === "linux")("writing through", () => {
+describe.runIf(process.platform === "linux")("write-through I/O", () => {
   let directory = "";
   beforeEach(() => {
     directory = fs.mkdtempSync(join(tmpdir(), "bitcask-through-"));

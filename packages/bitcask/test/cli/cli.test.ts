@@ -260,7 +260,7 @@ describe("the bitcask command", () => {
     }
   });
 
-  test("makes no store by mistake", async () => {
+  test("fails on a missing store instead of creating one", async () => {
     const machine = portsOver(new MemoryDisk());
     for (const command of ["stat", "verify", "repair", "merge", "dump", "load", "backup"]) {
       const ran = await run(machine, [command, "/nowhere"]);
@@ -284,7 +284,7 @@ describe("the bitcask command", () => {
     expect(ran).toMatchObject({ code: 0, errors: "" });
   });
 
-  test("takes encryption keys from files and the environment, in three spellings", async () => {
+  test("reads raw, hex and base64 encryption keys from files and the environment", async () => {
     const machine = portsOver(new MemoryDisk());
     const [one, two] = [Buffer.alloc(32, "one"), Buffer.alloc(32, "two")];
     const files: Record<string, Buffer> = {
@@ -346,18 +346,24 @@ describe("the bitcask command", () => {
 test.each([
   ["{shop}mails", "{shop}mails~queue"],
   ["mails", "mails~queue{mails}"],
-])("jobs for the queue %s give a warning if it exists, also in a dry run", async (name, root) => {
-  const keys = [`${root}#format`, `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`];
-  const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
-  const machine = portsOver(new MemoryDisk());
-  const warnings = async (...flags: string[]) =>
-    (await run(machine, ["load", DIRECTORY, "--create", ...flags], stdin)).errors;
-  expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
-  for (const text of [await warnings("--dry-run"), await warnings()]) {
-    expect(text).toContain(`duplicate waiting ones: "${name}"`);
-    expect(text).toContain("--prefix 'NAME#'");
-  }
-});
+])(
+  "loading jobs into the existing queue %s warns of duplicates, even in a dry run",
+  async (name, root) => {
+    const keys = [
+      `${root}#format`,
+      `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`,
+    ];
+    const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
+    const machine = portsOver(new MemoryDisk());
+    const warnings = async (...flags: string[]) =>
+      (await run(machine, ["load", DIRECTORY, "--create", ...flags], stdin)).errors;
+    expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
+    for (const text of [await warnings("--dry-run"), await warnings()]) {
+      expect(text).toContain(`duplicate waiting ones: "${name}"`);
+      expect(text).toContain("--prefix 'NAME#'");
+    }
+  },
+);
 
 test("a key that is given in place of its file is not printed", async () => {
   const key = "5e".repeat(32);

@@ -37,6 +37,6 @@ test.each([
   ['"value":"v","ttlMs":0', '"ttlMs" must be a whole number'],
   ['"value":"v","type":"delete"', '"type" must be "put", not "delete"'],
   ['"value":{"hex":"6"}', 'the value "6" is not hex'],
-])("%s is refused", async (fields, message) => {
+])("load refuses a line with %s", async (fields, message) => {
   await expect(loaded(`{"key":"k",${fields}}`)).rejects.toThrow(`line 1: ${message}`);
 });

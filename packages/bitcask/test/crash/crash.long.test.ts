@@ -134,7 +134,7 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
     await exploreRandom(index, seed, index === "disk" && !IS_THOROUGH ? 6 : 12, bounds);
   });
 
-  test("is distinguished from a disk whose syncs lie", async () => {
+  test("is detected as data loss if the disk only pretends to sync", async () => {
     for (const kind of ["sync", "sync-directory"] as const) {
       const fault = { type: "lying-sync" } as const;
       const rule = { kind, times: Number.POSITIVE_INFINITY, fault };

@@ -41,7 +41,7 @@ test("a burst of writes waits for flushes instead of overfilling the memtable", 
   expect(peak).toBeLessThan(2.2 * MIB);
 });
 
-test("old snapshots and scans move to temporary runs", async () => {
+test("long-lived snapshots and scans spill their index entries to temporary files", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open(DISK);
   const held = [];
@@ -91,7 +91,7 @@ test.each(["deleted", "expired"])("%s keys give back the space of the index", as
   expect(db.stats()).toMatchObject({ keys: 0, liveBytes: 0, index: { diskBytes: 0 } });
 });
 
-test("prefetching on a slow disk spares the lookups their reads", async () => {
+test("after a prefetch on a slow disk, lookups need no disk reads", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open(DISK);
   await fill(db, 10_000);

@@ -136,7 +136,7 @@ describe("on a cold disk", () => {
     expect(await last).toEqual({ value: 2 });
   });
 
-  test("more takes than there may be snapshots end no scan", async () => {
+  test("more concurrent takes than the snapshot limit do not invalidate an open scan", async () => {
     const { db } = await coldStore();
     const scan = db.keys({ limit: 2 });
     await scan.next();

@@ -22,7 +22,7 @@ async function reopened(options: InternalOptions = {}) {
 const overwrite = (db: Bitcask, count: number, value = "w") =>
   db.batch(Array.from({ length: count }, (_, key) => ({ type: "put", key: keyOf(key), value })));
 
-test("an overwrite looks nothing up, and stats() is exact at once", async () => {
+test("an overwrite does no disk index lookup, and stats() is still exact immediately", async () => {
   const { db, recordBytes } = await reopened();
   expect(text(db.getSync(keyOf(1)))).toBe("v");
   using lookups = vi.spyOn(Run.prototype, "get");
@@ -35,7 +35,7 @@ test("an overwrite looks nothing up, and stats() is exact at once", async () => 
   await db.close();
 });
 
-test("neighbouring keys are counted with shared reads, without being asked for", async () => {
+test("overwrites of neighbouring keys are counted in the background with shared index reads", async () => {
   const { fixture, db } = await reopened();
   await overwrite(db, 2000);
   using reads = vi.spyOn(RunFiles.prototype, "readSync");
@@ -110,7 +110,7 @@ test("while stats() is polled, writes keep the counts current", async () => {
   await db.close();
 });
 
-test("damage that the counting finds loses no write", async () => {
+test("no write is lost when background key counting finds the index damaged", async () => {
   const onIndexDamage = vi.fn();
   const { fixture, db } = await reopened({ onIndexDamage });
   for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 0);

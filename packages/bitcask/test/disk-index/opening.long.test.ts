@@ -87,7 +87,7 @@ test("a damaged block fails reads and writes of its keys until reopening rebuild
   expect([again.stats().keys, text(again.getSync(key))]).toEqual([2001, "v"]);
 });
 
-test("a missing run is rebuilt by a writer, and a reader can do without the runs", async () => {
+test("a writer rebuilds a missing index file, and a reader can use a memory index instead", async () => {
   const fixture = await filled();
   await fixture.fileSystem.unlink(fixture.path(runsOf(fixture)[0] as string));
   await expect(fixture.open({ readOnly: true })).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
@@ -109,7 +109,7 @@ test("keys that exceed the memory limit are refused with a remedy", async () => 
   expect(converted.has("7".padEnd(40_000))).toBe(true);
 });
 
-test("a read-only store keeps its moment while the writer replaces every file", async () => {
+test("a read-only store keeps its snapshot while the writer replaces every file", async () => {
   const fixture = await filled();
   await using db = await fixture.open(DISK);
   await db.delete(keyOf(5));
@@ -119,7 +119,7 @@ test("a read-only store keeps its moment while the writer replaces every file", 
   expect((await collect(reader.values())).map(text)).toEqual(Array(1999).fill("v"));
 });
 
-test("a merge encrypts the runs, and later frees them of an old key", async () => {
+test("a merge encrypts the disk index files, and re-encrypts them after a key rotation", async () => {
   const fixture = await filled();
   const showsKeys = (name: string) =>
     text(fixture.fileSystem.contents(fixture.path(name)))?.includes("key-00");
@@ -139,7 +139,7 @@ test("a merge encrypts the runs, and later frees them of an old key", async () =
   }
 });
 
-test("the runs of an interrupted rebuild are not mistaken for those it replaces", async () => {
+test("the index files of an interrupted rebuild are not mistaken for those that it replaces", async () => {
   const fixture = await filled({ index: "memory" }, 100);
   await (await fixture.open(DISK)).close();
   await fixture.fileSystem.unlink(fixture.path(runsOf(fixture)[0] as string));

@@ -15,7 +15,7 @@ function usedBytes(db: Bitcask): number {
 }
 
 test.each([{}, { encryption: { keyId: 1, key: new Uint8Array(32) } }])(
-  "any number of scans of one memtable keep their moments in two temporary runs: %#",
+  "many scans of one memtable keep their snapshots in just two temporary index files: %#",
   async (options) => {
     const fixture = new StoreFixture();
     await using db = await fixture.open({ ...SMALL, ...DISK, ...options });
@@ -53,7 +53,7 @@ test.each([{}, { encryption: { keyId: 1, key: new Uint8Array(32) } }])(
   },
 );
 
-test("snapshots of stores that share a budget keep to it, and stay open", async () => {
+test("snapshots of stores that share an index memory budget stay open and within the budget", async () => {
   const indexMemory = new IndexMemory(4 * MIB);
   const stores = await Promise.all(
     Array.from({ length: 8 }, () =>
@@ -72,7 +72,7 @@ test("snapshots of stores that share a budget keep to it, and stay open", async 
   for (const db of stores) await db.close();
 });
 
-test("a burst of long keys keeps to the budget", async () => {
+test("a burst of long keys stays within the index memory budget", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open(SMALL);
   const longKey = (key: number) => createHash("sha1").update(`${key}`).digest("hex").repeat(250);
@@ -95,7 +95,7 @@ test("the memtable of a large batch is flushed without waiting for another write
   expect(indexOf(db).memtableBytes).toBe(0);
 });
 
-test("polling many queues passes the tombstones of each only once", async () => {
+test("polling many queues scans the tombstones of each only once", async () => {
   await using db = await new StoreFixture().open({ ...DISK, memtableEntries: 262_144 });
   const prefixes = Array.from({ length: 40 }, (_, queue) => `${keyOf(queue)}/`);
   for (const prefix of prefixes) {

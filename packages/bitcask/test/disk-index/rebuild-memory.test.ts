@@ -10,7 +10,7 @@ import { DISK, fill } from "./stores.js";
 setFlagsFromString("--expose-gc");
 const collect = runInNewContext("gc") as () => void;
 
-test("a shared budget keeps nothing of a store that it has rebuilt", async () => {
+test("a shared memory budget keeps no reference to the sorter of a finished index rebuild", async () => {
   const fixture = new StoreFixture();
   const first = await fixture.open({ sync: "never" });
   await fill(first, 100);

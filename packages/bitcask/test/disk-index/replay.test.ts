@@ -49,7 +49,7 @@ test.each(["close", "merge", "flush"])(
   },
 );
 
-test("a small index that the counting finds damaged is rebuilt by the same opening", async () => {
+test("a small index found damaged during crash recovery is rebuilt before open returns", async () => {
   const { fixture, counts } = await crashed();
   for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 0);
   await using db = await fixture.open({ ...OPTIONS, countedIndexBytes: undefined });

@@ -46,7 +46,7 @@ test.each([
   { indexFilterBits: 1.5 },
   { indexCompactionThreshold: 1 },
   { indexCompactionThreshold: 17 },
-])("%o is refused", async (options) => {
+])("the out-of-range index options %o are refused", async (options) => {
   await expect(new StoreFixture().open(options)).rejects.toThrow(RangeError);
 });
 
@@ -71,6 +71,6 @@ test.each<[object, string]>([
   [{ indexFalsePositiveRate: 1 }, "must be from 0.001 to 0.5"],
   [{ indexFalsePositiveRate: Number.NaN }, "must be from 0.001 to 0.5"],
   [{ indexFalsePositiveRate: 0.01, indexFilterBits: 11 }, "cannot be combined"],
-])("%o is refused with the reason", async (options, reason) => {
+])("the index options %o are refused with an explanation", async (options, reason) => {
   await expect(new StoreFixture().open(options)).rejects.toThrow(reason);
 });

@@ -152,7 +152,7 @@ describe("a disk that fails once, at each operation in turn", () => {
 });
 
 test.each(DISK_VARIANTS)(
-  "a disk that fills up at any write costs a store with $name nothing",
+  "a store with $name loses no data, at whichever write the disk fills up",
   async (variant) => {
     const writes = (await operationsOf(variant)).filter(({ kind }) => kind === "write");
     const codes = new Set<string>();

@@ -89,7 +89,7 @@ test("a store written through Level reads the same through Bitcask, and the othe
   expect(await again.get("bytes", { valueEncoding: "view" })).toEqual(Uint8Array.of(0xff));
 });
 
-test("a seek backwards, past the end of a walk that began late, still sees the old view", async () => {
+test("an exhausted iterator still reads its original snapshot after a backward seek", async () => {
   const db = new LevelFixture().create();
   await db.put("b", "1");
   const iterator = db.keys();
@@ -192,7 +192,7 @@ test("a failed fsync is LEVEL_IO_ERROR of unknown outcome, for the write and for
   expect(await failureOf(db.get("a"))).toMatchObject({ code: "LEVEL_IO_ERROR" });
 });
 
-test("sync and ttlMs of the wrong kind are the caller's mistake", async () => {
+test("an invalid sync or ttlMs fails a put with a TypeError or RangeError", async () => {
   const db = new LevelFixture().create();
   const put = db.put.bind(db) as (key: string, value: string, options: object) => Promise<void>;
   expect(await failureOf(put("a", "1", { sync: "always" }))).toBeInstanceOf(TypeError);

@@ -29,7 +29,7 @@ test.each<[object, object]>([
   expect(open.mock.calls.map(([, given]) => given)).toMatchObject([expected, expected]);
 });
 
-test("a second opener with multithreading learns what to pass instead", async () => {
+test("a second open with multithreading fails with advice to use shared: true", async () => {
   const fixture = new LevelFixture();
   await using db = fixture.create();
   await db.open();
@@ -38,23 +38,26 @@ test("a second opener with multithreading learns what to pass instead", async ()
   });
 });
 
-test.each([null, 0, 1, true])("every call takes foreign options and sync: %s", async (sync) => {
-  await using db = level({ sync: "never" });
-  const options: object = { sync, fillCache: false, highWaterMarkBytes: 1, keyAsBuffer: false };
-  await db.open();
-  const before = db.stats().writes.syncs;
-  await db.put("a", "1", options);
-  expect(db.stats().writes.syncs > before).toBe(Boolean(sync));
-  await db.batch([{ type: "put", key: "b", value: "2", ...options }], options);
-  await db.batch().put("c", "3", options).write(options);
-  await db.del("a", options);
-  expect([await db.get("b", options), await db.has("a", options)]).toEqual(["2", false]);
-  expect(await db.values(options).all()).toEqual(await db.getMany(["b", "c"], options));
-  await db.clear(options);
-  expect(await db.keys().all()).toEqual([]);
-});
+test.each([null, 0, 1, true])(
+  "every call accepts classic-level's options and sync: %s",
+  async (sync) => {
+    await using db = level({ sync: "never" });
+    const options: object = { sync, fillCache: false, highWaterMarkBytes: 1, keyAsBuffer: false };
+    await db.open();
+    const before = db.stats().writes.syncs;
+    await db.put("a", "1", options);
+    expect(db.stats().writes.syncs > before).toBe(Boolean(sync));
+    await db.batch([{ type: "put", key: "b", value: "2", ...options }], options);
+    await db.batch().put("c", "3", options).write(options);
+    await db.del("a", options);
+    expect([await db.get("b", options), await db.has("a", options)]).toEqual(["2", false]);
+    expect(await db.values(options).all()).toEqual(await db.getMany(["b", "c"], options));
+    await db.clear(options);
+    expect(await db.keys().all()).toEqual([]);
+  },
+);
 
-test("what a wrapper has handled and passes on causes one warning", async () => {
+test("a ttl or prefix option that a wrapper passes through causes one warning each", async () => {
   using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   await using db = level();
   const range = { prefix: "a", gte: "a", lt: "b" };

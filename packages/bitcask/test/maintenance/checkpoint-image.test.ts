@@ -35,7 +35,7 @@ describe("a checkpoint with indexImage", () => {
     expect(fileSystem.openHandleCount).toBe(0);
   });
 
-  test("shows one moment, beside writes and another checkpoint", async () => {
+  test("is a consistent snapshot despite concurrent writes and another checkpoint", async () => {
     const { db, open } = await openSample();
     const targets = [TARGET, "/copies/two"];
     const state = { isDone: false };

@@ -149,21 +149,24 @@ describe("copies", () => {
     await db.close();
   });
 
-  test.each([undefined, "memory"] as const)("with index: %s", async (index) => {
-    const disk = sample.clone();
-    const { ports } = portsOver(disk);
-    await using db = await Bitcask.open(DIRECTORY, { ports });
-    await db.checkpoint("/linked", { index });
-    await restore(db.backup(), "/restored", { index, ports });
-    for (const copy of ["/linked", "/restored"]) {
-      expect((await verifyOn(disk, copy)).index).toBe(index ? undefined : "sound");
-      expect([versionOf(disk, copy), runsOf(disk, copy).length > 0]).toEqual(
-        index ? ["1", false] : ["2", true],
-      );
-      expect(await read(disk, copy)).toEqual(expected);
-    }
-    await expect(db.checkpoint("/other", { index: "lsm" as "disk" })).rejects.toThrow(TypeError);
-  });
+  test.each([undefined, "memory"] as const)(
+    "made with index: %s have the expected index type and all the data",
+    async (index) => {
+      const disk = sample.clone();
+      const { ports } = portsOver(disk);
+      await using db = await Bitcask.open(DIRECTORY, { ports });
+      await db.checkpoint("/linked", { index });
+      await restore(db.backup(), "/restored", { index, ports });
+      for (const copy of ["/linked", "/restored"]) {
+        expect((await verifyOn(disk, copy)).index).toBe(index ? undefined : "sound");
+        expect([versionOf(disk, copy), runsOf(disk, copy).length > 0]).toEqual(
+          index ? ["1", false] : ["2", true],
+        );
+        expect(await read(disk, copy)).toEqual(expected);
+      }
+      await expect(db.checkpoint("/other", { index: "lsm" as "disk" })).rejects.toThrow(TypeError);
+    },
+  );
 
   test("of an encrypted store are restored without the key, and indexed on opening", async () => {
     const { ports } = portsOver(await sampleStore({ ...TINY_DISK, ...FORMS.encrypted }));
@@ -203,7 +206,7 @@ describe("verify and repair", () => {
     expect(await read(disk)).toEqual(expected);
   });
 
-  test("build a missing index, move no run aside, and leave a sound index alone", async () => {
+  test("rebuild a missing index without quarantining files, and leave an intact index unchanged", async () => {
     const disk = sample.clone();
     const { ports } = portsOver(disk);
     const rebuilt = { isChanged: true, isIndexRebuilt: true, asideDirectory: undefined };

@@ -32,19 +32,22 @@ async function repaired(marker: string, options: InternalOptions = {}): Promise<
   return repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
 }
 
-test.each(["memory", "disk"] as const)("names the key of a lost value: %s index", async (index) => {
-  const report = await repaired("NEW PRICE", { index });
-  // The damage could have changed the key, so older keys of the same length are in doubt too.
-  expect(doubtsOf(report)).toEqual(["price older-value", "other unknown"]);
-  expect(describeRepair(report)).toContain('"price" has an older value again');
-});
+test.each(["memory", "disk"] as const)(
+  "repair reports the key of a lost value: %s index",
+  async (index) => {
+    const report = await repaired("NEW PRICE", { index });
+    // The damage could have changed the key, so older keys of the same length are in doubt too.
+    expect(doubtsOf(report)).toEqual(["price older-value", "other unknown"]);
+    expect(describeRepair(report)).toContain('"price" has an older value again');
+  },
+);
 
-test("names the keys of a dropped batch", async () => {
+test("repair reports the keys of a dropped batch", async () => {
   const report = await repaired("IN A BATCH");
   expect(doubtsOf(report)).toEqual(["a older-value", "b older-value", "gone undeleted"]);
 });
 
-test("does not name a key that was written again after the lost record", async () => {
+test("repair does not report a key that was written again after the lost record", async () => {
   expect(await repaired("LOST RENEWAL")).toMatchObject({ keysInDoubt: [], moreKeysInDoubt: 0 });
 });
 

@@ -111,7 +111,7 @@ describe("a store open for reading only", () => {
     expect(rounds).toBeGreaterThan(5);
   });
 
-  test("leaves a torn end where it is", async () => {
+  test("ignores a torn tail without truncating it", async () => {
     const disk = await sampleStore();
     const path = disk.paths().findLast((name) => name.endsWith(".data")) ?? "";
     const { ports, fileSystem } = portsOver(disk);
@@ -131,7 +131,7 @@ describe("a store open for reading only", () => {
     expect(machine.fileSystem.contents(path)).toHaveLength(size);
   });
 
-  test("needs a store that is there", async () => {
+  test("fails with BITCASK_NOT_FOUND if the store does not exist", async () => {
     const { ports, fileSystem } = portsOver(new MemoryDisk());
     await expect(Bitcask.openReadOnly("/none", { ports })).rejects.toMatchObject({
       code: "BITCASK_NOT_FOUND",

@@ -11,7 +11,7 @@ const VITEST = join(createRequire(import.meta.url).resolve("vitest/package.json"
 const TIMEOUT_MS = 240_000;
 
 test.each(INDEX_BUGS)(
-  "the suites find that $name",
+  "the test suites detect the planted bug: $name",
   async ({ name, file, before, foundBy: [suite, title] }) => {
     expect(readFileSync(join(ROOT, file), "utf8").split(before).length - 1, before).toBe(1);
     const args = [VITEST, "run", "-c", "test/planted/vitest.config.ts", suite, "-t", title];

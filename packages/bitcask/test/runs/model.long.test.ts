@@ -78,7 +78,7 @@ describe("faults", () => {
     }
   }
 
-  it("lose nothing if the disk fails from any operation on, and then the power", async () => {
+  it("lose no data if the disk fails at any operation and a power cut follows", async () => {
     const whole = await Rig.open();
     await load(whole);
     for (let skip = 0; skip < whole.disk.operationCount; skip++) {

@@ -14,18 +14,21 @@ function changeDirectoryAfter<T>(make: () => T): [first: string, second: string,
   return [first, second, made];
 }
 
-test.each([false, true])("adapters keep a relative directory, with shared: %s", async (shared) => {
-  const [first, second, [keyv, level]] = changeDirectoryAfter(
-    () => [new KeyvBitcask("keyv", { shared }), new BitcaskLevel("level", { shared })] as const,
-  );
-  await keyv.set("k", "v");
-  await level.put("k", "v");
-  await Promise.all([keyv.disconnect(), level.close()]);
-  await level.open();
-  expect(await level.get("k")).toBe("v");
-  await level.close();
-  expect([readdirSync(first), readdirSync(second)]).toEqual([["keyv", "level"], []]);
-});
+test.each([false, true])(
+  "adapters keep their directory after the working directory changes (shared: %s)",
+  async (shared) => {
+    const [first, second, [keyv, level]] = changeDirectoryAfter(
+      () => [new KeyvBitcask("keyv", { shared }), new BitcaskLevel("level", { shared })] as const,
+    );
+    await keyv.set("k", "v");
+    await level.put("k", "v");
+    await Promise.all([keyv.disconnect(), level.close()]);
+    await level.open();
+    expect(await level.get("k")).toBe("v");
+    await level.close();
+    expect([readdirSync(first), readdirSync(second)]).toEqual([["keyv", "level"], []]);
+  },
+);
 
 test("an adapter warns and uses the directory that an earlier release has created", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);

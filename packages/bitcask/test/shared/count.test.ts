@@ -30,7 +30,7 @@ async function open(isOld = false) {
 test.each([
   ["counts", false, 3],
   ["of release 0.3.0 sends the keys", true, 400],
-])("the owner %s", async (_, isOld, rows) => {
+])("a follower's count is correct when the owner %s", async (_, isOld, rows) => {
   const { owner, follower, seen } = await open(isOld);
   expect([await follower.count(), seen.rows]).toEqual([400, rows]);
   expect(await follower.count({ gte: "k1100", limit: 290, reverse: true })).toBe(290);
@@ -42,12 +42,15 @@ test.each([
 test.each([
   ["begins again", undefined, 398],
   ["that need not be consistent continues", false, 399],
-] as const)("under the next owner, a count %s", async (_, consistent, expected) => {
-  const { owner, follower, seen } = await open();
-  seen.afterPage = async () => {
-    seen.afterPage = () => undefined;
-    await Promise.all([owner.delete("k1000"), owner.delete("k1399")]);
-    await owner.close();
-  };
-  expect(await follower.count({ consistent })).toBe(expected);
-});
+] as const)(
+  "after the shared store's owner changes, a count %s",
+  async (_, consistent, expected) => {
+    const { owner, follower, seen } = await open();
+    seen.afterPage = async () => {
+      seen.afterPage = () => undefined;
+      await Promise.all([owner.delete("k1000"), owner.delete("k1399")]);
+      await owner.close();
+    };
+    expect(await follower.count({ consistent })).toBe(expected);
+  },
+);

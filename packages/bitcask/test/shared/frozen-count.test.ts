@@ -27,7 +27,7 @@ test("the owner counts in steps, all in the snapshot of the transaction", async 
   expect(await follower.transaction(count, { readOnly: true })).toEqual([10, 6, 5, 0, 0]);
 });
 
-test("an older owner gives no count, and neither does a transaction that may write", async () => {
+test("a transaction has no owner-side count if the owner is older or the transaction may write", async () => {
   const { follower } = await open(undefined);
   const count = (tx: object): Promise<unknown> => (tx as Counting)[COUNT]!({});
   expect(await follower.transaction(count, { readOnly: true })).toBeUndefined();

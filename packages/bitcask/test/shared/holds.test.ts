@@ -5,7 +5,7 @@ import { NodeFileSystem } from "../../src/index.js";
 import { newDirectory, open } from "./rig.js";
 
 test.each([1, 2])(
-  "holds reach the next owner although %d writes of their file failed",
+  "the next owner keeps entries held although %d writes of the holds file failed",
   async (count) => {
     let failures = 0;
     class Disk extends NodeFileSystem {

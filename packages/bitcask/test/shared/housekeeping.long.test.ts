@@ -22,25 +22,31 @@ test("the directory of a killed owner can be copied", async () => {
 
 const canUnshare = spawnSync("unshare", ["-n", "true"]).status === 0;
 
-test.runIf(canUnshare)("a process of another network namespace gets a socket", async () => {
-  const { directory, follower } = await openPair();
-  const load = spawn("unshare", ["-n", process.execPath, COMMAND, "load", directory]);
-  onTestFinished(() => void load.kill());
-  load.stdin.end('{"key":"k","value":"v"}\n');
-  expect(await once(load, "exit")).toEqual([0, null]);
-  expect(await follower.get("k")).toBe("v");
-});
+test.runIf(canUnshare)(
+  "a process in another network namespace can connect to a shared store",
+  async () => {
+    const { directory, follower } = await openPair();
+    const load = spawn("unshare", ["-n", process.execPath, COMMAND, "load", directory]);
+    onTestFinished(() => void load.kill());
+    load.stdin.end('{"key":"k","value":"v"}\n');
+    expect(await once(load, "exit")).toEqual([0, null]);
+    expect(await follower.get("k")).toBe("v");
+  },
+);
 
-test.runIf(isLinux)("so does release 0.2.0, which only keeps trying the lock", async () => {
-  const { directory } = await openPair();
-  const tryLock = (): boolean => {
-    const record = join(directory, "lock.0123456789abcdef.tmp");
-    writeFileSync(record, "{}");
-    rmSync(record);
-    return statSync(join(directory, entryOf(directory) ?? "")).isSocket();
-  };
-  await expect.poll(tryLock, LONG_WAIT).toBe(true);
-});
+test.runIf(isLinux)(
+  "the owner creates a socket for a process of release 0.2.0, which only retries the lock",
+  async () => {
+    const { directory } = await openPair();
+    const tryLock = (): boolean => {
+      const record = join(directory, "lock.0123456789abcdef.tmp");
+      writeFileSync(record, "{}");
+      rmSync(record);
+      return statSync(join(directory, entryOf(directory) ?? "")).isSocket();
+    };
+    await expect.poll(tryLock, LONG_WAIT).toBe(true);
+  },
+);
 
 test.runIf(isLinux)("a store that is not shared stays private in a group's directory", async () => {
   const directory = newDirectory();
@@ -88,7 +94,7 @@ test.skipIf(process.getuid?.() !== 0).each([
   if (files === 0o660) expect(await count(4713)).toEqual([0, null]);
 });
 
-test("a finished owner exits beside busy readers", async () => {
+test("an owner process that has finished its work exits although other processes keep reading", async () => {
   const { directory, owner } = await startOwner(`await db.put("k", "x".repeat(300_000));`);
   const db = await open(directory);
   const readers = range(32).map(async () => {

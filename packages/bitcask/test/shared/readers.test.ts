@@ -15,44 +15,47 @@ async function createStore(): Promise<string> {
   return directory;
 }
 
-test.each(["owner", "follower"])("as the %s, it sees writes and refuses its own", async (role) => {
-  const directory = await createStore();
-  const first = role === "follower" ? await open(directory) : undefined;
-  const db = await open(directory, READ_ONLY);
-  const writer = first ?? (await open(directory));
-  expect(db.isOwner).toBe(role === "owner");
-  await writer.put("k", "2");
-  for (const write of [
-    () => db.put("k", "3"),
-    () => db.view({ values: "json" }).put("k", 3),
-    () => db.putMany([["k", "3"]]),
-    () => db.delete("k"),
-    () => db.batch([{ type: "delete", key: "k" }]),
-    () => db.update("k", () => "3"),
-    () => db.cas("k", { expected: "present", value: "3" }),
-    () => db.txn({ if: [], then: [{ type: "delete", key: "k" }] }),
-    () => db.transaction((tx) => tx.put("k", "3")),
-    () => db.transaction(async (tx) => void ((await tx.get("k")) && tx.delete("k"))),
-    () => db.increment("k"),
-    () => db.expire("k", 1),
-    () => db.persist("k"),
-    () => db.deleteRange({ prefix: "k" }),
-    () => db.take({ prefix: "k", holdMs: 1000 }),
-    () => db.merge(),
-    () => db.sync(),
-  ])
-    await expect(write(), String(write)).rejects.toMatchObject(REFUSED);
-  using snapshot = db.snapshot();
-  expect([
-    await db.get("k"),
-    await snapshot.get("k"),
-    await db.transaction((tx) => tx.get("k")),
-    await db.transaction((tx) => tx.get("k"), READ_ONLY),
-    ...(await gather(db.values())),
-  ]).toEqual(["2", "2", "2", "2", "2"]);
-});
+test.each(["owner", "follower"])(
+  "a read-only handle that is the %s sees others' writes and refuses its own",
+  async (role) => {
+    const directory = await createStore();
+    const first = role === "follower" ? await open(directory) : undefined;
+    const db = await open(directory, READ_ONLY);
+    const writer = first ?? (await open(directory));
+    expect(db.isOwner).toBe(role === "owner");
+    await writer.put("k", "2");
+    for (const write of [
+      () => db.put("k", "3"),
+      () => db.view({ values: "json" }).put("k", 3),
+      () => db.putMany([["k", "3"]]),
+      () => db.delete("k"),
+      () => db.batch([{ type: "delete", key: "k" }]),
+      () => db.update("k", () => "3"),
+      () => db.cas("k", { expected: "present", value: "3" }),
+      () => db.txn({ if: [], then: [{ type: "delete", key: "k" }] }),
+      () => db.transaction((tx) => tx.put("k", "3")),
+      () => db.transaction(async (tx) => void ((await tx.get("k")) && tx.delete("k"))),
+      () => db.increment("k"),
+      () => db.expire("k", 1),
+      () => db.persist("k"),
+      () => db.deleteRange({ prefix: "k" }),
+      () => db.take({ prefix: "k", holdMs: 1000 }),
+      () => db.merge(),
+      () => db.sync(),
+    ])
+      await expect(write(), String(write)).rejects.toMatchObject(REFUSED);
+    using snapshot = db.snapshot();
+    expect([
+      await db.get("k"),
+      await snapshot.get("k"),
+      await db.transaction((tx) => tx.get("k")),
+      await db.transaction((tx) => tx.get("k"), READ_ONLY),
+      ...(await gather(db.values())),
+    ]).toEqual(["2", "2", "2", "2", "2"]);
+  },
+);
 
-test("it follows one writer after another", async () => {
+test("a read-only handle's watch continues from one writer to the next", async () => {
   const directory = await createStore();
   const first = await open(directory);
   const db = await open(directory, READ_ONLY);
@@ -68,7 +71,7 @@ test("it follows one writer after another", async () => {
   await watch.return?.();
 });
 
-test("it creates no store, and does not keep a writer of its process from doing so", async () => {
+test("a read-only handle creates no store, and does not stop a writer from creating one", async () => {
   const directory = newDirectory();
   const reading = () =>
     openShared(directory, { ...LONG_TIMEOUT, ...READ_ONLY, createIfMissing: true });
@@ -82,7 +85,7 @@ test("it creates no store, and does not keep a writer of its process from doing 
   await expect(reader.delete("k")).rejects.toMatchObject(REFUSED);
 });
 
-test("its options neither convert nor encrypt the store", async () => {
+test("a read-only handle's options neither convert nor encrypt the store", async () => {
   const directory = await createStore();
   const encryption = { keyId: 1, key: new Uint8Array(32).fill(7) };
   await expect(open(directory, { ...READ_ONLY, encryption })).rejects.toMatchObject({
@@ -95,7 +98,7 @@ test("its options neither convert nor encrypt the store", async () => {
   expect(await (await open(directory, { ...READ_ONLY, encryption })).get("k")).toBe("1");
 });
 
-test("it does not bring in an encryption key that the writers lack", async () => {
+test("a read-only handle does not introduce an encryption key that the writers lack", async () => {
   const directory = newDirectory();
   const key = (keyId: number): Uint8Array => new Uint8Array(32).fill(keyId);
   const first = { encryption: { keyId: 1, key: key(1) } };
@@ -110,7 +113,7 @@ test("it does not bring in an encryption key that the writers lack", async () =>
   expect(await (await open(directory, { ...READ_ONLY, ...second })).count()).toBe(0);
 });
 
-test("without write access, it names the call that needs none", async () => {
+test("a read-only openShared without write access fails with advice to use openReadOnly", async () => {
   const directory = await createStore();
   const fileSystem = new NodeFileSystem();
   const error = Object.assign(new Error("read-only file system"), { code: "EROFS" });
@@ -121,7 +124,7 @@ test("without write access, it names the call that needs none", async () => {
   });
 });
 
-test("the Level adapter can be one", async () => {
+test("the Level adapter can open a shared store read-only", async () => {
   const directory = await createStore();
   await using level = new BitcaskLevel(directory, { shared: true, readOnly: true });
   await level.open();

@@ -45,17 +45,20 @@ test.each<[string, (db: SharedBitcask) => Promise<unknown>]>([
     "a delete that a merge has erased",
     (db) => db.delete("k1150").then(() => db.merge({ all: true })),
   ],
-])("after %s ahead of it, only an inconsistent scan continues", async (_, change) => {
-  const { owner, follower } = await filledPair();
-  const [strict, loose] = [follower.keys(), follower.keys({ consistent: false })];
-  await Promise.all([strict.next(), loose.next()]);
-  await change(owner);
-  await owner.close();
-  await expect(gather(strict)).rejects.toMatchObject(REFUSAL);
-  expect(await gather(loose)).toEqual(await gather(follower.keys({ gt: "k1000" })));
-});
+])(
+  "after %s in its remaining range, only a scan with consistent: false survives a new owner",
+  async (_, change) => {
+    const { owner, follower } = await filledPair();
+    const [strict, loose] = [follower.keys(), follower.keys({ consistent: false })];
+    await Promise.all([strict.next(), loose.next()]);
+    await change(owner);
+    await owner.close();
+    await expect(gather(strict)).rejects.toMatchObject(REFUSAL);
+    expect(await gather(loose)).toEqual(await gather(follower.keys({ gt: "k1000" })));
+  },
+);
 
-test("the scan of a snapshot ends with its owner", async () => {
+test("a snapshot's scan fails when the shared store's owner closes", async () => {
   const { owner, follower } = await filledPair();
   using snapshot = follower.snapshot();
   const scan = snapshot.keys({ consistent: false });
@@ -64,7 +67,7 @@ test("the scan of a snapshot ends with its owner", async () => {
   await expect(gather(scan)).rejects.toMatchObject({ code: "BITCASK_SNAPSHOT_GONE" });
 });
 
-test("a Level iterator continues, but does not seek back into a change", async () => {
+test("a Level iterator survives a change of owner, but cannot seek back into a changed range", async () => {
   const { directory, owner } = await filledPair();
   await using level = new BitcaskLevel(directory, {
     shared: true,
@@ -82,7 +85,7 @@ test("a Level iterator continues, but does not seek back into a change", async (
   await expect(keys.next()).rejects.toMatchObject({ cause: REFUSAL });
 });
 
-test("Keyv's iterator continues after a change ahead of it", async () => {
+test("Keyv's iterator survives a change of owner, even if its remaining range has changed", async () => {
   const { directory, owner } = await filledPair();
   const adapter = new KeyvBitcask(directory, { shared: true, ...LONG_TIMEOUT });
   onTestFinished(() => adapter.disconnect());
@@ -94,27 +97,30 @@ test("Keyv's iterator continues after a change ahead of it", async () => {
   expect(await gather(entries)).toEqual(expected);
 });
 
-test.each(["Keyv", "Level"])("clear() of %s continues after a change ahead of it", async (name) => {
-  const { directory, owner, follower } = await filledPair();
-  const options = { shared: true, lockTimeoutMs: LONG_TIMEOUT.lockTimeoutMs } as const;
-  const adapter =
-    name === "Keyv" ? new KeyvBitcask(directory, options) : new BitcaskLevel(directory, options);
-  onTestFinished(() => ("disconnect" in adapter ? adapter.disconnect() : adapter.close()));
-  const call = Reflect.get(Handle.prototype, "call");
-  const spy = vi.spyOn(Handle.prototype, "call");
-  onTestFinished(() => spy.mockRestore());
-  spy.mockImplementation(async function (this: Handle, ...args) {
-    if (args[0] === "nextRows") {
-      spy.mockRestore();
-      await owner.put("k1150", "new");
-      await owner.close();
-    }
-    return call.apply(this, args);
-  });
-  await adapter.clear();
-  await expect(owner.has("k1150")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
-  expect(await gather(follower.keys())).toEqual([]);
-});
+test.each(["Keyv", "Level"])(
+  "clear() of %s survives a change of owner, even if its remaining range has changed",
+  async (name) => {
+    const { directory, owner, follower } = await filledPair();
+    const options = { shared: true, lockTimeoutMs: LONG_TIMEOUT.lockTimeoutMs } as const;
+    const adapter =
+      name === "Keyv" ? new KeyvBitcask(directory, options) : new BitcaskLevel(directory, options);
+    onTestFinished(() => ("disconnect" in adapter ? adapter.disconnect() : adapter.close()));
+    const call = Reflect.get(Handle.prototype, "call");
+    const spy = vi.spyOn(Handle.prototype, "call");
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(async function (this: Handle, ...args) {
+      if (args[0] === "nextRows") {
+        spy.mockRestore();
+        await owner.put("k1150", "new");
+        await owner.close();
+      }
+      return call.apply(this, args);
+    });
+    await adapter.clear();
+    await expect(owner.has("k1150")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
+    expect(await gather(follower.keys())).toEqual([]);
+  },
+);
 
 test.each([
   [false, "k1150", true],

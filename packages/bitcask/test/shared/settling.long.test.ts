@@ -135,19 +135,22 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     expect([db.isOwner, await gather(db.keys())]).toEqual([true, ["k0", "k999"]]);
   });
 
-  test.each([1, 1000])("%d receipts outlast a disk that has no room for a file", async (count) => {
-    const { directory, arm } = await startFaulty(
-      `if (n === 1) { globalThis.isFull = true; ${FULL} }
+  test.each([1, 1000])(
+    "writes are applied once although the disk is too full for a file of %d write receipts",
+    async (count) => {
+      const { directory, arm } = await startFaulty(
+        `if (n === 1) { globalThis.isFull = true; ${FULL} }
       if (Buffer.from(chunk).includes("last")) { ${ENDS.after} }`,
-    );
-    const db = await open(directory);
-    await Promise.all(range(count).map(() => db.increment("n")));
-    await arm();
-    await expect(db.increment("n")).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
-    const sent = await Promise.all([db.increment("n"), db.increment("last")]);
-    expect(sent).toEqual([{ value: count + 1 }, { value: 1 }]);
-    expect([await db.getMany(["n", "last"]), db.isOwner]).toEqual([[`${count + 1}`, "1"], true]);
-  });
+      );
+      const db = await open(directory);
+      await Promise.all(range(count).map(() => db.increment("n")));
+      await arm();
+      await expect(db.increment("n")).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+      const sent = await Promise.all([db.increment("n"), db.increment("last")]);
+      expect(sent).toEqual([{ value: count + 1 }, { value: 1 }]);
+      expect([await db.getMany(["n", "last"]), db.isOwner]).toEqual([[`${count + 1}`, "1"], true]);
+    },
+  );
 
   test("a write that the disk refused is not mistaken for a later one", async () => {
     const { directory, arm } = await startFaulty(
@@ -169,7 +172,7 @@ describe.runIf(isLinux)("when the owner is killed", () => {
   });
 
   test.each(["before", "after"] as const)(
-    "%s an append, other owners and a merge may come first",
+    "%s an append, a write is applied once even after further owners and a merge",
     async (end) => {
       const { directory, owner, arm } = await startFaulty(ENDS[end]);
       const follower = start(
@@ -218,7 +221,7 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     expect(await db.getMany(["a", "c"])).toEqual(["new", "new"]);
   });
 
-  test("without receipts a write is unknown, and is not repeated", async () => {
+  test("a write has an unknown outcome and is not repeated if the owner's write receipts are lost", async () => {
     const { directory, owner } = await startOwner();
     const db = await open(directory);
     freeze(owner);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { freeze, isLinux, kill, startOwner } from "./programs.js";
 import { gather, LONG_TIMEOUT, open } from "./rig.js";
 
-test.runIf(isLinux)("a call's own timeout outlasts the store's", async () => {
+test.runIf(isLinux)("a call's timeoutMs overrides the store's shorter timeout", async () => {
   const { directory, owner } = await startOwner();
   const clock = new ManualClock();
   const db = await open(directory, { timeoutMs: 400, ports: { clock } });
@@ -35,19 +35,22 @@ test.runIf(isLinux)("a timeout says that the caller itself was blocked", async (
   await expect(put).rejects.toThrow("this process was blocked for 600 ms");
 });
 
-test.runIf(isLinux)("the next owner gets the bytes that a call was made with", async () => {
-  const { directory, owner } = await startOwner();
-  const db = await open(directory);
-  const bytes = db.view({ values: "bytes" });
-  freeze(owner);
-  const buffer = Buffer.from("a");
-  const calls = [
-    bytes.put(buffer, buffer),
-    bytes.cas(buffer.fill("b"), { expected: "absent", value: buffer }),
-    db.update(buffer.fill("c"), () => "c"),
-  ];
-  buffer.fill("z");
-  await kill(owner);
-  await Promise.all(calls);
-  expect(await gather(db.entries())).toEqual(["a", "b", "c"].map((key) => ({ key, value: key })));
-});
+test.runIf(isLinux)(
+  "a call resent to the next owner has its original bytes, even if the buffer has changed",
+  async () => {
+    const { directory, owner } = await startOwner();
+    const db = await open(directory);
+    const bytes = db.view({ values: "bytes" });
+    freeze(owner);
+    const buffer = Buffer.from("a");
+    const calls = [
+      bytes.put(buffer, buffer),
+      bytes.cas(buffer.fill("b"), { expected: "absent", value: buffer }),
+      db.update(buffer.fill("c"), () => "c"),
+    ];
+    buffer.fill("z");
+    await kill(owner);
+    await Promise.all(calls);
+    expect(await gather(db.entries())).toEqual(["a", "b", "c"].map((key) => ({ key, value: key })));
+  },
+);

@@ -113,7 +113,7 @@ test("wrong options are refused before the directory is touched", async () => {
   expect(given.fileSystem.operationCount).toBe(0);
 });
 
-test("errors say how to get at bytes", async () => {
+test("errors of a typed store explain how to access raw bytes", async () => {
   await using db = await Bitcask.open("/db", { values: "string", ports: ports() });
   await db.put(Uint8Array.of(255), "");
   expect(() => [...db.keysSync()]).toThrow('use { keys: "bytes" }');

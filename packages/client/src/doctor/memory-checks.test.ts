@@ -20,7 +20,7 @@ test.each([
     { activity: { residentBytes: GIB, memory: { ...memory, writeBytesPerSecond: 9 } } },
     /limits writes/,
   ],
-])("%j gives %s", (status, expected) => {
+])("the memory check of a node with %j gives findings that match %s", (status, expected) => {
   const findings = checkMemory([{ nodeId: "n1", ...status } as unknown as NodeStatus]);
   expect(findings.map(({ meaning, advice }) => `${meaning} ${advice}`).join()).toMatch(expected);
 });

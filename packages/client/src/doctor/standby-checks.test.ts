@@ -11,7 +11,7 @@ test.each([
   [{ state: "applying", lagMs: 60_000 }, /^ok /],
   [{ state: "following", lagMs: 60_001 }, /^warning .*behind its primary.*titan backup --follow/],
   [{ state: "promoting", lagMs: 0 }, /^warning .*refuses writes.*repeat it/],
-])("%j gives %s", (standby, expected) => {
+])("the check of a standby with %j gives findings that match %s", (standby, expected) => {
   const findings = checkStandby({ standby } as unknown as ClusterStatus);
   const texts = findings.map(({ severity, meaning, advice }) => `${severity} ${meaning} ${advice}`);
   expect(texts.join()).toMatch(expected);

@@ -8,7 +8,7 @@ test.each([
   ["HTTP://DB/", { host: "db", port: 7420, address: "db:7420" }],
   ["[::1]:65535", { host: "::1", port: 65_535, address: "[::1]:65535" }],
   ["[fe80::1%eth0]", { host: "fe80::1%eth0", port: 7420, address: "[fe80::1%eth0]:7420" }],
-])("%s is read", (text, endpoint) => {
+])("the endpoint %s is parsed", (text, endpoint) => {
   expect(parseEndpoint(text)).toEqual(endpoint);
 });
 
@@ -27,7 +27,7 @@ test.each([
   "a:1,b:2",
   "http://",
   "ftp://host",
-])("%j is refused", (text) => {
+])("the invalid endpoint %j is refused", (text) => {
   expect(() => parseEndpoint(text)).toThrow(RangeError);
 });
 

@@ -55,6 +55,6 @@ test.each<[ClientOptions, typeof TypeError | typeof RangeError]>([
   [{ pipelining: "yes" as never }, TypeError],
   [{ interceptors: [1 as never] }, TypeError],
   [{ logger: console as never }, TypeError],
-])("%j is refused", (options, kind) => {
+])("the invalid client options %j are refused", (options, kind) => {
   expect(() => resolveOptions(options)).toThrow(kind);
 });

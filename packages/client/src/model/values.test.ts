@@ -49,7 +49,7 @@ test("what a codec cannot hold is refused", () => {
   expect(() => jsonValues<unknown>().encode(1n)).toThrow(TypeError);
 });
 
-test("errors are recognised by mark, not by class", () => {
+test("isClientError recognises errors by a marker property, not by their class", () => {
   const error = new ClientError({ code: "CLIENT_CLOSED", outcome: "not-applied", message: "m" });
   expect(isClientError(error)).toBe(true);
   // What a second copy of the package would make: another object with the same mark.

@@ -60,7 +60,7 @@ test("a link that is up is not connected again", async () => {
   expect(transport.open).toBe(0);
 });
 
-test("ten thousand waiting calls make one attempt", async () => {
+test("ten thousand waiting calls share one connection attempt", async () => {
   const pool = poolOf("a");
   await Promise.all(Array.from({ length: 10_000 }, () => pool.connect()));
   expect(transport.dialled).toEqual(["a:7420"]);
@@ -75,7 +75,7 @@ test("a refusal moves on to the next endpoint at once", async () => {
   expect(pool.current()?.link).toBe(link);
 });
 
-test("a silent endpoint gets competition after 250 ms", async () => {
+test("the next endpoint is tried in parallel if the first is silent for 250 ms", async () => {
   transport.reach.set("a:7420", "silent");
   const pool = poolOf("a", "b");
   const connecting = pool.connect();

@@ -47,7 +47,7 @@ describe("outcomes", () => {
     expect(classifyFailure(refused, WRITE).outcome).toBe("not-applied");
   });
 
-  test("it is unknown in every other case", () => {
+  test("a write's outcome is unknown unless the server says that it was not applied", () => {
     expect(
       classifyFailure(failure(UNAVAILABLE, "STORE_FAILED", { outcome: "unknown" }), WRITE).outcome,
     ).toBe("unknown");

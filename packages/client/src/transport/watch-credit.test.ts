@@ -31,7 +31,7 @@ test("the window of a fast reader grows, and shrinks again when the reader slows
   expect(slow).toBeGreaterThan(CREDIT_BYTES / 2);
 });
 
-test("a reader that never runs out of frames keeps the first window", () => {
+test("a watch reader that never waits for frames keeps its initial flow control window", () => {
   expect(createStream().watch().read(500, { waits: false })).toBe(CREDIT_BYTES);
 });
 

@@ -51,7 +51,7 @@ function connect() {
   return { requests, respond, server, signals, stream, time, watch };
 }
 
-test("watches share a stream and a frame, but not the bytes that they are given", async () => {
+test("watches share a stream and a frame, but each gets its own copy of the bytes", async () => {
   const { requests, respond, signals, watch } = connect();
   const [first, second, third] = [watch().next(), watch().next(), watch()];
   await respond({ frames: [frameOf(5)], deliveries: [{ id: 1 }, { id: 2 }, { id: 3 }] });
@@ -125,7 +125,7 @@ test("a stream stays below the size at which a proxy would cut it off", async ()
   expect(await first.next()).toBeUndefined();
 });
 
-test("a stream that only receives still sends something now and then", async () => {
+test("a watch stream that only receives still sends an empty request periodically", async () => {
   const { requests, respond, time, watch } = connect();
   watch();
   await setImmediate();

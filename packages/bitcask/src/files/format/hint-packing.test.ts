@@ -32,7 +32,7 @@ function ordinary(count: number, keyOf: (index: number) => string): Buffer {
   );
 }
 
-test("extremes of every field come back as they were", () => {
+test("packed hint entries round-trip with the extreme values of every field", () => {
   const far = { sequence: 2 ** 53 - 1, position: 2 ** 48 - 1, expiresAt: 2 ** 53 - 1 };
   const near = { sequence: 1, position: 0, expiresAt: 0 };
   const flags = [0, TOMBSTONE, HAS_EXPIRY, CONTROL | HAS_EXPIRY];
@@ -47,7 +47,7 @@ test("extremes of every field come back as they were", () => {
   expect(unpacked(new EntryPacker().pack(entries))?.equals(entries)).toBe(true);
 });
 
-test("random entries come back as they were, from every block of a file", () => {
+test("random hint entries round-trip through every packed block of a file", () => {
   const random = new SeededRandom(5);
   const packer = new EntryPacker();
   for (let block = 0; block < 20; block += 1) {

@@ -93,7 +93,7 @@ test("64-bit numbers keep all bits of a safe integer", () => {
   }
 });
 
-test("a saturated sync distance proves nothing about earlier records", () => {
+test("a record whose unsyncedBytes is at its maximum proves no earlier bytes synced", () => {
   const header = createRecordHeader();
   header.unsyncedBytes = 100;
   expect(syncedBefore(header, 2 ** 33)).toBe(2 ** 33 - 100);
@@ -101,7 +101,7 @@ test("a saturated sync distance proves nothing about earlier records", () => {
   expect(syncedBefore(header, 2 ** 33)).toBe(0);
 });
 
-test("a size that no record can have is garbage, however large the file is", () => {
+test("a record header that exceeds the maximum record size is invalid, however large the file is", () => {
   const header = { ...createRecordHeader(), keySize: 1, sequence: 1 };
   header.valueSize = 3 * 2 ** 30;
   header.recordSize = RECORD_HEADER_BYTES + 1 + header.valueSize;

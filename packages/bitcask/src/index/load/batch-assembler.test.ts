@@ -16,7 +16,7 @@ function assembled(records: readonly (readonly [number, number])[]) {
   return { delivered, fault: batches.fault, openSince: batches.openSince };
 }
 
-test("a batch is delivered with its end, in order", () => {
+test("a batch's records are delivered in order once its last record is read", () => {
   const all = assembled([
     [0, 1],
     [BATCH_PART, 2],
@@ -27,7 +27,7 @@ test("a batch is delivered with its end, in order", () => {
   expect(all).toEqual({ delivered: [1, 2, 3, 4, 9], fault: undefined, openSince: undefined });
 });
 
-test("a batch without its end is not delivered, and says where it began", () => {
+test("an unterminated batch is not delivered, and its start offset is reported", () => {
   const open = assembled([
     [0, 1],
     [BATCH_PART, 2],

@@ -55,7 +55,7 @@ test(`no change of the index shows in a frozen view, TITAN_SEED=${SEED}`, () => 
   }
 });
 
-test("a view whose copies exceed the limit is released", () => {
+test("a frozen index view is released when its copied blocks exceed the memory limit", () => {
   const { keydir, put, times } = subject();
   times(5_000, put)();
   const tables = new TableWriter();

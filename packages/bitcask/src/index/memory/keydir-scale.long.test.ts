@@ -76,7 +76,7 @@ describe("a keydir of many leaves", () => {
     check();
   });
 
-  test("takes the same room again when the same number of keys comes, goes and comes back", () => {
+  test("reuses its memory when the same number of keys is repeatedly inserted and deleted", () => {
     const keydir = new Keydir({ random: new SeededRandom(seed) });
     let sequence = 0;
     let first = 0;

@@ -26,7 +26,7 @@ function codeOf(action: () => unknown): string {
 }
 
 describe("keys", () => {
-  test("a string is its UTF-8 bytes, ASCII or not", () => {
+  test("a string key is equivalent to its UTF-8 bytes", () => {
     const keydir = createKeydir();
     const out = createLocation();
     for (const [i, key] of ["", "a", "schlüssel", "鍵🔑", "x".repeat(131_071)].entries()) {
@@ -57,7 +57,7 @@ describe("keys", () => {
 });
 
 describe("locations", () => {
-  test("come back as they went in, at both ends of every field", () => {
+  test("round-trip with the minimum and maximum value of every field", () => {
     const keydir = createKeydir();
     const out = createLocation();
     const most = at(Number.MAX_SAFE_INTEGER, {
@@ -152,7 +152,7 @@ describe("limits", () => {
     expect(keydir.size).toBeGreaterThan(full * 0.9);
   });
 
-  test("no more snapshots open than allowed, and closing one makes room", () => {
+  test("snapshots beyond maxSnapshots are refused until one is closed", () => {
     const keydir = createKeydir({ maxSnapshots: 2 });
     const first = keydir.snapshot();
     const cursor = keydir.cursor();

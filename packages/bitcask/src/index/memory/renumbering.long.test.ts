@@ -116,7 +116,7 @@ describe("a keydir that was saved and restored", () => {
     }
   });
 
-  test("has the same keys without an order", () => {
+  test("keeps its keys if it is unordered", () => {
     const subject = new Subject(seed, false);
     subject.write(20_000);
     subject.reopen();
@@ -125,7 +125,7 @@ describe("a keydir that was saved and restored", () => {
     subject.check();
   });
 
-  test("knows nothing of snapshots that were open, or of what they saw", () => {
+  test("retains no snapshots or old versions from before the save", () => {
     const subject = new Subject(seed);
     subject.write(5000);
     const snapshot = subject.keydir.snapshot();
@@ -169,7 +169,7 @@ describe("a keydir that was saved and restored", () => {
     subject.checkScans();
   });
 
-  test("needs its image no more once the rest was read, whatever is deleted and written meanwhile", () => {
+  test("no longer needs its image once fully loaded, despite concurrent deletes and writes", () => {
     const keys = Array.from({ length: 40_000 }, (_, index) => `${(index * 7919) % 40_000}`);
     const inOrder = [...keys].sort(byBytes);
     const reopened = (): Subject => {

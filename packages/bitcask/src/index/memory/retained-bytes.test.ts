@@ -3,7 +3,7 @@ import { SeededRandom } from "../../testing/index.js";
 import { createLocation } from "../location.js";
 import { Keydir } from "./keydir.js";
 
-test("what a snapshot retains is the used memory beside that of the present keys", () => {
+test("retainedBytes counts only the memory that a snapshot holds beyond the current keys", () => {
   const keydir = new Keydir({ random: new SeededRandom(1) });
   let sequence = 0;
   const keyOf = (name: string): string => name.repeat(100);

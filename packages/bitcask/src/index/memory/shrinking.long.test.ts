@@ -36,24 +36,27 @@ function rig(ordered: boolean) {
   };
 }
 
-test.each([true, false])("long keys take the place of short ones; ordered: %s", (ordered) => {
-  const { keydir, model, fillWithLongKeys } = rig(ordered);
-  fillWithLongKeys("long");
-  expect(keydir.usedBytes).toBeGreaterThan(0.6 * MAX_BYTES);
-  expect(keydir.allocatedBytes).toBeLessThan(1.25 * MAX_BYTES);
-  const found = createLocation();
-  for (const [key, sequence] of model) {
-    assert.ok(keydir.get(key, found), key);
-    assert.deepEqual([found.sequence, found.expiresAt], [sequence, sequence % 3 ? 0 : sequence]);
-  }
-  if (!ordered) return;
-  const keys: string[] = [];
-  for (const cursor = keydir.cursor(); cursor.next(); )
-    keys.push(Buffer.from(cursor.key()).toString());
-  assert.deepEqual(keys, [...model.keys()].sort());
-});
+test.each([true, false])(
+  "long keys reuse the index memory of deleted short keys (ordered: %s)",
+  (ordered) => {
+    const { keydir, model, fillWithLongKeys } = rig(ordered);
+    fillWithLongKeys("long");
+    expect(keydir.usedBytes).toBeGreaterThan(0.6 * MAX_BYTES);
+    expect(keydir.allocatedBytes).toBeLessThan(1.25 * MAX_BYTES);
+    const found = createLocation();
+    for (const [key, sequence] of model) {
+      assert.ok(keydir.get(key, found), key);
+      assert.deepEqual([found.sequence, found.expiresAt], [sequence, sequence % 3 ? 0 : sequence]);
+    }
+    if (!ordered) return;
+    const keys: string[] = [];
+    for (const cursor = keydir.cursor(); cursor.next(); )
+      keys.push(Buffer.from(cursor.key()).toString());
+    assert.deepEqual(keys, [...model.keys()].sort());
+  },
+);
 
-test("while a snapshot prevents that, long keys are refused", () => {
+test("long keys are refused while a snapshot keeps a full index from shrinking", () => {
   const { keydir, fillWithLongKeys } = rig(true);
   const snapshot = keydir.snapshot();
   fillWithLongKeys("first");
@@ -64,7 +67,7 @@ test("while a snapshot prevents that, long keys are refused", () => {
   expect(keydir.size).toBeGreaterThan(size);
 });
 
-test("a sweep of expiries passes the records that were moved", () => {
+test("expired keys are still removed after shrinking the index has moved their records", () => {
   const { keydir, model, fillWithLongKeys } = rig(true);
   fillWithLongKeys("long");
   let sequence = keydir.highestSequence;
@@ -79,7 +82,7 @@ test.each([
   [2000, 2000],
   [200, 200],
 ])(
-  "keys of %i bytes that give way to keys of %i allocate at most a quarter more",
+  "replacing keys of %i bytes with keys of %i exceeds the memory limit by at most a quarter",
   (first, next) => {
     const maxBytes = 16 * 2 ** 20;
     const random = new SeededRandom(2);

@@ -67,7 +67,7 @@ describe("between two openings", () => {
     },
   );
 
-  test("expiries are shown to the millisecond as they were given, however often it is opened", () => {
+  test("expiry times stay exact to the millisecond, however often the store is reopened", () => {
     const clock = new ManualClock();
     let time = new StoreTime(clock, { floor: 0, isEmpty: true });
     const given = clock.wallMs() + YEAR;
@@ -108,7 +108,7 @@ describe("between two openings", () => {
     expect(time.hasExpired(old)).toBe(true);
   });
 
-  test("a clock that begins in 1970 counts the time of the pause once it is corrected", () => {
+  test("downtime counts toward expiry once a clock that started in 1970 is corrected", () => {
     const clock = new LoneClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });
     const old = before.now() + HOUR;
@@ -135,7 +135,7 @@ describe("between two openings", () => {
     },
   );
 
-  test("a store without a record of time that is opened in 1970 takes the time once it is set", () => {
+  test("a store with no saved time that is opened in 1970 adopts the wall clock once it is set", () => {
     const clock = new ManualClock(30_000);
     const time = new StoreTime(clock, { floor: 0 });
     clock.jumpWall(56 * YEAR);

@@ -39,15 +39,18 @@ test.each([
     throw new Error("bad");
   },
   () => Promise.reject(new Error("bad")),
-])("a failed conversion ends the pages, after the rows before it (%#)", async (fail) => {
-  const { rows, events } = open((item) => (item === 4 ? fail() : item));
-  for (const item of [1, 2, 3]) expect(await rows.next()).toEqual(row(item));
-  await expect(rows.next()).rejects.toThrow("bad");
-  expect(events.at(-1)).toBe("closed");
-  expect(await rows.next()).toEqual(DONE);
-});
+])(
+  "a failed row conversion closes the page source after yielding the earlier rows (%#)",
+  async (fail) => {
+    const { rows, events } = open((item) => (item === 4 ? fail() : item));
+    for (const item of [1, 2, 3]) expect(await rows.next()).toEqual(row(item));
+    await expect(rows.next()).rejects.toThrow("bad");
+    expect(events.at(-1)).toBe("closed");
+    expect(await rows.next()).toEqual(DONE);
+  },
+);
 
-test("throw ends the pages", async () => {
+test("throw() on the row iterator closes the page source", async () => {
   const { rows, events } = open();
   await rows.next();
   await expect(rows.throw(new Error("stop"))).rejects.toThrow("stop");
