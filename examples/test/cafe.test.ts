@@ -50,7 +50,7 @@ test("invalid requests are refused and store nothing", async () => {
   expect(await post(ORDER)).toBe(201);
 });
 
-test("an idle view ends when its reader leaves", async () => {
+test("an idle live query is closed when its client disconnects", async () => {
   let openViews = 0;
   const { ask } = await start((cafe) => ({
     async *board(signal) {
@@ -68,7 +68,7 @@ test("an idle view ends when its reader leaves", async () => {
   await expect.poll(() => openViews).toBe(0);
 });
 
-test("a reader that reads nothing holds back the pages, but not a stop", async () => {
+test("a client that stops reading pauses its live query, but does not block shutdown", async () => {
   let outcome = "open";
   const { ask, stop } = await start((cafe) => ({
     async *board() {
@@ -87,7 +87,7 @@ test("a reader that reads nothing holds back the pages, but not a stop", async (
   expect(outcome).toBe("held back");
 });
 
-test("a stop lets a running request finish", async () => {
+test("shutdown lets a running request finish", async () => {
   const gate = new EventEmitter();
   const { post, stop } = await start((cafe) => ({
     async place(order) {

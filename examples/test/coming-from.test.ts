@@ -30,7 +30,7 @@ async function migrate(directory: string, kind: string): Promise<void> {
   execFileSync(process.execPath, ["--input-type=module", "-e", program], { cwd });
 }
 
-test("LevelDB", async () => {
+test("the documented migration from LevelDB copies every entry", async () => {
   const bytes = { keyEncoding: "buffer", valueEncoding: "buffer" };
   const source = new ClassicLevel<Buffer, Buffer>(join(cwd, "leveldb"), bytes);
   const keys = Array.from({ length: 256 }, (_, at) => Buffer.alloc(at, at));
@@ -44,7 +44,7 @@ test("LevelDB", async () => {
   expect(await copy.sublevel("users").get("ada")).toBe("Lovelace");
 });
 
-test("LMDB", async () => {
+test("the documented migration from LMDB copies every entry", async () => {
   const source = open(join(cwd, "lmdb"), {});
   await Promise.all([source.put("ada", { born: 1815 }), source.put("count", 2)]);
   await source.close();

@@ -50,7 +50,7 @@ function connect() {
   return client;
 }
 
-test("the day is planned on the library", async () => {
+test("the day planner example gives the expected plan on an embedded store", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-example-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   expect(await planTheDay({ directory })).toEqual(DAY);
@@ -59,12 +59,12 @@ test("the day is planned on the library", async () => {
 describe.each(Object.entries(SERVERS))("on the %s", (server, start) => {
   beforeAll(() => start());
 
-  test("the day is planned as on the library", async () => {
+  test("the day planner example gives the same plan as on an embedded store", async () => {
     expect(await planTheDay(target)).toEqual(DAY);
   });
 
   test.each(writeDocPrograms(server, ["docs/recipes.md"]))(
-    "$place prints what it promises",
+    "the example at $place prints its documented output",
     async ({ file, output }) => {
       const log = vi.spyOn(console, "log").mockImplementation(() => {});
       onTestFinished(() => log.mockRestore());
@@ -73,8 +73,8 @@ describe.each(Object.entries(SERVERS))("on the %s", (server, start) => {
     },
   );
 
-  describe("a job queue with the calls of e77ed7d", () => {
-    test("workers share the jobs that are due, each once", async () => {
+  describe("a job queue that uses the API of release e77ed7d", () => {
+    test("each due job is processed by exactly one of the workers", async () => {
       const queue = jobQueue<number>(connect(), "shared", 600_000);
       await queue.add(-1, 3_600_000);
       await Promise.all([0, 1, 2, 3, 4, 5].map((job) => queue.add(job, job % 2)));
@@ -120,8 +120,8 @@ describe.each(Object.entries(SERVERS))("on the %s", (server, start) => {
       featureFlags: releasedFlags,
       shopper: releasedShopper,
     },
-  ])("with the calls of $api", ({ api, featureFlags, shopper }) => {
-    test("flags reach other processes, and neither races nor bad values harm them", async () => {
+  ])("with the API of $api", ({ api, featureFlags, shopper }) => {
+    test("feature flags propagate to other clients, and survive concurrent updates and invalid values", async () => {
       await connect().put("flags:old", "true");
       const [here, there] = [await featureFlags(connect()), await featureFlags(connect())];
       await Promise.all([here.set(api, { users: ["ada"] }), there.set(api, { percent: 100 })]);
@@ -133,7 +133,7 @@ describe.each(Object.entries(SERVERS))("on the %s", (server, start) => {
       await Promise.all([here.close(), there.close()]);
     });
 
-    test("the shop keeps carts, limits logins, delivers once and forgets", async () => {
+    test("the shop example stores carts, limits logins, delivers messages once and deletes a user's data", async () => {
       const client = connect();
       const ada = shopper(client, api);
       const cartTtl = async () => (await client.getEntry(`{user:${api}}:cart`))?.ttlMs;

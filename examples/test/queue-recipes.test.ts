@@ -42,7 +42,7 @@ async function setUp(name: string, queueName: string, values: "string" | "bytes"
   return { db, queue, advance, call: await make(db), stop: new AbortController() };
 }
 
-test("a recurring job stays one series through failures and downtime", async () => {
+test("a recurring job is neither lost nor duplicated by failures and downtime", async () => {
   const { queue, advance, call, stop } = await setUp("everyHour", "{app}reports");
   const firstHour = Math.floor(Date.now() / HOUR_MS);
   const hours: number[] = [];
@@ -66,7 +66,7 @@ test("a recurring job stays one series through failures and downtime", async () 
   expect(await queue.stats()).toMatchObject({ due: 0, delayedOrRunning: 1, dead: 1 });
 });
 
-test("a recurring job is scheduled once in a store of bytes", async () => {
+test("a recurring job is scheduled only once in a store with binary values", async () => {
   const { queue, advance, call, stop } = await setUp("everyHour", "{app}reports", "bytes");
   const workers = [1, 2, 3].map(() => call(() => {}, stop.signal));
   await advance(1, 1);
@@ -83,7 +83,7 @@ test("a job is added once by concurrent calls, and not again after it has run", 
   expect([await call("ada"), await call("grace"), await queue.count()]).toEqual([false, true, 1]);
 });
 
-test("a final failure is stored and not retried, unlike any other", async () => {
+test("a permanent job failure is stored and not retried, while other failures are retried", async () => {
   const { db, queue, advance, call, stop } = await setUp("chargeAll", "{app}charges");
   await queue.add("17");
   const charge = vi

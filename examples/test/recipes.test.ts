@@ -60,7 +60,7 @@ async function settle(): Promise<void> {
 }
 
 describe("cache", () => {
-  test("waiters of many processes make no calls until the value is there", async () => {
+  test("callers in many processes wait for a value without polling", async () => {
     let calls = 0;
     const compute = blocker();
     const first = (await recipe("cached"))("k", compute.run);
@@ -122,7 +122,7 @@ test("the rate limiter admits exactly the limit per user and window", async () =
   }
 });
 
-test("sessions slide, are not revived by concurrent use, and reject malformed tokens", async () => {
+test("sessions have sliding expiry, are not revived by concurrent use, and reject malformed tokens", async () => {
   const [logIn, resume] = [await recipe("logIn", json()), await recipe("resume", json())];
   const [token, other] = [await logIn(7), await logIn(77)];
   await server.advance(1_000_000);
@@ -153,7 +153,7 @@ test("the leaderboard sorts any score and loses no concurrent points", async () 
   );
 });
 
-test("one user gets a name, however it is spelled", async () => {
+test("only one user can register a name, in any of its spellings", async () => {
   const claim = await recipe("claim");
   for (const spellings of [
     ["ada", " ADA ", "a\u200bda", "ａｄａ"],
@@ -168,7 +168,7 @@ test("one user gets a name, however it is spelled", async () => {
     await expect(claim(bad, "1")).rejects.toThrow("invalid name");
 });
 
-test("relays lose neither a failed message nor one that is rewritten", async () => {
+test("outbox relays lose neither a message whose delivery fails nor one that is rewritten", async () => {
   const db = json();
   const relay = await recipe("relay", db);
   await times(150, (at) => db.put(encodeKey(["outbox", at]), at));
@@ -185,7 +185,7 @@ test("relays lose neither a failed message nor one that is rewritten", async () 
   expect([retried, await all(db.keys())]).toEqual([[0, null], []]);
 });
 
-test("only the latest of many leaders can report", async () => {
+test("only the most recent leader's fencing token is accepted for writing a report", async () => {
   const report = await recipe("report", json());
   const tokens: number[] = [];
   await times(5, async (at) => {
@@ -202,7 +202,7 @@ test("only the latest of many leaders can report", async () => {
   ]);
 });
 
-test("one guest gets the seat, and not the banned one", async () => {
+test("exactly one of several concurrent guests books the seat, and a banned guest does not", async () => {
   const log = vi.spyOn(console, "log").mockImplementation(() => {});
   onTestFinished(() => log.mockRestore());
   const book = await recipe("book");
@@ -220,7 +220,7 @@ test("a flag can be rolled out to a fraction of a percent", async () => {
   expect(length).toBeLessThan(25);
 });
 
-test("shoppers with awkward ids are independent", async () => {
+test("shoppers whose IDs contain special characters do not see each other's data", async () => {
   const shoppers = NAMES.map((id) => shopper(server.client(), id));
   await Promise.all(
     shoppers.map((one) => times(3, () => Promise.all([one.add(1), one.notify("")]))),

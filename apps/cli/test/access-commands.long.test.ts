@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { checkAccess } from "../../../packages/client/src/doctor/access-checks.js";
 import { titan } from "./rig.js";
 
-test("from an open cluster to a user with one prefix, and back", async () => {
+test("the CLI enables access control, restricts a user to one prefix, and disables access control again", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
   const endpoints = [cluster.endpoint("n1")];
   const as = (token?: string) => async (line: string) => {

@@ -18,7 +18,7 @@ async function start() {
   return { client, run };
 }
 
-test("keyspace alter changes what is given, and resets it with none or majority", async () => {
+test("keyspace alter changes only the given settings, and the values none and majority reset them", async () => {
   const { run } = await start();
   const altered = await run("keyspace alter carts --r 3 --default-ttl 2s");
   expect(altered).toMatchObject({ code: 0, stdout: "OK: Altered keyspace 'carts'\n" });

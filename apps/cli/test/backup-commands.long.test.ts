@@ -104,7 +104,7 @@ test("--keep replaces an encrypted backup only with a complete one", async () =>
   expect(await shell(`titan backup verify series/* ${key}`)).toMatch(/^0: /);
 });
 
-test("--keep spares a base that is named by a copy of its manifest", async () => {
+test("--keep does not delete a base backup that is specified through a copy of its manifest", async () => {
   expect(await shell("titan backup weekly --keep 1 --manifest last.json")).toMatch(/^0: /);
   expect(await shell("titan backup daily --base last.json")).toMatch(/^0: /);
   expect(await shell("titan backup weekly --keep 1")).toMatch(/^0: .*daily builds on it/s);

@@ -43,7 +43,7 @@ function newHost() {
   return { path, start };
 }
 
-test("a copy stays out of the original's backups, and a move continues them", async () => {
+test("a copied data directory cannot write to the original's backups, but a moved one continues them", async () => {
   const { path, start } = newHost();
   const original = await start("data");
   await original.follow();
@@ -70,7 +70,7 @@ test("a copy stays out of the original's backups, and a move continues them", as
   expect(await moved.titan("backup more --base full")).toMatch(/^0: /);
 });
 
-test("older disks on a new machine continue a series, and keep the original's backups", async () => {
+test("a node started from an older disk copy continues a backup series without deleting the newer backups", async () => {
   const { path, start } = newHost();
   await (await start("data")).stop();
   cpSync(path("data"), path("older"), {

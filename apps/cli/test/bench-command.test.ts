@@ -70,7 +70,7 @@ describe("bench", () => {
     expect(operations.reduce((sum, { count }) => sum + count, 0)).toBe(10);
   });
 
-  test("without --rate its callers call again once they are answered", async () => {
+  test("without --rate, starts each caller's next call when its previous one is answered", async () => {
     const client = testClient();
     const clock = new VirtualClock();
     // The first look at the server and 3 callers wait for this; then nothing takes any time, and time does not pass.
@@ -99,7 +99,7 @@ describe("bench", () => {
     expect(stdout).toMatch(/^CLIENT_OVERLOADED: too much at once \(127.0.0.1:7420\)$/m);
   });
 
-  test("ends within its bound when nobody answers any more, and says so", async () => {
+  test("ends in bounded time and reports it when the server stops responding", async () => {
     const client = testClient();
     const clock = new VirtualClock();
     clock.schedule(250, () => {
@@ -142,7 +142,7 @@ describe("bench", () => {
   });
 });
 
-describe("keys of bench", () => {
+describe("the keys that bench writes", () => {
   const OTHERS = ["titan-bench/key-1", "titan-bench/mine", "user:1"];
   async function shared(): Promise<TestClient> {
     const client = testClient();

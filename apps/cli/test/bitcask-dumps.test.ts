@@ -55,7 +55,7 @@ test("lines of a dump that have expired are skipped and counted", async () => {
 });
 
 test.each(["import", "batch"])(
-  "in %s, an expired entry supersedes earlier lines, but no value that was stored before",
+  "in %s, an expired entry overrides earlier lines for its key, but not an already stored value",
   async (command) => {
     const client = testClient();
     await client.seed("stored", "live");
@@ -79,7 +79,7 @@ test.each(['"5"', "0", "1.5"])("expiresAtMs %s is refused", async (expiry) => {
   expect(stderr).toMatch(/line 1: .*"expiresAtMs"/);
 });
 
-test("a batch keeps its deadlines while it waits for the rest of its input", async () => {
+test("a batch keeps its expiry times while it waits for the rest of its input", async () => {
   let nowMs = 0;
   const clock = Object.assign(new VirtualClock(), { wallMs: () => nowMs });
   async function* slowly(): AsyncGenerator<Buffer> {

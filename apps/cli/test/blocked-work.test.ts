@@ -39,7 +39,7 @@ test("blocked work alone does not change the exit code of doctor", async () => {
   expect((await run("doctor", THREE, `waiting: no room; blocked: ${ROOM}`)).code).toBe(0);
 });
 
-test("doctor does not repeat an earlier release's claim while a node is down", async () => {
+test("doctor omits an older node's 'everything is in its place' message while a node is down", async () => {
   const { stdout } = await run("doctor", WITHOUT_N3, "everything is in its place");
   expect(stdout).not.toContain("in its place");
 });

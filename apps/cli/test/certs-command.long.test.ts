@@ -78,27 +78,30 @@ test.each([
     publicExponent: Uint8Array.of(1, 0, 1),
     hash: "SHA-256",
   },
-])("an imported intermediate CA with its own key id signs: $name $hash", async (algorithm) => {
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-  const ca = await x509.X509CertificateGenerator.create({
-    subject: "CN=Imported, O=Zürich",
-    issuer: "CN=Root",
-    publicKey: keys.publicKey,
-    signingKey: keys.privateKey,
-    signingAlgorithm: algorithm,
-    extensions: [
-      new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.SubjectKeyIdentifierExtension("0102030405060708"),
-    ],
-  });
-  writeFileSync(join(dir, "ca.crt"), ca.toString("pem"));
-  const key = KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" });
-  writeFileSync(join(dir, "ca.key"), key);
-  expect(await certs("node n1 --overwrite")).toMatchObject({ code: 0 });
-  expect(read("node-n1").checkIssued(read("ca"))).toBe(true);
-  expect(read("node-n1").verify(read("ca").publicKey)).toBe(true);
-  expect(text("node-n1")).toContain(text("ca"));
-});
+])(
+  "an imported intermediate CA with its own key ID can sign certificates: $name $hash",
+  async (algorithm) => {
+    const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+    const ca = await x509.X509CertificateGenerator.create({
+      subject: "CN=Imported, O=Zürich",
+      issuer: "CN=Root",
+      publicKey: keys.publicKey,
+      signingKey: keys.privateKey,
+      signingAlgorithm: algorithm,
+      extensions: [
+        new x509.BasicConstraintsExtension(true, 0, true),
+        new x509.SubjectKeyIdentifierExtension("0102030405060708"),
+      ],
+    });
+    writeFileSync(join(dir, "ca.crt"), ca.toString("pem"));
+    const key = KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" });
+    writeFileSync(join(dir, "ca.key"), key);
+    expect(await certs("node n1 --overwrite")).toMatchObject({ code: 0 });
+    expect(read("node-n1").checkIssued(read("ca"))).toBe(true);
+    expect(read("node-n1").verify(read("ca").publicKey)).toBe(true);
+    expect(text("node-n1")).toContain(text("ca"));
+  },
+);
 
 test("flags override variables, for every client that a command opens", async () => {
   const seen: unknown[] = [];
@@ -118,7 +121,7 @@ test("flags override variables, for every client that a command opens", async ()
   expect(seen).toEqual([expected, expected]);
 });
 
-test("a token among the arguments is refused and not repeated", async () => {
+test("a token passed as an argument is refused and not printed", async () => {
   const { code, stderr } = await titan(["status", "--token=secret"]);
   expect(code).toBe(2);
   expect(stderr).not.toContain("secret");

@@ -60,7 +60,7 @@ function clientOf(cluster: ClusterStatus | undefined = CLUSTER): TestClient {
   return client;
 }
 
-describe("looking", () => {
+describe("commands that inspect the cluster", () => {
   test("status reports problems", async () => {
     const nodes = [node("n1"), { ...node("n2"), reachable: false }];
     const divergent = [{ shard: 1, nodeId: "n2" }];
@@ -73,7 +73,7 @@ describe("looking", () => {
     expect(stdout).toMatch(/^DIVERGED +shard 1 on n2: /m);
   });
 
-  test("members is a table", async () => {
+  test("members prints a table", async () => {
     const { stdout } = await titan(["members"], { client: clientOf() });
     expect(stdout).toBe(
       [
@@ -101,7 +101,7 @@ describe("looking", () => {
     ]);
   });
 
-  test("shards is a table", async () => {
+  test("shards prints a table", async () => {
     const { stdout } = await titan(["shards"], { client: clientOf() });
     expect(stdout).toBe(
       [
@@ -113,7 +113,7 @@ describe("looking", () => {
     );
   });
 
-  test("both give JSON", async () => {
+  test("members and shards can print JSON", async () => {
     const members = await titan(["members", "--json"], { client: clientOf() });
     expect(JSON.parse(members.stdout)).toEqual({ nodes: CLUSTER.nodes });
     const shards = JSON.parse((await titan(["shards", "--json"], { client: clientOf() })).stdout);
@@ -140,7 +140,7 @@ test("keyspaces are listed, with how long their values live", async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ keyspaces: [{ name: "default" }, {}] });
 });
 
-test("--keyspace has a command work in another one", async () => {
+test("--keyspace runs a command in the given keyspace", async () => {
   const client = clientOf();
   await client.other.admin.createKeyspace("jobs");
   await titan(["put", "k", "v", "--keyspace", "jobs"], { client });
@@ -172,7 +172,7 @@ describe("join", () => {
   });
 });
 
-describe("orders", () => {
+describe("commands that change the cluster", () => {
   test("leave allows for a node that has already left", async () => {
     const client = clientOf();
     vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });

@@ -29,13 +29,16 @@ test.each([
   [`batch other 1 ${RECORD} 2 users#r#s:bob 3`, ""],
   ["batch", DELETE],
   ["txn", `{"then":[${DELETE}]}`],
-])("%s warns once, and marks the collection", async (line, stdin) => {
-  const client = await withCollection();
-  const { code, stdout, stderr } = await titan([...line.split(" "), "--json"], { client, stdin });
-  expect([code, JSON.parse(stderr)]).toEqual([0, { warning: expect.stringContaining(WARNING) }]);
-  expect(stdout).not.toContain("rebuild");
-  expect(await client.storedValue(MARK)).toHaveLength(0);
-});
+])(
+  "%s on a collection's key warns once, and marks the collection as modified directly",
+  async (line, stdin) => {
+    const client = await withCollection();
+    const { code, stdout, stderr } = await titan([...line.split(" "), "--json"], { client, stdin });
+    expect([code, JSON.parse(stderr)]).toEqual([0, { warning: expect.stringContaining(WARNING) }]);
+    expect(stdout).not.toContain("rebuild");
+    expect(await client.storedValue(MARK)).toHaveLength(0);
+  },
+);
 
 test.each([
   ["put other#r#s:a 1", "", 0, 4],
@@ -72,12 +75,15 @@ test("a caller who may not read the collection succeeds, with the warning", asyn
 test.each([
   ["unknown", true],
   ["not-applied", false],
-] as const)("a failed write whose outcome is %s marks: %s", async (outcome, isMarked) => {
-  const client = await withCollection();
-  client.failures.push({ code: "CLIENT_TIMEOUT", message: "no answer", outcome });
-  await titan(["put", RECORD, "2"], { client });
-  expect(await client.other.has(MARK)).toBe(isMarked);
-});
+] as const)(
+  "a write that fails with outcome %s marks the collection as modified directly: %s",
+  async (outcome, isMarked) => {
+    const client = await withCollection();
+    client.failures.push({ code: "CLIENT_TIMEOUT", message: "no answer", outcome });
+    await titan(["put", RECORD, "2"], { client });
+    expect(await client.other.has(MARK)).toBe(isMarked);
+  },
+);
 
 const ENTRY = "users#i#age.1#n:a1#s:ada";
 
@@ -85,17 +91,20 @@ test.each([
   [RECORD, ENTRY, "users#definition"],
   [RECORD, "users#definition", ENTRY],
   [ENTRY, "users#definition", RECORD],
-])("the mark goes with the last key of %s, %s and %s", async (...keys) => {
-  const client = await withCollection();
-  const marks: boolean[] = [];
-  for (const key of keys) {
-    await titan(["delete", key], { client });
-    marks.push(await client.other.has(MARK));
-  }
-  expect(marks).toEqual([true, true, false]);
-});
+])(
+  "deleting %s, %s and %s removes the collection's modification marker only with the last key",
+  async (...keys) => {
+    const client = await withCollection();
+    const marks: boolean[] = [];
+    for (const key of keys) {
+      await titan(["delete", key], { client });
+      marks.push(await client.other.has(MARK));
+    }
+    expect(marks).toEqual([true, true, false]);
+  },
+);
 
-test("a key that only has the name of a mark stays", async () => {
+test("a user's key is kept even if it is named like a collection's modification marker", async () => {
   const client = testClient();
   await client.seed(RECORD, "1");
   await client.seed(MARK, "mine");

@@ -24,7 +24,7 @@ describe("put", () => {
     expect((await client.storedValue("greeting"))?.toString()).toBe("hello, world");
   });
 
-  test("takes an empty value as a value", async () => {
+  test("accepts an empty value", async () => {
     const { client } = await titan(["put", "k", ""]);
     expect(await client.storedValue("k")).toEqual(Buffer.of());
   });
@@ -230,7 +230,7 @@ describe("batch", () => {
 });
 
 describe("cas", () => {
-  test("neither it nor txn drops a condition or a digit", async () => {
+  test("cas and txn reject duplicate conditions, and txn compares numbers without rounding", async () => {
     const client = await storeOf({ k: "0.1" });
     const twice = ["cas", "k", "new", "--if-value", "other", "--if-value", "0.1"];
     expect((await titan(twice, { client })).code).toBe(2);

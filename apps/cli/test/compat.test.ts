@@ -11,7 +11,7 @@ async function start(prefix: string, stage: Stage = {}) {
 }
 
 describe("--compat distkv", () => {
-  test("has its commands, output and exit codes", async () => {
+  test("provides the commands, output and exit codes of distkv", async () => {
     const run = await start("--compat distkv");
     expect(await run("get k")).toMatchObject({ code: 0, stdout: "Key 'k' not found\n" });
     for (const value of ["-5", "-"]) {
@@ -64,7 +64,7 @@ describe("--compat distkv", () => {
     expect(plain.stderr).toContain("-tls-ca-file has no effect without -tls-enabled");
   });
 
-  test("dials this machine for :PORT, and overlooks no flag silently", async () => {
+  test("connects to localhost for :PORT, and reports flags that it cannot apply", async () => {
     const run = await start("--compat distkv");
     expect((await run("-server :1 get k")).opened[0]?.endpoints).toEqual(["localhost:1"]);
     expect((await run("batch a 1 -consistency all")).stderr).toContain("before the command");
@@ -76,7 +76,7 @@ describe("--compat distkv", () => {
     });
   });
 
-  test("passes the level to the SDK", async () => {
+  test("passes the consistency level to the SDK", async () => {
     const client = testClient();
     const view = testClient();
     vi.spyOn(client, "keyspace").mockReturnValue(view);
@@ -108,7 +108,7 @@ test("--compat kvstore selects its keyspace", async () => {
   ]);
 });
 
-describe("without a mode", () => {
+describe("without --compat", () => {
   test("--consistency may precede the command", async () => {
     const run = await start("--keyspace distkv");
     expect((await run("--consistency all put -- k --compat")).code).toBe(0);

@@ -66,7 +66,7 @@ describe("completion", () => {
     expect(stderr).toContain(message);
   });
 
-  test("in the shell there is none, as it completes by itself", async () => {
+  test("is not available in the interactive shell, which has its own completion", async () => {
     expect((await titan([], { stdin: "COMPLETION bash\n" })).code).toBe(2);
   });
 });

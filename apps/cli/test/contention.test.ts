@@ -9,7 +9,7 @@ const spot = { shard: 3, keyspace: "app", collection: "stock", conflicts: 1, wai
 const keys = [{ ...spot, key: Buffer.from("a\n\u001b[2J") }];
 const status = { ...old, contention: { spots: [spot], keys, missingNodes: ["n3"] } };
 
-test("the status escapes hot keys, and says whose counts are missing", () => {
+test("status escapes hot keys, and names the nodes whose counts are missing", () => {
   const place = "1 conflict, 900 waits on shard 3, keyspace app, collection stock";
   expect(contentionRows(status, true)).toEqual([
     ["contention", place],
@@ -19,7 +19,7 @@ test("the status escapes hot keys, and says whose counts are missing", () => {
   expect(contentionJson(status)).toMatchObject({ keys: [{ key: "a\n\u001b[2J" }] });
 });
 
-test("an older node does not pass for one without hot keys", () => {
+test("an older node that cannot report hot keys is not shown as having none", () => {
   expect(contentionRows(old, false)).toEqual([]);
   expect(contentionRows(old, true)).toEqual([["hot keys", expect.stringContaining("unknown")]]);
 });

@@ -37,7 +37,7 @@ function empty(nodeId: string): StatusAnswer {
   return { kind: "status", status: { ...answerOf(nodeId).status, cluster: undefined } };
 }
 
-test("a fork is one cause, whose advice saves the data and promises no repair", () => {
+test("diverged Raft logs are reported as one cause, with advice to save the data and no promise of repair", () => {
   const troubles = ["the cluster map", "shard 0"].map(
     (part) => `${part} has a forked history on this node`,
   );
@@ -64,13 +64,16 @@ test("a node that is down is one cause, and its removal takes quorum keyspaces i
 test.each([
   ["are down", [noAnswerOf("n1:7420"), noAnswerOf("n2:7420")]],
   ["have restarted empty", [empty("n1"), empty("n2")]],
-])("two of three nodes that %s lead to the rescue, and nothing advises leave", (_, others) => {
-  const cluster = without(["n1", "n2"], withNodes({ n3: { quorum: HINTS } }));
-  const cause = onlyCause([...others, answerOf("n3", cluster)]);
-  expect(cause.meaning).toContain("lost the majority");
-  expect(cause.advice).toContain("titan backup DIR --stale --endpoint n3:7420");
-  expect(JSON.stringify(cause)).not.toContain("titan leave");
-});
+])(
+  "when two of three nodes %s, doctor advises a rescue and never the leave command",
+  (_, others) => {
+    const cluster = without(["n1", "n2"], withNodes({ n3: { quorum: HINTS } }));
+    const cause = onlyCause([...others, answerOf("n3", cluster)]);
+    expect(cause.meaning).toContain("lost the majority");
+    expect(cause.advice).toContain("titan backup DIR --stale --endpoint n3:7420");
+    expect(JSON.stringify(cause)).not.toContain("titan leave");
+  },
+);
 
 test("a shard with no surviving replica needs a backup, although the metadata group works", () => {
   const shards = THREE.shards.map((one) => ({ ...one, replicas: [one.replicas[one.shard % 3]!] }));
@@ -85,7 +88,7 @@ test("a member that restarted empty is not told to restart", () => {
   expect(cause.advice).toMatch(/lacks the data of n3.*titan leave n3/);
 });
 
-test("an isolated node is one cause, and so is a broken link", () => {
+test("an isolated node and a broken link are each reported as a single cause", () => {
   const most = without(["n3"]);
   const alone = { ...without(["n1", "n2"]), epoch: 11 };
   const views = [answerOf("n1", most), answerOf("n2", most), answerOf("n3", alone)];
@@ -95,7 +98,7 @@ test("an isolated node is one cause, and so is a broken link", () => {
   expect(link.advice).toContain("Check the network between");
 });
 
-test("a full disk is one cause, and a warning until its replicas fall behind", () => {
+test("a full disk is reported as a single cause, and only as a warning until its replicas fall behind", () => {
   const troubles = ["its disk is full (free space is below --min-free-bytes)"];
   const full = withNodes({ n1: { troubles } });
   const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes: 0 };
@@ -109,7 +112,7 @@ test("a full disk is one cause, and a warning until its replicas fall behind", (
   }
 });
 
-test("endpoints that need the same remedy are one cause", () => {
+test("endpoints that need the same remedy are grouped under one cause", () => {
   expect(onlyCause(["a:1", "b:1", "c:1"].map(noAnswerOf)).advice).toBe("Is it running?");
 });
 
@@ -124,7 +127,7 @@ test("a stalled move is a warning", () => {
   expect(cause).toMatchObject({ severity: "warning", meaning: expect.stringContaining("shard 3") });
 });
 
-test("unrelated causes stay apart, and the text has one label and one remedy for each", async () => {
+test("unrelated causes are reported separately, each with one label and one remedy", async () => {
   const client = testClient();
   const cluster = without(["n3"], withNodes({ n2: { version: "2" } }));
   client.nodeStatus = answerOf("n1", cluster).status;

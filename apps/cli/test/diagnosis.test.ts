@@ -74,7 +74,7 @@ describe("endpoints", () => {
         "problem cluster: The endpoints belong to 2 clusters (n1:7420 of c1; m1:7420 of c2): a client would mix their data.",
       ],
     ],
-  ])("when %s", (_, answers, expected) => {
+  ])("are diagnosed when %s", (_, answers, expected) => {
     expect(troubles(answers)).toEqual(expected);
   });
 
@@ -109,14 +109,14 @@ describe("endpoints", () => {
       "warning disk: The disk of n1 has only 512 MiB left; writes are refused when it is full.",
     ],
     [1 * GIB, undefined],
-  ])("a disk with %d bytes left", (diskFreeBytes, expected) => {
+  ])("free disk space of %d bytes is reported only if it is low", (diskFreeBytes, expected) => {
     const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes };
     expect(troubles([answerOf("n1", THREE, { store })])).toEqual(
       expected === undefined ? [] : [expected],
     );
   });
 
-  test("a node near its bound of requests is a warning", () => {
+  test("a node near its request limit causes a warning", () => {
     const found = troubles([answerOf("n1", THREE, { requestsInFlight: 80 })]);
     expect(found).toEqual([
       "warning requests: n1 has 80 requests in flight and refuses more than 100.",
@@ -141,7 +141,7 @@ describe("nodes", () => {
       [answerOf("n1"), answerOf("n2", withNodes(N3_AWAY))],
       ["problem nodes: n1 reaches n3, but n2 cannot."],
     ],
-  ])("one that %s", (_, answers, expected) => {
+  ])("doctor diagnoses a node that %s", (_, answers, expected) => {
     expect(troubles(answers)).toEqual(expected);
   });
 
@@ -157,14 +157,14 @@ describe("nodes", () => {
     expect(found.join()).not.toContain("shard-leaders");
   });
 
-  test("one that another does not know yet is not down", () => {
+  test("a node is not reported as down just because a peer does not know it yet", () => {
     const old = { ...THREE, epoch: 11, nodes: THREE.nodes.slice(0, 2) };
     expect(troubles([answerOf("n1"), answerOf("n2", old)])).toEqual([
       "warning map: n2 lags: it has the cluster map of epoch 11, the newest is 12.",
     ]);
   });
 
-  test("one that is down and leaves permanently is not counted among those that are up", () => {
+  test("a node that is down and leaving permanently is not counted as up", () => {
     const cluster = withNodes({ n3: { reachable: false, state: "draining" } });
     const { findings } = diagnose([answerOf("n1", cluster)]);
     expect(findings.find(({ check }) => check === "nodes")).toMatchObject({
@@ -173,7 +173,7 @@ describe("nodes", () => {
     });
   });
 
-  test("replacing one is advised only where the cluster could do it", () => {
+  test("replacing a node is advised only if the cluster is able to replace it", () => {
     const adviceIn = (metaLeader: string | undefined): string | undefined =>
       diagnose([answerOf("n1", { ...withNodes(N3_AWAY), metaLeader })]).findings.find(
         ({ check }) => check === "nodes",
@@ -227,7 +227,7 @@ describe("nodes", () => {
     expect(troubles(all(cluster))).toEqual([expected]);
   });
 
-  test("packed leaders are fine, unless they saturate a node while the balancer is paused", () => {
+  test("leaders concentrated on one node are reported only if they saturate it while the balancer is paused", () => {
     const packed = { ...ledBy(Array<string>(6).fill("n1")), leaderPlacement: "load" };
     const busy = withNodes({ n1: { cpuPercent: 95 } }, packed);
     expect([...troubles(all(packed)), ...troubles(all(busy))]).toEqual([]);
@@ -236,7 +236,7 @@ describe("nodes", () => {
     );
   });
 
-  test("replicas on one machine are reported, unless there is no other", () => {
+  test("replicas that share a machine are reported, unless there is no other machine", () => {
     const shared = withNodes({ n2: { raftAddr: "n1:7431" } });
     expect(troubles(all(shared))).toEqual([
       "warning machines: Replicas of all 6 shards share a machine (n1) and would fail together.",
@@ -299,7 +299,7 @@ describe("shards", () => {
     ["nodes are missing", { replicationFactor: 5 }, "add nodes"],
     ["the balancer is paused", { balancer: { paused: true, activity: "" } }, "balancer resume"],
     ["it is being mended", {}, "The balancer creates them"],
-  ])("what to do about too few replicas depends on why: %s", (_, change, advice) => {
+  ])("the advice for too few replicas depends on the cause: %s", (_, change, advice) => {
     const cluster = { ...withReplicas({ n3: { voter: false } }), ...change };
     const found = diagnose(all(cluster)).findings.find(({ check }) => check === "replicas");
     expect(found?.advice).toContain(advice);

@@ -89,7 +89,7 @@ class Bank {
   }
 }
 
-test("a deleted prefix comes back, and then a standby takes over", async () => {
+test("a deleted prefix is restored from a backup, and then a standby cluster takes over", async () => {
   const root = mkdtempSync(join(tmpdir(), "titan-disasters-"));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const feed = join(root, "feed");

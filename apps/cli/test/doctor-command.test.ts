@@ -28,7 +28,7 @@ test("warnings alone exit with 0", async () => {
   expect(stdout).toMatch(/\n\n1 warning\n$/);
 });
 
-test("a problem comes first, with what to do, and exits with 7", async () => {
+test("doctor prints a problem first, with its remedy, and exits with 7", async () => {
   const nodes = { n2: { version: "2" }, n3: { reachable: false } };
   const { code, stdout } = await titan(["doctor"], { client: clientOf(withNodes(nodes)) });
   expect(code).toBe(7);

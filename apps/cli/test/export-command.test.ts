@@ -106,7 +106,7 @@ describe("export", () => {
     expect(readdirSync(join(path, ".."))).toEqual(["out.ndjson"]);
   });
 
-  test("replaces what a link leads to, not the link", async () => {
+  test("replaces the target of a symbolic link, not the link itself", async () => {
     const path = folder();
     writeFileSync(join(path, "real"), "before");
     symlinkSync(join(path, "real"), join(path, "link"));
@@ -117,7 +117,7 @@ describe("export", () => {
 
   // Windows has no file modes.
   test.skipIf(process.platform === "win32")(
-    "is its owner's to read, or as the file that it replaces",
+    "creates a file that only its owner can read, or keeps the permissions of the file that it replaces",
     async () => {
       const path = folder();
       writeFileSync(join(path, "shared"), "before");
@@ -132,7 +132,7 @@ describe("export", () => {
   );
 
   // Windows has no /dev.
-  test.skipIf(process.platform === "win32")("writes to a device as it is", async () => {
+  test.skipIf(process.platform === "win32")("writes directly to a device file", async () => {
     const { code } = await titan(["export", "-o", "/dev/null"], { client: await store() });
     expect(code).toBe(0);
     expect(readFileSync("/dev/null", "utf8")).toBe("");
@@ -140,7 +140,7 @@ describe("export", () => {
 
   // Only Linux has /dev/full.
   test.runIf(process.platform === "linux")(
-    "a disk that is full is a failure with a message",
+    "fails with a message when the disk is full",
     async () => {
       const { code, stderr } = await titan(["export", "-o", "/dev/full"], {
         client: await store(),
@@ -207,7 +207,7 @@ describe("export", () => {
     ["standard error is no terminal", {}, []],
     ["the answer is to be JSON", { isErrorTerminal: true }, ["--json"]],
     ["the terminal is dumb", { isErrorTerminal: true, env: { TERM: "dumb" } }, []],
-  ])("counts nothing where %s", async (_where, stage, words) => {
+  ])("shows no progress counter when %s", async (_where, stage, words) => {
     const ports = { clock: new TickingClock() };
     const { stderr } = await titan(["export", ...words], {
       ...stage,
@@ -219,7 +219,7 @@ describe("export", () => {
 });
 
 describe("a line of an export", () => {
-  test("is base64 where its text would be longer than import reads", () => {
+  test("uses base64 if its text form would exceed the line limit of import", () => {
     const entry = { key: Buffer.from("k"), value: Buffer.alloc(100), revision: 1 };
     expect(formatEntryLine(entry, 700)).toContain("\\u0000");
     const line = formatEntryLine(entry, 200);

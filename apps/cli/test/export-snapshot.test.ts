@@ -31,14 +31,17 @@ test("an export shows one instant, and releases its snapshot", async () => {
   expect(client.methods.at(-1)).toBe("releaseSnapshot");
 });
 
-test.each([["--no-snapshot"], ["--consistency", "stale"]])("%s takes none", async (...words) => {
-  const client = await changingStore(() => {});
-  const { stdout, stderr } = await titan(["export", ...words], { client });
-  expect([stdout, stderr]).toEqual([linesOf("a1", "b1", "c1"), ""]);
-  expect(client.methods).not.toContain("openSnapshot");
-});
+test.each([["--no-snapshot"], ["--consistency", "stale"]])(
+  "export %s opens no snapshot",
+  async (...words) => {
+    const client = await changingStore(() => {});
+    const { stdout, stderr } = await titan(["export", ...words], { client });
+    expect([stdout, stderr]).toEqual([linesOf("a1", "b1", "c1"), ""]);
+    expect(client.methods).not.toContain("openSnapshot");
+  },
+);
 
-test("after its snapshot is lost, an export continues with a warning, unless it must be one", async () => {
+test("an export that loses its snapshot continues with a warning, unless a snapshot was required", async () => {
   const lose = async (client: ReturnType<typeof testClient>): Promise<void> => {
     client.server.clear();
     for (const key of "abc") await client.seed(key, "2");
@@ -80,7 +83,7 @@ test.each([
   expect(result.stderr).toContain("not a snapshot, because its snapshot failed: no cut");
 });
 
-test("an export that fails without a snapshot too reports only that", async () => {
+test("an export that also fails without a snapshot reports only that failure", async () => {
   const client = testClient();
   const ports = { openClient: async () => client.other.keyspace("missing") };
   const { code, stderr } = await titan(["export", "--keyspace", "missing"], { client, ports });

@@ -83,14 +83,14 @@ describe("failed calls", () => {
 });
 
 describe("usage errors", () => {
-  test("suggest what was meant", async () => {
+  test("suggest the closest valid spelling", async () => {
     const { code, stderr } = await titan(["putt", "k", "v"]);
     expect(code).toBe(2);
     expect(stderr).toContain("unknown command 'putt'");
     expect(stderr).toContain("Did you mean put?");
   });
 
-  test("help for a command that is not there says so", async () => {
+  test("help for an unknown command reports that it does not exist", async () => {
     const { code, stdout, stderr } = await titan(["help", "frob"]);
     expect([code, stdout]).toEqual([2, ""]);
     expect(stderr).toBe("titan: unknown command 'frob'; titan help lists the commands\n");
@@ -138,7 +138,7 @@ describe("choosing endpoints", () => {
   const opened = async (words: readonly string[], endpoints?: string): Promise<unknown> =>
     (await titan([...words, "get", "k"], { env: { TITAN_ENDPOINTS: endpoints } })).opened[0];
 
-  test("the option wins over the environment, that over the default", async () => {
+  test("the option overrides the environment variable, which overrides the default", async () => {
     const timeoutMs = 5_000;
     expect(await opened([])).toEqual({ endpoints: ["127.0.0.1:7420"], timeoutMs });
     expect(await opened([], "a:1, b:2")).toEqual({ endpoints: ["a:1", "b:2"], timeoutMs });
@@ -188,7 +188,7 @@ describe("output that cannot be written", () => {
     return client;
   }
 
-  test("a reader that went away ends the scan early, quietly and with 0", async () => {
+  test("a closed pipe ends a scan early, silently and with exit code 0", async () => {
     let given = 0;
     const client = await manyKeys();
     const scan = client.scan.bind(client) as unknown as () => AsyncGenerator;
@@ -208,7 +208,7 @@ describe("output that cannot be written", () => {
     expect(given).toBeLessThan(10_000);
   });
 
-  test("a reader that went away ends a scan that waits for its server", async () => {
+  test("a closed pipe ends a scan that is waiting for the server", async () => {
     const client = testClient();
     await client.seed("k", "v");
     const scan = client.scan.bind(client);
@@ -228,12 +228,12 @@ describe("output that cannot be written", () => {
     ["backup verify /no/such/backup", 1, "cannot read"],
     ["backup verify /no/such/backup --timeout 5s", 1, "cannot read"],
     ["get missing --json", 3, ""],
-  ])("%s keeps its exit code if the reader went away", async (line, exitCode, message) => {
+  ])("%s keeps its exit code if the output pipe is closed", async (line, exitCode, message) => {
     const { code, stderr } = await titan(line.split(" "), { ports: { stdout: broken("EPIPE") } });
     expect([code, stderr]).toEqual([exitCode, expect.stringContaining(message)]);
   });
 
-  test("a scan that fails after its first line is a failure, although nobody reads that", async () => {
+  test("a scan that fails after its first line exits with an error, even if the output pipe is closed", async () => {
     const client = testClient();
     await client.seed("k", "v");
     const scan = client.scan.bind(client);

@@ -41,7 +41,7 @@ function follow() {
   return { child, exited, event };
 }
 
-test("a follower continues after kill -9, and saves the last writes on SIGTERM", async () => {
+test("backup --follow resumes after kill -9, and saves the last writes on SIGTERM", async () => {
   await using client = new TitanClient({ endpoints: [server.endpoint], timeoutMs: 60_000 });
   await client.put("in-the-base", "1");
   const first = follow();
@@ -84,7 +84,7 @@ test("a follower continues after kill -9, and saves the last writes on SIGTERM",
   expect(await undelete()).toMatch(/^0: OK: Restored 1 key(?!.*--at)/s);
 });
 
-test("a follower whose output is closed does not exit with 0", async () => {
+test("backup --follow does not exit with 0 when its output is closed", async () => {
   const words = [BINARY, "backup", join(directory, "unread"), "--follow"];
   const child = spawn(process.execPath, words, { env: environment(server.endpoint) });
   onTestFinished(() => void child.kill("SIGKILL"));
@@ -115,7 +115,7 @@ test("SIGTERM interrupts a backup and a restore as Ctrl-C does", async () => {
   }
 });
 
-test("a backup during an unfinished restore warns, and replaces no other", async () => {
+test("a backup taken during an unfinished restore warns, and replaces no existing backup", async () => {
   const [series, progress] = [join(directory, "series"), `titan-restore-${"0".repeat(16)}`];
   await titan("backup", series, "--keep", "1");
   await titan("keyspace", "create", progress);
@@ -136,7 +136,7 @@ test.each([
   expect(await titan("backup", ...words)).toContain(`2: titan: ${message}`);
 });
 
-test("a follower that is stopped before its first base fails", async () => {
+test("backup --follow fails if it is stopped before its first full backup is complete", async () => {
   const words = [BINARY, "backup", join(directory, "baseless"), "--follow", "--json"];
   // The signal arrives with the first line of output, before a base can have finished.
   const hook = `const { write } = process.stdout;

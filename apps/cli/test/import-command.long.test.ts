@@ -102,7 +102,7 @@ describe("import", () => {
     }
   });
 
-  test("goes into the keyspace that is named, and sums up with --json", async () => {
+  test("writes to the given keyspace, and prints a summary with --json", async () => {
     const stdin = linesOf(3);
     const words = ["import", "--keyspace", "copy", "--json"];
     const client = testClient();
@@ -132,7 +132,7 @@ describe("import", () => {
     expect([code, (await client.stored()).size, client.most]).toEqual([0, 5, 2]);
   });
 
-  test("reads no further ahead than its puts get", async () => {
+  test("stops reading its input while its puts are blocked", async () => {
     const client = heldClient();
     let given = 0;
     function* source(): Generator<Buffer> {
@@ -190,7 +190,7 @@ describe("import --dry-run", () => {
   });
 });
 
-describe("an import that fails", () => {
+describe("a failing import", () => {
   test.each([
     ["{", "line 1: not JSON"],
     ["[1]", "line 1, entry 1: expected an object"],
@@ -201,7 +201,7 @@ describe("an import that fails", () => {
     ['{"key":"k","value":"v","ttlMs":0}', 'line 1: "ttlMs" must be a whole number'],
     ['{"key":{"base64":"*"},"value":""}', "line 1: the key"],
     ["\xff", "line 1 is not UTF-8"],
-  ])("at %s names the line and sends nothing of it", async (bad, message) => {
+  ])("names the line that has %s, and sends nothing from that line", async (bad, message) => {
     const stdin = Buffer.from(`${bad}\n${linesOf(1)}`, "latin1");
     const { code, stderr, client } = await titan(["import"], { stdin });
     expect([code, (await client.stored()).size]).toEqual([2, 0]);
@@ -209,7 +209,7 @@ describe("an import that fails", () => {
     expect(stderr).toContain("Usage: titan import [file] [options]");
   });
 
-  test("at an invalid line reports what was written before it, and exits with 2", async () => {
+  test("reports what was written before an invalid line, and exits with 2", async () => {
     const stdin = `${linesOf(3)}oops\n${linesOf(1)}`;
     const { code, stderr, client } = await titan(["import"], { stdin });
     expect([code, (await client.stored()).size]).toEqual([2, 3]);
@@ -218,7 +218,7 @@ describe("an import that fails", () => {
     expect(stderr).toContain("The import can be repeated");
   });
 
-  test("because the server refuses a value names the line, with 1", async () => {
+  test("names the line whose value the server refuses, and exits with 1", async () => {
     const client = heldClient();
     const stdin = `${linesOf(2)}{"key":"big","value":"refused"}\n${linesOf(2)}`;
     const { code, stderr } = await client.serve(titan(["import"], { client, stdin }));
@@ -229,7 +229,7 @@ describe("an import that fails", () => {
     expect(stderr).toContain("titan status");
   });
 
-  test("with unknown outcomes reports their number, and exits with 5", async () => {
+  test("reports the number of writes with unknown outcomes, and exits with 5", async () => {
     const client = heldClient();
     const lost = '{"key":"x","value":"lost"}\n{"key":"y","value":"lost"}\n';
     const stdin = linesOf(1) + lost + linesOf(4).slice(linesOf(1).length);
@@ -250,7 +250,7 @@ describe("an import that fails", () => {
     });
   });
 
-  test("because nobody answers exits with 4, and sends no more", async () => {
+  test("stops sending and exits with 4 when the server does not respond", async () => {
     const client = testClient();
     const down = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" } as const;
     client.failures.push(...Array.from({ length: 600 }, () => down));
@@ -260,7 +260,7 @@ describe("an import that fails", () => {
     expect((await client.stored()).size).toBe(0);
   });
 
-  test("because the file cannot be read says so", async () => {
+  test("reports that the file cannot be read", async () => {
     const { code, stderr } = await titan(["import", join(scratch, "none")]);
     expect(code).toBe(2);
     expect(stderr).toContain("cannot read");

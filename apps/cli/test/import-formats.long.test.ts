@@ -114,12 +114,15 @@ test("a slow scan or output does not extend expiry times", async () => {
   );
 });
 
-test.each(["--hex", "--base64"])("export and import agree with %s on both", async (flag) => {
-  const client = testClient();
-  await client.seed("cafe", "1234");
-  const { stdout } = await titan(["export", flag], { client });
-  expect(await contents((await run(flag, stdout)).client)).toBe("cafe=1234");
-});
+test.each(["--hex", "--base64"])(
+  "data survives export and import when both are given %s",
+  async (flag) => {
+    const client = testClient();
+    await client.seed("cafe", "1234");
+    const { stdout } = await titan(["export", flag], { client });
+    expect(await contents((await run(flag, stdout)).client)).toBe("cafe=1234");
+  },
+);
 
 test.each([
   ["key,value\n", ",", /line 2: the row has more than 250000 cells/],
@@ -159,7 +162,7 @@ async function readTable(bytes: Buffer, size: number): Promise<string[][] | stri
   }
 }
 
-test(`tables read back, and damaged ones give one outcome, at any chunk size (seed ${seed})`, async () => {
+test(`valid tables round-trip, and damaged ones parse the same at any chunk size (seed ${seed})`, async () => {
   const random = new SeededRandom(seed);
   const pick = (items: readonly string[]): string => items[random.nextInt(items.length)] ?? "";
   const alphabet = Array.from('a0 "",;\t|\\\n\ré😀');

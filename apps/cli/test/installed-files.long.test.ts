@@ -11,7 +11,7 @@ describe.each([
 ])("%s", (command, app) => {
   const source = join(import.meta.dirname, "..", "..", app);
 
-  test("runs from a directory whose name has a meaning in a URL", () => {
+  test("runs from a directory whose name contains special URL characters", () => {
     const folder = mkdtempSync(join(tmpdir(), "titan-feature%2Fx 100% C#-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     for (const name of ["bin", "dist", "package.json"])

@@ -81,7 +81,7 @@ describe.runIf(process.platform === "linux")("lock", { timeout: 120_000 }, () =>
     expect([await exit, running()]).toEqual([122, []]);
   });
 
-  test("ends them after SIGTERM", async () => {
+  test("terminates all child processes after SIGTERM", async () => {
     const { titan, exit, running } = await start("term", [
       CHILDREN.withoutEnvironment,
       CHILDREN.orphan,
@@ -90,20 +90,23 @@ describe.runIf(process.platform === "linux")("lock", { timeout: 120_000 }, () =>
     expect([await exit, running()]).toEqual([143, []]);
   });
 
-  test("spares all children when the command ends by itself", async () => {
+  test("leaves child processes running when the command exits by itself", async () => {
     const { service, nohup, plain, orphan } = CHILDREN;
     const { titan, exit, running, pids } = await start("done", [service, nohup, plain, orphan]);
     titan.stdin?.end("7\n");
     expect([await exit, running()]).toEqual([7, pids]);
   });
 
-  test.each(["SIGKILL", "SIGHUP"] as const)("ends them when %s kills titan", async (signal) => {
-    const { titan, running } = await start(signal, [CHILDREN.orphan, CHILDREN.stubborn]);
-    titan.kill(signal);
-    await vi.waitFor(() => expect(running()).toEqual([]), WAIT);
-  });
+  test.each(["SIGKILL", "SIGHUP"] as const)(
+    "terminates all child processes when %s kills titan",
+    async (signal) => {
+      const { titan, running } = await start(signal, [CHILDREN.orphan, CHILDREN.stubborn]);
+      titan.kill(signal);
+      await vi.waitFor(() => expect(running()).toEqual([]), WAIT);
+    },
+  );
 
-  test("ends them when titan is suspended until the lock expires", async () => {
+  test("terminates all child processes when titan is suspended until the lock expires", async () => {
     const { titan, exit, running } = await start("stopped", [CHILDREN.plain]);
     titan.kill("SIGSTOP");
     await vi.waitFor(() => expect(running()).toEqual([]), WAIT);

@@ -144,7 +144,7 @@ describe("lock", () => {
   });
 
   test.each(["a signal", "the loss of the lock"])(
-    "spares them if %s follows the command's exit",
+    "leaves child processes running if %s follows the command's exit",
     async (event) => {
       const { system, lose, ended } = await locking(["k", "--", "cmd"]);
       system.pids.push(2);
@@ -222,7 +222,7 @@ describe("lock", () => {
 });
 
 describe("a lock that is lost", () => {
-  test("ends the command, and the code is 122", async () => {
+  test("terminates the command, and titan exits with 122", async () => {
     const { system, lose, ended } = await locking(["k", "--", "cmd"]);
     await lose();
     expect(system.kills).toEqual(["SIGTERM"]);
@@ -237,7 +237,7 @@ describe("a lock that is lost", () => {
     expect(system.clock.nextInMs).toBeUndefined();
   });
 
-  test("kills a command that is cut off before its lease expires", async () => {
+  test("kills the command before the lease expires if the server is unreachable", async () => {
     const { system, client, ended } = await locking(["k", "--", "cmd"]);
     client.gate = new Promise(() => {});
     await client.server.advance(9_500);
@@ -278,7 +278,7 @@ describe("a lock that somebody else holds", () => {
     return { system, client, free: () => holder.release() };
   }
 
-  test("is waited for, which a terminal shows until it is free", async () => {
+  test("makes titan wait, with a message on a terminal until the lock is free", async () => {
     const { system, client, free } = await held();
     const lock = vi.spyOn(client, "lock");
     const words = ["lock", "k", "--wait", "10m", "--timeout", "2s", "--", "cmd"];
@@ -300,7 +300,7 @@ describe("a lock that somebody else holds", () => {
     });
   });
 
-  test("is not waited for with --no-wait: 121, and nothing is run", async () => {
+  test("makes --no-wait exit with 121 without running the command", async () => {
     const { system, client } = await held();
     const words = ["lock", "k", "--no-wait", "--", "cmd"];
     const { code, stdout, stderr } = await titan(words, { client, ports: system.ports });
@@ -309,7 +309,7 @@ describe("a lock that somebody else holds", () => {
     expect(system.started).toEqual([]);
   });
 
-  test("is given up after --wait: 121, as LOCK_NOT_FREE", async () => {
+  test("causes LOCK_NOT_FREE and exit code 121 when --wait times out", async () => {
     const { system, client } = await held();
     const timeout = { code: "CLIENT_TIMEOUT", outcome: "unknown", message: "not free" } as const;
     vi.spyOn(client, "lock").mockRejectedValue(new ClientError(timeout));
@@ -328,7 +328,7 @@ describe("a lock that somebody else holds", () => {
     expect(system.started).toEqual([]);
   });
 
-  test("is not waited for any more after Ctrl-C: 130", async () => {
+  test("is no longer awaited after Ctrl-C, and titan exits with 130", async () => {
     const { system, client } = await held();
     const ended = titan(["lock", "k", "--", "cmd"], { client, ports: system.ports });
     for (let turns = 0; turns < 5; turns++) await turn();
@@ -339,7 +339,7 @@ describe("a lock that somebody else holds", () => {
 });
 
 describe("lock does not run the command", () => {
-  test("when no server answers: 4", async () => {
+  test("when no server answers, and exits with 4", async () => {
     const system = new FakeSystem();
     const client = testClient();
     client.failures.push({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" });

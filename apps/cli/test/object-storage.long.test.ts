@@ -79,7 +79,7 @@ describe.runIf(HAS_SEAWEED || process.env["TITAN_REQUIRE_SEAWEEDFS"])("with Seaw
     ]);
   });
 
-  test("a follower writes to a bucket, from which its last moment is restored", async () => {
+  test("a continuous backup is written to a bucket, and its latest state is restored from there", async () => {
     const env = { ...environment(server.endpoint), ...seaweed.env };
     const words = ["backup", `${ROOT}/live`, "--follow", "--interval", "100ms", "--json"];
     const child = spawn(process.execPath, [BINARY, ...words], {
@@ -103,7 +103,7 @@ describe.runIf(HAS_SEAWEED || process.env["TITAN_REQUIRE_SEAWEEDFS"])("with Seaw
     expect(await client.keyspace("latest").get("k")).toBe("3");
   });
 
-  test("an interrupted upload in parts is resumed", async () => {
+  test("an interrupted multipart upload is resumed", async () => {
     const raw = client.withValues("bytes");
     await Promise.all(
       Array.from({ length: 20 }, (_, at) => raw.put(`big${at}`, randomBytes(2 ** 20))),
@@ -119,7 +119,7 @@ describe.runIf(HAS_SEAWEED || process.env["TITAN_REQUIRE_SEAWEEDFS"])("with Seaw
     expect(await titan(["backup", "verify", url])).toMatch(/^0: OK: Verified 23 keys/);
   });
 
-  test("mistakes are named", async () => {
+  test("error messages name the user's mistake", async () => {
     const { AWS_ENDPOINT_URL } = seaweed.env;
     const results = await Promise.all([
       titan(["backup", `${ROOT}/x`], { AWS_ENDPOINT_URL }),

@@ -51,7 +51,7 @@ test("mget prints keys in the order given, and reports missing ones", async () =
   expect((await run("mget")).code).toBe(2);
 });
 
-test("locate goes by the hash tag", async () => {
+test("locate finds a key's shard from its hash tag", async () => {
   for (const key of ["a", "cart:{a}:1"]) {
     expect(JSON.parse((await run(`locate ${key} --json`)).stdout)).toMatchObject({
       key,

@@ -10,38 +10,44 @@ test.each([
   { delayMs: 4_000, meanwhile: "nothing", ttlMs: 55_000, late: 0 },
   { delayMs: 4_000, meanwhile: "another write", ttlMs: 5, late: 0 },
   { delayMs: 4_000, meanwhile: "a failure", ttlMs: 60_000, late: 1 },
-])("the deadline of a put that took $delayMs ms, followed by $meanwhile", async (row) => {
-  await using server = createTestServer({ clock: "stopped" });
-  let nowMs = 0;
-  const clock = Object.assign(new ManualClock(), { wallMs: () => nowMs, monotonicMs: () => nowMs });
-  const other = server.client();
-  const client = server.client({
-    keys: "bytes",
-    values: "bytes",
-    interceptors: [
-      async ({ method }, next) => {
-        if (method === "compareAndSet" && row.meanwhile === "a failure")
-          throw new Error("unavailable");
-        nowMs = row.delayMs;
-        await next();
-        if (method === "put" && row.meanwhile === "another write") await other.expire("k", 5);
-      },
-    ],
-  });
-  const call = { signal: new AbortController().signal, timeoutMs: 5_000 };
-  const window = new PutWindow(client, call, clock);
-  await window.add({
-    line: 1,
-    key: Buffer.from("k"),
-    value: Buffer.from("1"),
-    expiresAtMs: 60_000,
-  });
-  await window.settled();
-  expect(window).toMatchObject({ applied: 1, late: row.late, failures: [] });
-  expect(await client.getEntry("k")).toMatchObject({ ttlMs: row.ttlMs });
-});
+])(
+  "an imported key has the expected TTL after a put that took $delayMs ms, followed by $meanwhile",
+  async (row) => {
+    await using server = createTestServer({ clock: "stopped" });
+    let nowMs = 0;
+    const clock = Object.assign(new ManualClock(), {
+      wallMs: () => nowMs,
+      monotonicMs: () => nowMs,
+    });
+    const other = server.client();
+    const client = server.client({
+      keys: "bytes",
+      values: "bytes",
+      interceptors: [
+        async ({ method }, next) => {
+          if (method === "compareAndSet" && row.meanwhile === "a failure")
+            throw new Error("unavailable");
+          nowMs = row.delayMs;
+          await next();
+          if (method === "put" && row.meanwhile === "another write") await other.expire("k", 5);
+        },
+      ],
+    });
+    const call = { signal: new AbortController().signal, timeoutMs: 5_000 };
+    const window = new PutWindow(client, call, clock);
+    await window.add({
+      line: 1,
+      key: Buffer.from("k"),
+      value: Buffer.from("1"),
+      expiresAtMs: 60_000,
+    });
+    await window.settled();
+    expect(window).toMatchObject({ applied: 1, late: row.late, failures: [] });
+    expect(await client.getEntry("k")).toMatchObject({ ttlMs: row.ttlMs });
+  },
+);
 
-test("puts that all take 300 ms keep their deadlines, and only the first is written twice", async () => {
+test("when every put takes 300 ms, expiry times are preserved and only the first key is written twice", async () => {
   await using server = createTestServer({ clock: "stopped" });
   let nowMs = 0;
   const clock = Object.assign(new ManualClock(), { wallMs: () => nowMs, monotonicMs: () => nowMs });
@@ -63,7 +69,7 @@ test("puts that all take 300 ms keep their deadlines, and only the first is writ
   expect(methods).toEqual(["put", "compareAndSet", "put", "put"]);
 });
 
-test("a late deadline is corrected in a quorum keyspace too", async () => {
+test("an expiry time shifted by a slow put is also corrected in a quorum keyspace", async () => {
   await using server = createTestServer({ clock: "stopped" });
   await server.client().admin.createKeyspace("carts", { quorum: {} });
   let nowMs = 0;

@@ -5,7 +5,7 @@ import { TestCluster } from "@titan/node/testing";
 import { expect, test } from "vitest";
 import { titan } from "./rig.js";
 
-test("a refusal names the prefix of the queue, and a grant on it suffices", async () => {
+test("a permission error names the queue's prefix, and a grant on that prefix gives access", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: 120_000 });
   const endpoints = [cluster.endpoint("n1")];
   const connect = (token?: string) =>

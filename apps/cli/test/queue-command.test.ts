@@ -30,7 +30,7 @@ test("stats prints the figures, and writes nothing", async () => {
   expect(client.methods).not.toContain("txn");
 });
 
-test("dead escapes the job and its error, and keeps them exact as JSON", async () => {
+test("queue dead escapes the job and its error in text output, and leaves them unchanged in JSON", async () => {
   const { run, json } = await setUp();
   const { stdout } = await run("dead q");
   expect(stdout).toContain(`${ID}\t1970-01-01T00:00:01Z\t4\ta\\n\\x1b[2J`);

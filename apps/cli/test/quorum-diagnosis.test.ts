@@ -22,7 +22,7 @@ test.each([
   [{ comparisonOverdueMs: 3_600_000 }, "warning", "is 1h overdue", 0],
   [{ collectionStalledMs: 86_400_000 }, "warning", "blocked for 1d", 0],
   [{ damagedRecords: 1 }, "warning", "1 damaged quorum record", 0],
-])("%j is %s", (change, severity, text, restartBlockers) => {
+])("doctor rates the quorum status %j as %s", (change, severity, text, restartBlockers) => {
   const cluster = withNodes({ n2: { quorum: { ...HEALTHY, ...change } } });
   const diagnosis = diagnose([answerOf("n1", cluster)]);
   expect(diagnosis.findings.filter(({ check }) => check === "quorum")).toMatchObject([

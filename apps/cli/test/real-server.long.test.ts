@@ -25,7 +25,7 @@ function titan(words: readonly string[], stdin?: string | Uint8Array): Promise<P
   return runTitan(words, stdin === undefined ? { endpoint } : { endpoint, stdin });
 }
 
-test("the first commands of a new user", async () => {
+test("a new user's first commands work against a real server", async () => {
   const put = await titan(["put", "greeting", "hello, world"]);
   expect([put.code, put.stdout.toString()]).toEqual([0, "OK: Stored key 'greeting'\n"]);
   const get = await titan(["get", "greeting"]);
@@ -100,7 +100,7 @@ test("pairs span shards, locate names a key's node, and status shows the load", 
   );
 });
 
-test("a batch of many keys, scanned into a reader that stops early", async () => {
+test("a large batch is stored, and its scan ends cleanly when the reader stops early", async () => {
   const lines = Array.from({ length: 1_000 }, (_, index) =>
     JSON.stringify({ type: "put", key: `many:${index}`, value: "x".repeat(500) }),
   );
@@ -115,7 +115,7 @@ test("a batch of many keys, scanned into a reader that stops early", async () =>
   expect(all.stdout.toString().trim()).toBe("1000");
 });
 
-test("status --watch continues until its reader has seen enough", async () => {
+test("status --watch runs until its output pipe is closed", async () => {
   const script = "titan status --watch --interval 10ms --json | head -2";
   const { code, stdout, stderr } = await runBash(script, server.endpoint);
   expect([code, stderr]).toEqual([0, ""]);
@@ -126,7 +126,7 @@ test("status --watch continues until its reader has seen enough", async () => {
   ]);
 });
 
-test("doctor finds no problem with a server that is well, and one with a server that is not there", async () => {
+test("doctor reports no problem for a healthy server, and a problem for an unreachable one", async () => {
   const well = await titan(["doctor"]);
   expect([well.code, well.stderr]).toEqual([0, ""]);
   expect(well.stdout.toString()).toContain(`answers at ${server.endpoint}`);
@@ -241,7 +241,7 @@ test("losing the lock terminates the command", async () => {
   expect(stderr).toContain("its key was deleted or overwritten; the command was terminated");
 });
 
-test("SIGINT and SIGTERM reach the command, whose answer to them is the exit code", async () => {
+test("lock forwards SIGINT and SIGTERM to the command, and exits with the command's code", async () => {
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     const wait = "trap 'exit 40' INT; trap 'exit 41' TERM; echo in; while :; do sleep 0.02; done";
     const args = [BINARY, "lock", "signals", "--", "sh", "-c", wait];
@@ -257,7 +257,7 @@ test("SIGINT and SIGTERM reach the command, whose answer to them is the exit cod
   expect(none.stderr).toContain("command not found: 'no-such-command'");
 });
 
-test("a full disk behind the output is a failure", async () => {
+test("a command fails when its output is redirected to a full disk", async () => {
   const { code, stderr } = await runBash("titan scan > /dev/full", server.endpoint);
   expect(code).toBe(1);
   expect(stderr).toContain("ENOSPC");
@@ -271,7 +271,7 @@ test("the shell takes lines from a pipe", async () => {
   );
 });
 
-test("a write that a frozen server may have taken ends the script with 5", async () => {
+test("a write to a frozen server has an unknown outcome, and ends the script with exit code 5", async () => {
   const args = [BINARY, "--timeout", "2s"];
   const child = spawn(process.execPath, args, { env: environment(server.endpoint) });
   let stdout = "";

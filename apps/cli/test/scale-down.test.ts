@@ -35,7 +35,7 @@ function stage(views: (ClusterStatus | undefined)[], ports: Partial<CliPorts> = 
   return { client, leave, run };
 }
 
-test("the highest nodes leave, although the cluster is unavailable for a moment", async () => {
+test("scale-down removes the highest-numbered nodes, even if the cluster is briefly unavailable", async () => {
   const { leave, run } = stage([undefined, FIVE, clusterOf([0, 1, 2, 3]), clusterOf([0, 1, 2])]);
   leave.mockRejectedValueOnce(failure("CLIENT_UNAVAILABLE"));
   const { code, stdout } = await run("3");
@@ -49,14 +49,14 @@ test.each([
   ["kv-1-0 would remain", "3", clusterOf([0, 1, 2, 3], { reachable: false })],
   ["balancer is paused", "3", { ...FIVE, balancer: { paused: true, activity: "" } }],
   ["no node is named kv-1-NUMBER", "3", THREE],
-])("it refuses and says '%s'", async (message, count, cluster) => {
+])("scale-down is refused with the message '%s'", async (message, count, cluster) => {
   const { leave, run } = stage([cluster]);
   const { code, stderr } = await run(count);
   expect(stderr).toContain(message);
   expect([code, leave.mock.calls]).toEqual([2, []]);
 });
 
-test("it fails while nodes remain, and ignores faults if none has to leave", async () => {
+test("scale-down fails while surplus nodes remain, and ignores faults if no node has to leave", async () => {
   expect((await stage([FIVE]).run("1", "--allow-fewer-replicas")).code).toBe(7);
   expect((await stage([clusterOf([0, 1, 2], { reachable: false })]).run("3")).code).toBe(0);
 });
@@ -75,13 +75,16 @@ test.each([
   ["no surplus pod exists", "kv-1-2.test", "ENOTFOUND", 0],
   ["a surplus pod exists", "kv-1-4.test", "ENOTFOUND", 7],
   ["DNS fails", "", "EAI_AGAIN", 7],
-])("without a majority, --domain decides when %s", async (_name, existing, code, exitCode) => {
-  const lookupHost = async (host: string): Promise<void> => {
-    if (host !== existing) throw failure(code);
-  };
-  const { run } = stage([{ ...FIVE, metaLeader: undefined }], { lookupHost });
-  expect((await run("3", "--domain=test")).code).toBe(exitCode);
-});
+])(
+  "without a majority, a DNS lookup under --domain decides the exit code when %s",
+  async (_name, existing, code, exitCode) => {
+    const lookupHost = async (host: string): Promise<void> => {
+      if (host !== existing) throw failure(code);
+    };
+    const { run } = stage([{ ...FIVE, metaLeader: undefined }], { lookupHost });
+    expect((await run("3", "--domain=test")).code).toBe(exitCode);
+  },
+);
 
 test.each([
   ["3", 0],

@@ -59,7 +59,7 @@ test("grow exits with 7 when the time runs out or the growth is stopped", async 
   expect((await start(GROWING).run("shards grow 7 --detach")).code).toBe(0);
 });
 
-test("auto and stop reach the cluster", async () => {
+test("shards auto and shards stop are sent to the cluster", async () => {
   const { client, run } = start();
   const auto = vi.spyOn(client.alter, "autoSplit").mockResolvedValue();
   const stop = vi.spyOn(client.alter, "stopSplits").mockResolvedValue();
@@ -81,7 +81,7 @@ test("every command that allows splits warns about earlier clients", async () =>
   expect(await warns("shards grow 6")).toBe(false);
 });
 
-test("shards, status and doctor give the reason and the obstacles", async () => {
+test("shards, status and doctor report why shards are splitting and what blocks them", async () => {
   expect((await start(GROWN).run("shards")).stdout).toMatch(/^6 .*from 0 \(data size\)$/m);
   expect((await start(GROWING).run("status")).stdout).toContain(
     "split automatically; growing to 7 (data size)",

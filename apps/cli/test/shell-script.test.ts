@@ -10,7 +10,7 @@ function script(lines: readonly string[], client = testClient()) {
   return titan([], { client, stdin: lines.join("\n") });
 }
 
-describe("the shell's words", () => {
+describe("the shell's commands", () => {
   test("match the responses of similar shells", async () => {
     const { code, stdout, stderr } = await script([
       "PUT name Ada",
@@ -25,11 +25,14 @@ describe("the shell's words", () => {
     });
   });
 
-  test.each(["quit", "EXIT", "Quit"])("%s leaves; lines after it are not run", async (word) => {
-    const { stdout, client } = await script([word, "PUT k v"]);
-    expect(stdout).toBe("Goodbye!\n");
-    expect((await client.stored()).size).toBe(0);
-  });
+  test.each(["quit", "EXIT", "Quit"])(
+    "%s exits the shell, and later lines are not run",
+    async (word) => {
+      const { stdout, client } = await script([word, "PUT k v"]);
+      expect(stdout).toBe("Goodbye!\n");
+      expect((await client.stored()).size).toBe(0);
+    },
+  );
 
   test("quotes are stripped and blanks inside them kept", async () => {
     const { client } = await script([
@@ -93,7 +96,7 @@ describe("the shell's words", () => {
     expect(stdout).toContain("OK: Changed key 'lock'\nValue: 5\nOK: Applied 1 operation\nnode ");
   });
 
-  test("BATCH without a file does not eat the lines that follow", async () => {
+  test("BATCH without a file does not consume the following lines", async () => {
     const { stderr, client } = await script(["BATCH", "PUT k v"]);
     expect(stderr).toContain("line 1: the shell reads standard input itself; name a file");
     expect((await client.stored()).size).toBe(1);
@@ -139,14 +142,17 @@ describe("a script", () => {
   test.each([
     [{ code: "CLIENT_UNAVAILABLE" as const, outcome: "not-applied" as const }, 4],
     [{ code: "CLIENT_TIMEOUT" as const, outcome: "unknown" as const }, 5],
-  ])("ends where %j happens, because what follows may build on it", async (failure, expected) => {
-    const client = testClient();
-    client.failures.push({ message: "it failed", ...failure });
-    const { code, stderr } = await script(["PUT a 1", "PUT b 2"], client);
-    expect(code).toBe(expected);
-    expect(stderr).toContain("line 1: it failed");
-    expect((await client.stored()).size).toBe(0);
-  });
+  ])(
+    "stops at the error %j, because later lines may depend on the failed one",
+    async (failure, expected) => {
+      const client = testClient();
+      client.failures.push({ message: "it failed", ...failure });
+      const { code, stderr } = await script(["PUT a 1", "PUT b 2"], client);
+      expect(code).toBe(expected);
+      expect(stderr).toContain("line 1: it failed");
+      expect((await client.stored()).size).toBe(0);
+    },
+  );
 
   test("keeps one connection for all lines and closes it", async () => {
     const { opened, client } = await script(["PUT a 1", "GET a"]);

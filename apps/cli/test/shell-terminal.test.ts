@@ -59,7 +59,7 @@ describe("the shell at a terminal", () => {
     expect(await terminal.ended).toBe(0);
   });
 
-  test("Ctrl-C clears a begun line, warns on an empty one, and leaves the second time", async () => {
+  test("Ctrl-C clears a partly typed line, warns on an empty line, and exits when pressed again", async () => {
     const terminal = await openTerminal();
     terminal.type(`PUT k oops${CTRL_C}`);
     await terminal.screen.until("^C");
@@ -79,7 +79,7 @@ describe("the shell at a terminal", () => {
     expect(terminal.screen.text).toMatch(/Value: 1[^]*Value: 2[^]*Value: 3[^]*Goodbye!/);
   });
 
-  test("what is typed while a command runs stays, with the cursor behind it", async () => {
+  test("text typed while a command runs is kept, with the cursor at its end", async () => {
     const client = testClient();
     const terminal = await openTerminal({ client });
     let open = (): void => {};

@@ -7,7 +7,7 @@ import { titan } from "./rig.js";
 const WAIT = { timeout: 120_000, interval: 50 };
 vi.setConfig({ testTimeout: 2 * WAIT.timeout });
 
-test("import and export have every key once while their shard splits", async () => {
+test("import and export transfer every key exactly once during a shard split", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1, scanPageBytes: 1024 });
   const run = async (line: string, stdin = ""): Promise<string> => {
     const openClient = async ({ endpoints }: ClientSettings) =>

@@ -25,7 +25,7 @@ test.each([
   [{ recentCommitted: 1, recentConflicts: 9 }, "ok", "No transaction is blocked"],
   [{ recentConflicts: 300 }, "warning", "300 of 400 commits"],
   [{ blocked }, "warning", "on shards 1 and 3 for 18s, waiting for shard 4."],
-])("%j is %s", (change, severity, text) => {
+])("doctor rates the transaction status %j as %s", (change, severity, text) => {
   const cluster = withNodes({ n2: { transactions: { ...HEALTHY, ...change } } });
   const { findings } = diagnose([answerOf("n1", cluster)]);
   expect(findings.filter(({ check }) => check === "transactions")).toMatchObject([

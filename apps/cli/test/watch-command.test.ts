@@ -106,7 +106,7 @@ describe("watch", () => {
     expect(watch).not.toHaveBeenCalled();
   });
 
-  test("ends with Ctrl-C, and with a failure that says so", async () => {
+  test("ends on Ctrl-C, and with an error message on a failure", async () => {
     const { ended, press } = await watching([]);
     press();
     expect(await ended).toMatchObject({ code: 130, stdout: expect.stringContaining("expire") });

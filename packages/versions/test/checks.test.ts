@@ -90,7 +90,7 @@ test.each<[RegExp, () => unknown]>([
   [/^element .* an invalid Date/, () => ORSet.add(undefined, new Date(Number.NaN))],
   [/^the field "run" of element .* a function/, () => ORSet.add(undefined, { run: () => 1 })],
   [/^the field "0" of element .* undefined/, () => ORSet.add(undefined, [undefined])],
-])("a wrong type is refused with %s", (message, call) => {
+])("an argument of the wrong type is rejected with %s", (message, call) => {
   expect(call).toThrow(TypeError);
   expect(call).toThrow(message);
 });
@@ -100,12 +100,12 @@ test.each<[RegExp, () => unknown]>([
   [/^the counter of a in seen/, () => remove(record, new Map([["a", Number.NaN]]))],
   [/^b.siblings must be sorted/, () => merge(record, { context, siblings: siblings.toReversed() })],
   [/^a.siblings .* covered/, () => merge({ context: EMPTY_CONTEXT, siblings }, record)],
-])("a wrong value is refused with %s", (message, call) => {
+])("an argument with an invalid value is rejected with %s", (message, call) => {
   expect(call).toThrow(RangeError);
   expect(call).toThrow(message);
 });
 
-test("an unknown option warns once, and the change is made", () => {
+test("an unknown option causes one warning, and the operation still succeeds", () => {
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   for (const add of [addWith({ clock: 1 }), addWith({ clock: 2 })]) {
     expect(ORSet.values(add())).toEqual(["tea", "jam"]);
@@ -117,7 +117,7 @@ test("an unknown option warns once, and the change is made", () => {
   warn.mockRestore();
 });
 
-test("values of another realm, dates, absent fields and use as a callback stay valid", () => {
+test("argument checks accept cross-realm values, dates, undefined fields and the extra arguments of callbacks", () => {
   const foreign = runInNewContext("({ map: new Map([['a', 1]]), bytes: Uint8Array.of(1, 0) })");
   expect(compareContexts(foreign.map, decodeContext(foreign.bytes))).toBe("after");
   const dated = ORSet.add(undefined, { at: new Date(0), note: undefined });

@@ -21,14 +21,14 @@ const RECORD = write(
 );
 const ENCODED = fromHex("01 02 016101 0162ac02 02 000100 01ac0202 ffee");
 
-test("the format is stable", () => {
+test("the binary encoding matches the recorded bytes", () => {
   expect(encodeVersioned(RECORD, same)).toEqual(ENCODED);
   expect(encodeContext(RECORD.context)).toEqual(ENCODED.subarray(0, 9));
   expect(decodeVersioned(ENCODED, same)).toEqual(RECORD);
 });
 
 test.each([1, 127, 128, 2 ** 31, 2 ** 32, 2 ** 49, 2 ** 53 - 1])(
-  "the counter %d is preserved",
+  "the counter %d survives encoding and decoding",
   (counter) => {
     const context = new Map([["__proto__", counter]]);
     expect(decodeContext(encodeContext(context))).toEqual(context);
@@ -48,11 +48,11 @@ test.each([
   ["01 01 41", /too long/],
   ["01 02 016101 016102", /distinct/],
   ["01 02 016201 016101", /sorted/],
-])("the context '%s' is refused", (hex, reason) => {
+])("decoding rejects the malformed context '%s'", (hex, reason) => {
   expect(() => decodeContext(fromHex(hex))).toThrow(reason);
 });
 
-test("every truncation is refused, and every bit flip is refused or canonical", () => {
+test("decoding rejects truncated input, and accepts a bit flip only if the result is a canonical encoding", () => {
   for (const [at, byte] of ENCODED.entries()) {
     assert.throws(() => decodeVersioned(ENCODED.subarray(0, at), same), VersionFormatError);
     for (let mask = 1; mask < 256; mask *= 2) {

@@ -59,7 +59,7 @@ test("pruning drops the tombstones of past writers by their age", () => {
 });
 
 describe.each(WRITERS)("with %s", (_, options) => {
-  test("no earlier copy restores a removed key, even through an older release", () => {
+  test("merging a stale copy never restores a removed key, even by way of an older release", () => {
     const copies = [ORMap.set(undefined, "other", -1, options())];
     for (let at = 0; at < 170; at++) copies.push(ORMap.set(copies.at(-1), "tea", at, options()));
     const last = ORMap.remove(copies.at(-1), "tea");
@@ -106,7 +106,7 @@ test("an older release that merges a stale copy and prunes does not restore a re
   expect(ORMap.prune(pruned, tomorrow)).toEqual(ORMap.empty());
 });
 
-test("with keepTombstones, an older release restores nothing from a copy of any age", () => {
+test("with keepTombstones, an older release restores no removed key, however stale the copy that it merges", () => {
   const options = { keepTombstones: true };
   const copy = ORMap.set(seasoned(), "tea", [0], options);
   const changed = repeat(copy, 100, (map, at) => ORMap.set(map, "tea", [at], options));
@@ -125,7 +125,7 @@ const bursts = (lengths: number[]) =>
     { maxLength: 8, size: "max" },
   );
 
-test("merging is commutative, associative and idempotent, whoever wrote and however much", () => {
+test("merging is commutative, associative and idempotent for any writers and any number of writes", () => {
   // Two branches that each have more tombstones than are kept for older releases.
   const base = seasoned();
   const crowd = (_: unknown, branch: number) =>
@@ -147,7 +147,7 @@ test("merging is commutative, associative and idempotent, whoever wrote and howe
   });
 });
 
-test("exactly the unobserved assignments survive, also beside an older release", () => {
+test("a merge keeps exactly the assignments that no later change observed, even with an older release", () => {
   checkProperty(bursts([1, 3]), (list) => {
     const states = [{ map: seasoned(), made: [] as number[], gone: [] as number[] }];
     for (const [id, { key, length, kind, parents, time }] of list.entries()) {

@@ -57,7 +57,7 @@ function survivors(history: readonly Change[], key: string): number[] {
   );
 }
 
-test("a set contains the elements with an addition that no removal observed", () => {
+test("a set contains an element exactly if one of its additions was not observed by any removal", () => {
   checkHistories(
     ORSet.empty<string>(),
     ORSet.merge,
@@ -73,7 +73,7 @@ test("a set contains the elements with an addition that no removal observed", ()
   );
 });
 
-test("a map contains the assignments that no change of their key observed", () => {
+test("a map keeps an assignment unless a later change to the same key observed it", () => {
   const union = (a: number, b: number): number => a | b;
   checkHistories(
     ORMap.empty<number>(),
@@ -132,7 +132,7 @@ test("elements are compared as JSON and listed in order of addition", () => {
   expect(ORSet.values(ORSet.remove(set, { b: { d: 3, c: 2 }, a: 1 }))).toEqual(["1", 1, null]);
 });
 
-test("pruning drops only older tombstones, of 40 bytes each", () => {
+test("pruning drops only tombstones older than the cutoff, and saves 40 bytes for each", () => {
   const start = Date.UTC(2030, 0);
   let map = ORMap.empty<number>();
   for (const n of [0, 1, 2]) map = ORMap.set(map, "k", n, at(start + n));

@@ -6,7 +6,7 @@ import { checkProperty } from "./check-property.js";
 const stored = (counter: PNCounter): PNCounter => JSON.parse(JSON.stringify(counter)) as PNCounter;
 const MAX = Number.MAX_SAFE_INTEGER;
 
-test("every copy has the sum of the changes that it has seen, however copies fork and merge", () => {
+test("each copy of a counter equals the sum of the changes that it has seen, however copies fork and merge", () => {
   const step = fc.tuple(fc.nat(), fc.nat(), fc.option(fc.integer({ min: -9, max: 9 })));
   checkProperty(fc.array(step, { maxLength: 40 }), (steps) => {
     const first = { counter: PNCounter.empty(), seen: new Map<number, number>() };
@@ -25,7 +25,7 @@ test("every copy has the sum of the changes that it has seen, however copies for
   });
 });
 
-test("its size follows the number of concurrent changes, not that of all changes", () => {
+test("a counter's size grows with the number of concurrent changes, not with the total number of changes", () => {
   let counter = PNCounter.empty();
   for (let round = 0; round < 100; round++) {
     const forks = [1, 2, -1].map((amount) => stored(PNCounter.add(counter, amount)));
@@ -35,14 +35,14 @@ test("its size follows the number of concurrent changes, not that of all changes
   expect(counter.shares).toHaveLength(3);
 });
 
-test("a writer never continues the share of another", () => {
+test("concurrent additions by two writers to copies of one counter are both counted after a merge", () => {
   const [east, west] = [{ random: () => 0.25 }, { random: () => 0.5 }];
   const start = PNCounter.add(undefined, 1, east);
   const merged = PNCounter.merge(PNCounter.add(start, 10, west), PNCounter.add(start, 100, east));
   expect(PNCounter.value(merged)).toBe(111);
 });
 
-test("it is never rounded, and can come back into range", () => {
+test("a counter outside the safe integer range throws instead of rounding, and can be brought back into range", () => {
   const full = PNCounter.add(undefined, MAX);
   expect(() => PNCounter.add(full)).toThrow(RangeError);
   const over = PNCounter.merge(full, PNCounter.add(undefined, 5));
@@ -50,7 +50,7 @@ test("it is never rounded, and can come back into range", () => {
   expect(PNCounter.value(PNCounter.add(PNCounter.add(over, -1), -5))).toBe(MAX - 1);
 });
 
-test("wrong arguments are refused", () => {
+test("counter functions reject invalid arguments", () => {
   for (const amount of [0.5, Number.NaN, Infinity, 2 ** 53])
     expect(() => PNCounter.add(undefined, amount)).toThrow(RangeError);
   expect(() => PNCounter.add(undefined, "1" as never)).toThrow(TypeError);
@@ -82,7 +82,7 @@ function captureWarnings(): string[] {
   return warnings;
 }
 
-test("a named writer does not enlarge it with each process, also beside concurrent changes", () => {
+test("a counter does not grow with each restart of a named writer, even with concurrent changes", () => {
   const warnings = captureWarnings();
   const longLived = newProcess("a");
   let counter = PNCounter.empty();
@@ -95,7 +95,7 @@ test("a named writer does not enlarge it with each process, also beside concurre
   expect(warnings).toEqual([]);
 });
 
-test("a named writer's change of a stale or empty copy counts", () => {
+test("a named writer's change to a stale or empty copy of a counter is still counted", () => {
   captureWarnings();
   const stale = afterRestarts(undefined, 5, "stale");
   const current = afterRestarts(stale, 95, "stale");
@@ -105,7 +105,7 @@ test("a named writer's change of a stale or empty copy counts", () => {
   }
 });
 
-test("a change that stays unmerged counts, or else the merge warns", () => {
+test("a change that is merged after many restarts of its writer is either counted or reported in a warning", () => {
   const warnings = captureWarnings();
   const outcomes = [0, 16, 31, 32, 33, 34, 70].map((restarts) => {
     const writer = `late-${restarts}`;
@@ -129,13 +129,13 @@ test("merges of named writers agree in any order, and after a merge by an earlie
   expect(PNCounter.value({ shares })).toBe(44);
 });
 
-test("a writer's name is checked", () => {
+test("an invalid writer name is rejected", () => {
   expect(() => PNCounter.add(undefined, 1, { writer: 3 as never })).toThrow(TypeError);
   for (const writer of ["", "x".repeat(65)])
     expect(() => PNCounter.add(undefined, 1, { writer })).toThrow(RangeError);
 });
 
-test("a large counter or set warns once, long before it cannot be stored", () => {
+test("a growing counter or set warns once, long before it becomes too large to store", () => {
   const warnings = captureWarnings();
   const names = Array.from({ length: 4_097 }, (_, at) => String(10_000 + at));
   const counter = { shares: names.map((name) => [name, 1, 1] as const) };

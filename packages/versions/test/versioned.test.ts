@@ -119,7 +119,7 @@ test("versions are ordered as their causal histories are", () => {
   });
 });
 
-test("merging in any order gives the same bytes, which decode to the record", () => {
+test("merging versions in any order gives the same encoding, which decodes to the merged record", () => {
   const encode = (record: Versioned<number>) => encodeVersioned(record, (id) => new Uint8Array(id));
   checkProperty(histories, (states) => {
     const [a = EMPTY, b = EMPTY, c = EMPTY] = states.slice(-3).map(({ record }) => record);

@@ -11,7 +11,7 @@ describe("an open loop", () => {
     expect([loop.inFlight, loop.notSent]).toEqual([4, 0]);
   });
 
-  test("counts what was due during a stall from its scheduled time", () => {
+  test("times calls that were due during a stall from their scheduled start", () => {
     const loop = new OpenLoop({ ratePerSecond: 10, durationMs: 1_000, maxInFlight: 10 });
     loop.due(0);
     expect(loop.due(350)).toEqual([100, 200, 300]);
@@ -61,7 +61,7 @@ describe("an open loop", () => {
 });
 
 describe("a closed loop", () => {
-  test("has each caller call again once it is answered, until the end", () => {
+  test("starts each caller's next call when its previous one is answered, until the duration ends", () => {
     const loop = new ClosedLoop({ callers: 2, durationMs: 1_000 });
     expect([loop.nextMs, loop.due(0), loop.nextMs]).toEqual([0, [0, 0], undefined]);
     expect(loop.due(5)).toEqual([]);

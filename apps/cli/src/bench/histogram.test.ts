@@ -17,7 +17,7 @@ function histogramOf(valuesUs: readonly number[]): Histogram {
 
 describe("a histogram", () => {
   test.each([255, 300, 5_000, 1e6, 1e9, 2 ** 40])(
-    "is never below the exact quantile, and above it by less than 1/128, for values up to %d µs",
+    "reports quantiles that are never too low and less than 1/128 too high, for values up to %d µs",
     (boundUs) => {
       const random = seededRandom();
       for (const size of [1, 2, 10, 1_000]) {
@@ -38,7 +38,7 @@ describe("a histogram", () => {
     },
   );
 
-  test("keeps its bound around every power of two", () => {
+  test("stays within its error bound for values around every power of two", () => {
     for (let exponent = 0; exponent < 40; exponent += 1) {
       for (const us of [2 ** exponent - 1, 2 ** exponent, 2 ** exponent + 1]) {
         // A larger one beside it, or the largest value would hide the bucket's end.

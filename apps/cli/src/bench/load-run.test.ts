@@ -31,7 +31,7 @@ function run(arrivals: Arrivals, tookMs: (nowMs: number) => number | undefined) 
 const openLoop = (maxInFlight = 100): OpenLoop =>
   new OpenLoop({ ratePerSecond: 10, durationMs: 1_000, maxInFlight });
 
-describe("an open load", () => {
+describe("an open-loop load test", () => {
   test("begins its calls on time and ends with the last answer", async () => {
     const load = run(openLoop(), () => 150);
     const end = await passTime(load.clock, load.ended);
@@ -45,7 +45,7 @@ describe("an open load", () => {
     expect((await passTime(load.clock, load.ended)).elapsedMs).toBe(1_000);
   });
 
-  test("shows a stall in every call that was due during it", async () => {
+  test("includes a stall in the latency of every call that was due during it", async () => {
     const load = run(openLoop(), () => 0);
     await turn();
     load.clock.advance(0);
@@ -103,8 +103,8 @@ describe("an open load", () => {
   });
 });
 
-describe("a closed load", () => {
-  test("has each caller call again once it is answered", async () => {
+describe("a closed-loop load test", () => {
+  test("starts each caller's next call when its previous one is answered", async () => {
     const load = run(new ClosedLoop({ callers: 2, durationMs: 1_000 }), () => 300);
     const end = await passTime(load.clock, load.ended);
     expect(end).toEqual({ elapsedMs: 1_200, unanswered: 0, isInterrupted: false });

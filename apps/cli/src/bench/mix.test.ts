@@ -24,11 +24,11 @@ test.each([
   expect(() => parseMix(text)).toThrow("--mix takes operations and their weights");
 });
 
-test("a mix has each operation once", () => {
+test("an operation mix that lists an operation twice is rejected", () => {
   expect(() => parseMix("get=1,get=2")).toThrow("--mix lists get twice");
 });
 
-test("operations are drawn as often as their weights say", () => {
+test("operations are chosen in proportion to their weights", () => {
   const random = seededRandom();
   const draw = drawFrom(parseMix("get=70,put=25,delete=5"), random);
   const drawn = Array.from({ length: 100_000 }, () => draw());

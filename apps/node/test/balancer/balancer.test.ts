@@ -73,7 +73,7 @@ function grown(): ToyCluster {
 }
 
 describe("Balancer", () => {
-  test("performs one step at a time until the cluster is balanced, and then polls periodically", async () => {
+  test("performs one action at a time until the cluster is balanced, and then polls periodically", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);
     balancer.start();
@@ -109,7 +109,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("polls again soon if something changed during a run", async () => {
+  test("polls again soon if the cluster changed during a balancing round", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(
       {
@@ -137,7 +137,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("reports a failure when a step repeatedly comes too early", async () => {
+  test("reports a transient error as a failure only after it has persisted", async () => {
     const { port, advance } = rig(grown());
     const balancer = new Balancer(
       {
@@ -156,7 +156,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("reports why a step failed, and retries after a new poll", async () => {
+  test("reports why an action failed, and retries after polling the nodes again", async () => {
     const { port, state, advance } = rig(grown());
     state.failNext = true;
     const balancer = new Balancer(port, OPTIONS);
@@ -207,7 +207,7 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
-  test("stops after the step in progress", async () => {
+  test("finishes the action in progress before it stops", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);
     balancer.start();

@@ -90,23 +90,26 @@ function checkReturn(cluster: ToyCluster): void {
   }
 }
 
-describe.each(Object.entries(SITUATIONS))("any minority may stay dead %s", (_name, begin) => {
-  test.each(LAYOUTS)("%j", { timeout: 120_000 }, (layout) => {
-    const settled = clusterOf(layout);
-    const failures: string[] = [];
-    for (const [at, dead] of minoritiesOf(layout.hosts.length).entries()) {
-      const cluster = copyOf(settled);
-      begin(cluster, dead);
-      // A move takes up to five steps, and the failure comes after each of them in turn.
-      advance(cluster, 1 + (at % 5));
-      lose(cluster, dead);
-      try {
-        checkOutage(cluster);
-        checkReturn(cluster);
-      } catch (error) {
-        failures.push(`without ${dead.join()}: ${(error as Error).message.split("\n")[0]}`);
+describe.each(Object.entries(SITUATIONS))(
+  "the cluster tolerates the lasting failure of any minority of nodes %s",
+  (_name, begin) => {
+    test.each(LAYOUTS)("with the layout %j", { timeout: 120_000 }, (layout) => {
+      const settled = clusterOf(layout);
+      const failures: string[] = [];
+      for (const [at, dead] of minoritiesOf(layout.hosts.length).entries()) {
+        const cluster = copyOf(settled);
+        begin(cluster, dead);
+        // A move takes up to five steps, and the failure comes after each of them in turn.
+        advance(cluster, 1 + (at % 5));
+        lose(cluster, dead);
+        try {
+          checkOutage(cluster);
+          checkReturn(cluster);
+        } catch (error) {
+          failures.push(`without ${dead.join()}: ${(error as Error).message.split("\n")[0]}`);
+        }
       }
-    }
-    expect(failures).toEqual([]);
-  });
-});
+      expect(failures).toEqual([]);
+    });
+  },
+);

@@ -83,8 +83,8 @@ function placeReplicas(cluster: ToyCluster, check?: (facts: ClusterFacts) => voi
   throw new Error("the replicas do not settle");
 }
 
-describe("placement by load", () => {
-  test("uses as many nodes as the load needs, and gives them up again", () => {
+describe("leader placement by load", () => {
+  test("spreads leaders over as many nodes as the load needs, and consolidates them when it drops", () => {
     const cluster = new LoadedCluster();
     expect(cluster.run(120, 0.8)).toEqual([12, 0, 0]);
     expect(cluster.run(120, 1.2)).toEqual([6, 6, 0]);
@@ -94,16 +94,19 @@ describe("placement by load", () => {
     expect(cluster.steps).toBe(4);
   });
 
-  test.each([6, 18, 45, 90, 600])("does not follow load that switches every %d s", (seconds) => {
-    const cluster = new LoadedCluster(undefined, 2);
-    const hour = (): number => {
-      cluster.steps = 0;
-      for (let at = 0; at < 3_600 / seconds; at += 1) cluster.run(seconds, at % 2 ? 0.1 : 1.2);
-      return cluster.steps;
-    };
-    expect(hour()).toBeLessThanOrEqual(10);
-    expect(hour()).toBeLessThanOrEqual(4);
-  });
+  test.each([6, 18, 45, 90, 600])(
+    "does not keep moving leaders when the load alternates every %d s",
+    (seconds) => {
+      const cluster = new LoadedCluster(undefined, 2);
+      const hour = (): number => {
+        cluster.steps = 0;
+        for (let at = 0; at < 3_600 / seconds; at += 1) cluster.run(seconds, at % 2 ? 0.1 : 1.2);
+        return cluster.steps;
+      };
+      expect(hour()).toBeLessThanOrEqual(10);
+      expect(hour()).toBeLessThanOrEqual(4);
+    },
+  );
 
   test("reverts a spread of leaders that lowers capacity, and backs off", () => {
     const cluster = new LoadedCluster(undefined, 2);
@@ -112,7 +115,7 @@ describe("placement by load", () => {
     expect(cluster.steps).toBe(10);
   });
 
-  test("does not try when followers are nearly as busy, or one shard has all the load", () => {
+  test("moves no leader when followers are nearly as busy as leaders, or one shard has all the load", () => {
     const [busy, skewed] = [new LoadedCluster(), new LoadedCluster()];
     busy.followerCost = 0.85;
     skewed.shareOf = (shard) => Number(shard === 3);
@@ -120,7 +123,7 @@ describe("placement by load", () => {
     expect([busy.steps, skewed.steps]).toEqual([0, 0]);
   });
 
-  test("waits while a saturated node is still getting faster", () => {
+  test("waits while a saturated node's throughput is still rising", () => {
     const cluster = new LoadedCluster();
     for (cluster.speed = 0.1; cluster.speed < 1; cluster.speed *= 1.2) cluster.run(3, 2);
     expect(cluster.steps).toBe(0);
@@ -155,7 +158,7 @@ describe("placement by load", () => {
     expect(cluster.run(3, 0)).toEqual([0, 1024, 0]);
   });
 
-  test("a new balancer keeps the spread of a saturated cluster", () => {
+  test("a newly started balancer leaves the leaders of a saturated cluster spread out", () => {
     const cluster = new LoadedCluster();
     cluster.run(120, 3);
     cluster.policy = undefined;
@@ -163,7 +166,7 @@ describe("placement by load", () => {
     expect(cluster.run(90, 0)).toEqual([12, 0, 0]);
   });
 
-  test("packs and spreads with more nodes than replicas", () => {
+  test("consolidates leaders when idle and spreads them under load, with more nodes than replicas per shard", () => {
     const cluster = new LoadedCluster([{}, {}, {}, {}, {}, {}], 24);
     placeReplicas(cluster);
     expect(cluster.run(60, 0).filter(Boolean).length).toBeLessThanOrEqual(4);
@@ -210,7 +213,7 @@ test.each<[string, Record<string, string>, number]>([
     { "cpu/cpu.cfs_quota_us": "25\n", "cpu/cpu.cfs_period_us": "100\n" },
     0.25,
   ],
-])("the CPU limit of control groups %j with %j is %d", (groups, files, cores) => {
+])("the CPU limit for cgroups %j with the files %j is %d", (groups, files, cores) => {
   const read = (path: string): string =>
     path === "/proc/self/cgroup" ? groups : (files[path.replace("/sys/fs/cgroup/", "")] ?? "");
   expect(cpuLimit(read)).toBe(cores);

@@ -40,26 +40,29 @@ const statesOf = ({ map }: ToyCluster) => new Set(map.nodes.map(({ state }) => s
 const isHealed = (cluster: ToyCluster) =>
   liveReplicas(cluster).every((count) => count === cluster.map.replicationFactor);
 
-describe("room for a rebuild", () => {
+describe("capacity checks for rebuilding a lost node's replicas", () => {
   test.each([
     ["--min-free-bytes", (replicas: number) => ({ diskBytes: 8_500 - 1_000 * replicas })],
     [
       "--max-key-memory",
       (replicas: number) => ({ keyMemory: { usedBytes: 500 * replicas, maxBytes: 4_100 } }),
     ],
-  ])("it stops before %s, keeps the lost node, and resumes with more room", (flag, roomOf) => {
-    const cluster = clusterOf({ hosts: "abcd" });
-    const facts = reporting(cluster, (_node, replicas) => ({ room: roomOf(replicas) }));
-    lose(cluster, [4]);
-    expect(settle(cluster, facts).type).toBe("wait");
-    expect([1, 2, 3].map((node) => heldBy(cluster, node))).toEqual([7, 7, 7]);
-    expect(statesOf(cluster)).toEqual(new Set(["active"]));
-    expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining(flag)]);
-    expect(settle(cluster).type).toBe("even");
-  });
+  ])(
+    "a rebuild stops before it exceeds %s, keeps the lost node, and resumes when capacity is added",
+    (flag, roomOf) => {
+      const cluster = clusterOf({ hosts: "abcd" });
+      const facts = reporting(cluster, (_node, replicas) => ({ room: roomOf(replicas) }));
+      lose(cluster, [4]);
+      expect(settle(cluster, facts).type).toBe("wait");
+      expect([1, 2, 3].map((node) => heldBy(cluster, node))).toEqual([7, 7, 7]);
+      expect(statesOf(cluster)).toEqual(new Set(["active"]));
+      expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining(flag)]);
+      expect(settle(cluster).type).toBe("even");
+    },
+  );
 
   test.each([{ isDiskLow: true }, { writeRate: 1 }])(
-    "it avoids a node that reports %j",
+    "a rebuild avoids a node that reports %j",
     (report) => {
       const cluster = clusterOf({ hosts: "abcde" });
       const before = heldBy(cluster, 1);
@@ -86,7 +89,7 @@ describe("room for a rebuild", () => {
     expect(heldBy(cluster, 4)).toBe(before);
   });
 
-  test("a shard that has all the quorum records needs memory for all of them", () => {
+  test("the memory needed to move a shard depends on its own number of quorum records", () => {
     const facts = reporting(clusterOf({ hosts: "abcd" }), () => ({
       shards: [100, 0].map((quorumRecords, shard) => ({ shard, ...SHARD, quorumRecords })),
       quorum: { keys: 100, tombstones: 0 },
@@ -96,7 +99,7 @@ describe("room for a rebuild", () => {
     expect(lackOfRoom(facts, { shard: 1, add: 1, remove: undefined })).toBeUndefined();
   });
 
-  test("quorum data, other copies to the host and unmeasured copies count", () => {
+  test("the disk space check counts quorum data, concurrent copies to the same host and recent copies", () => {
     const cluster = clusterOf({ hosts: "aabcd" });
     lose(cluster, [5]);
     const factsOf = (quorumBytes: number) =>
@@ -129,7 +132,7 @@ test("removing a silent node lifts the margin for rebuilds", () => {
   expect(lackOfRoom({ ...facts, map: { ...facts.map, nodes } }, move)).toBeUndefined();
 });
 
-test("the first node of a zone that returns does not make the others removable", () => {
+test("when one node of a failed zone returns, the zone's other nodes get a new delay before removal", () => {
   const cluster = clusterOf({ hosts: "abcdef", zones: "xxyyzz" });
   const delay = new RemovalDelay();
   const after = (periods: number, balancer = delay) => {
@@ -146,7 +149,7 @@ test("the first node of a zone that returns does not make the others removable",
   expect(after(4)).toBe("left");
 });
 
-test("half of the nodes are rebuilt, but not removed without a majority of all", () => {
+test("when half of the nodes are lost, their replicas are rebuilt, but removing the nodes needs a majority", () => {
   const cluster = clusterOf({ hosts: "aaabcd" });
   const unconfirmed = () => ({ ...cluster.facts(), confirmedSilentMs: new Map() });
   lose(cluster, [1, 2, 3]);
@@ -186,7 +189,7 @@ describe("during an upgrade", () => {
     [{ hosts: "aabbcc" }, true],
     [{ hosts: "aabbcc", zones: "xxxxxx" }, true],
     [{ hosts: "abca", zones: "   x" }, true],
-  ])("level 10 moves the replicas of %j: %s", (layout, moves) => {
+  ])("reaching feature level 10 with the layout %j moves replicas: %s", (layout, moves) => {
     const cluster = clusterOf({ ...layout, level: 9 });
     cluster.commonLevel = 10;
     expect(settle(cluster).type).toBe("even");
@@ -200,7 +203,7 @@ describe("blocked work names its cause and the remedy", () => {
     [{ hosts: "aabbcc" }, /node5 and node6 .* 3 responding hosts .*: .*another host/],
     [{ hosts: "abcdef", zones: "xxyyzz" }, /keeps nodes node5 and node6, .*zones: .*leave node6/],
     [{ hosts: "abcdef", factor: 1 }, /^[^`]*majority, which needs nodes node5 and node6[^`]*$/],
-  ])("without two nodes of %j", (layout, sentence) => {
+  ])("when two nodes of the layout %j are lost", (layout, sentence) => {
     const cluster = clusterOf(layout);
     lose(cluster, [5, 6]);
     expect(settle(cluster).type).toBe("wait");
@@ -217,7 +220,7 @@ describe("blocked work names its cause and the remedy", () => {
     [{ featureLevel: 9 }, /feature level \d\d/],
     [{ droppedKeyspaces: [2] }, /dropped keyspaces/],
     [{ keyspaces: [sloppy] }, /tombstones, the delivery of hints and a complete backup .*--force/],
-  ])("with %j: %s", (change, work) => {
+  ])("when a node is down and the cluster map has %j: %s", (change, work) => {
     const cluster = clusterOf({ hosts: "abcd" });
     cluster.map = { ...cluster.map, ...change };
     cluster.down.add(3);
@@ -225,7 +228,7 @@ describe("blocked work names its cause and the remedy", () => {
     expect(all.find((one) => work.test(one))).toMatch(/^[^;:]*node node3[^;:]*: [^;]*leave node3/);
   });
 
-  test("a leave that needs a dead node, while replacement is off", () => {
+  test("when a dead node blocks another from leaving and automatic replacement is off", () => {
     const cluster = clusterOf({ hosts: "abcd" });
     cluster.down.add(3);
     const blocked = () =>

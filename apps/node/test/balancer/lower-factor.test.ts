@@ -29,7 +29,7 @@ function firstRemoval(down?: number): number | undefined {
   return plan.type === "step" && plan.step.type === "begin-move" ? plan.step.remove : undefined;
 }
 
-test("a lower factor removes no working replica while another one is down", () => {
+test("lowering the replication factor removes no healthy replica while another replica is down", () => {
   expect(NODES).toContain(firstRemoval());
   const removals = NODES.map((down) => ({ down, removed: firstRemoval(down) }));
   expect(removals.filter(({ removed }) => removed === undefined)).toHaveLength(3);
@@ -41,15 +41,18 @@ test.each([
   { self: 4, reachable: [1, 2], isEnough: true },
   { self: 1, reachable: [4], isEnough: false },
   { self: 1, reachable: [2], isEnough: true },
-])("a removal's copy must reach a majority of the rest: %o", async (given) => {
-  const map = loweredMap();
-  const move = { add: undefined, remove: 4 };
-  const shards = map.shards.map((shard) => ({ ...shard, replicas: [1, 2, 3, 4], move }));
-  const scan = vi.fn(() => []);
-  const isReachable = (node: number) => given.reachable.includes(node);
-  const context = { self: given.self, records: { scan }, isReachable };
-  const copied = copyMovingShards(context as never, { ...map, shards });
-  const code = await copied.catch((error: { code: string }) => error.code);
-  expect(code).toBe(given.isEnough ? undefined : "PEER_UNREACHABLE");
-  expect(scan).toHaveBeenCalledTimes(Number(given.isEnough));
-});
+])(
+  "removing a replica requires copying its quorum data to a majority of the remaining replicas: %o",
+  async (given) => {
+    const map = loweredMap();
+    const move = { add: undefined, remove: 4 };
+    const shards = map.shards.map((shard) => ({ ...shard, replicas: [1, 2, 3, 4], move }));
+    const scan = vi.fn(() => []);
+    const isReachable = (node: number) => given.reachable.includes(node);
+    const context = { self: given.self, records: { scan }, isReachable };
+    const copied = copyMovingShards(context as never, { ...map, shards });
+    const code = await copied.catch((error: { code: string }) => error.code);
+    expect(code).toBe(given.isEnough ? undefined : "PEER_UNREACHABLE");
+    expect(scan).toHaveBeenCalledTimes(Number(given.isEnough));
+  },
+);

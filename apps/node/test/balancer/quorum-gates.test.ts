@@ -39,7 +39,7 @@ function states({ map }: ToyCluster): string[] {
   return map.nodes.slice(0, 2).map(({ state }) => state);
 }
 
-test("voters change only after the copy for the current map", () => {
+test("a shard's voters change only after its quorum data has been copied for the current cluster map", () => {
   const cluster = quorumCluster();
   cluster.setState(1, "draining");
   expect(run(cluster, { copies: new Map([[0, "copying"]]) })).toEqual({
@@ -52,7 +52,7 @@ test("voters change only after the copy for the current map", () => {
   expect(cluster.shards[0]?.voters).not.toContain(1);
 });
 
-test("absent nodes are replaced, but leave only after a handover or by force", () => {
+test("unreachable nodes are replaced, but are removed only after handing over their quorum data or by force", () => {
   const cluster = quorumCluster();
   const apply = (command: MapCommand): void => {
     cluster.map = applyMapCommand(cluster.map, command).map ?? cluster.map;

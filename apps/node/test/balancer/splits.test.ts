@@ -9,8 +9,8 @@ const GIB = 1024 ** 3;
 const stepOf = (step: object) => ({ type: "step", step });
 const waitFor = (reason: RegExp) => ({ type: "wait", reason: expect.stringMatching(reason) });
 
-describe("the map", () => {
-  test("gives children the next numbers, and keeps their ancestry", () => {
+describe("splits in the cluster map", () => {
+  test("new shards get the next free numbers, and their ancestry is recorded", () => {
     const cluster = new SplittingCluster(3, 2);
     cluster.grow(5);
     cluster.settle();
@@ -25,7 +25,7 @@ describe("the map", () => {
     expect(cluster.map.growth).toBeUndefined();
   });
 
-  test("refuses a smaller count, one above the limit, and overlapping changes", () => {
+  test("a lower shard count, a count above the limit and overlapping changes are refused", () => {
     const cluster = new SplittingCluster(3, 4);
     expect(() => cluster.grow(3)).toThrow(/has 4 shards, and shards cannot be merged/);
     expect(() => cluster.grow(1025)).toThrow(/at most 1024/);
@@ -35,7 +35,7 @@ describe("the map", () => {
     expect(() => cluster.apply({ type: "begin-move", shard: 0, move })).toThrow(/being split/);
   });
 
-  test("does not let a cancelled attempt finish or cancel the next one", () => {
+  test("a cancelled split attempt cannot finish or cancel the next attempt", () => {
     const cluster = new SplittingCluster(3, 1);
     cluster.apply({ type: "begin-split", shard: 0 });
     const first = { shard: 0, epoch: cluster.map.epoch };
@@ -55,7 +55,7 @@ describe("the map", () => {
     expect(cluster.map.shards).toHaveLength(2);
   });
 
-  test("keeps a requested growth when automatic splits are turned off, unless told to stop", () => {
+  test("turning automatic splits off keeps a requested shard count, unless growth is stopped explicitly", () => {
     const cluster = new SplittingCluster(3, "auto");
     cluster.apply({ type: "grow-shards", target: 2, reason: "size" });
     cluster.apply({ type: "set-auto-split", isOn: false });
@@ -90,7 +90,7 @@ describe("the balancer", () => {
     expect(Math.max(...held)).toBeLessThanOrEqual(Math.ceil(1.1 * share) + 1);
   });
 
-  test("begins no split while paused, or of a shard that is trimming or not yet unsealed", () => {
+  test("starts no split while paused, or while the shard is still sealed or cleaning up after its last split", () => {
     const cluster = new SplittingCluster(3, 1);
     cluster.grow(4);
     cluster.apply({ type: "pause-balancer", isPaused: true });
@@ -106,7 +106,7 @@ describe("the balancer", () => {
     expect(cluster.settle()).toEqual(waitFor(/removing the keys/));
   });
 
-  test("lets a node leave in mid-split: first the split, then its replicas, then more splits", () => {
+  test("finishes the current split when a node leaves, then moves its replicas, and then resumes splitting", () => {
     const cluster = new SplittingCluster(3, 2);
     cluster.grow(4);
     cluster.apply({ type: "begin-split", shard: 0 });
@@ -135,7 +135,7 @@ describe("the balancer", () => {
     [{ room: { diskBytes: GIB / 2 } }, /needs 1280 MiB of disk space.* has 512 MiB/],
     [{ room: { keyMemory: { usedBytes: GIB, maxBytes: 1.5 * GIB } } }, /1024 MiB of key memory/],
     [{ writeRate: 1 }, /near its memory limit/],
-  ])("refuses, and waits, with %j", (report, message) => {
+  ])("refuses to add shards and postpones splits with %j", (report, message) => {
     const cluster = new SplittingCluster(3, 1);
     cluster.statusOf = () => ({ keys: 10, liveBytes: GIB });
     expect(growthObstacle(cluster.facts().reports, cluster.map, 2)).toBeUndefined();
@@ -148,7 +148,7 @@ describe("the balancer", () => {
     );
   });
 
-  test("does not promise the same disk space to two splits", () => {
+  test("does not reserve the same disk space for two splits", () => {
     const cluster = new SplittingCluster(3, 2);
     cluster.reports.set(1, { room: { diskBytes: 1.5 * GIB } });
     cluster.statusOf = (shard) => ({ liveBytes: GIB, isTrimming: shard === 1 });
@@ -156,7 +156,7 @@ describe("the balancer", () => {
   });
 
   test.each(["memory", "disk"])(
-    "leaves %s for writes while an earlier split is trimmed",
+    "delays a split to leave %s for writes while an earlier split is being cleaned up",
     (kind) => {
       const cluster = new SplittingCluster(3, 4);
       cluster.grow(8);
@@ -179,7 +179,7 @@ describe("the balancer", () => {
     },
   );
 
-  test("does not count the index of quorum keyspaces as part of a clone", () => {
+  test("excludes the index of quorum keyspaces from the memory that a split needs", () => {
     const cluster = new SplittingCluster(3, 1);
     cluster.statusOf = () => ({ keys: 1_000 });
     cluster.reports.set(1, {
@@ -189,7 +189,7 @@ describe("the balancer", () => {
     expect(growthObstacle(cluster.facts().reports, cluster.map, 2)).toBeUndefined();
   });
 
-  test("reports a split that takes long, and waits longer after each cancelled one", () => {
+  test("reports a slow split, and backs off after each cancelled split", () => {
     const cluster = new SplittingCluster(3, 1);
     const progress = new SplitProgress();
     cluster.grow(2);
@@ -217,7 +217,7 @@ describe("automatic splits", () => {
     return Number(end - start) / 2 ** 64;
   };
 
-  test("follow the size, but only once they are turned on", () => {
+  test("are triggered by shard size, but only when enabled", () => {
     const cluster = new SplittingCluster(3, 3);
     cluster.statusOf = (shard) => ({ liveBytes: 10 * GIB * shareOf(cluster, shard) });
     cluster.settle();
@@ -227,7 +227,7 @@ describe("automatic splits", () => {
     expect(reasonsOf(cluster)).toEqual(Array.from({ length: 9 }, () => "size"));
   });
 
-  test("follow the key count only with an index in memory", () => {
+  test("are triggered by key count only if the index is in memory", () => {
     const cluster = new SplittingCluster(3, "auto");
     cluster.statusOf = (shard) => ({ keys: 1.5e6 * shareOf(cluster, shard) });
     cluster.settle();
@@ -237,22 +237,25 @@ describe("automatic splits", () => {
     expect(reasonsOf(cluster)).toEqual(["keys"]);
   });
 
-  test.each(["keys", "size"])("keep ahead of a small node's limit on %s", (reason) => {
-    const cluster = new SplittingCluster(3, "auto");
-    const counts = [0, 10, 15, 30, 60, 90, 100].map((percent) => {
-      cluster.statusOf = (shard) => {
-        const part = 1_000 * percent * shareOf(cluster, shard);
-        return { keys: part, liveBytes: part };
-      };
-      const keyMemory = { usedBytes: percent, maxBytes: 100 };
-      const diskBytes = 1_000 * (100 - percent);
-      cluster.reports.set(2, { room: reason === "keys" ? { keyMemory } : { diskBytes } });
-      expect(cluster.settle()).toEqual({ type: "even" });
-      return cluster.map.shards.length;
-    });
-    expect(counts).toEqual([1, 1, 2, 4, 8, 8, 8]);
-    expect(new Set(reasonsOf(cluster))).toEqual(new Set([reason]));
-  });
+  test.each(["keys", "size"])(
+    "happen before a shard outgrows a small node's limit on %s",
+    (reason) => {
+      const cluster = new SplittingCluster(3, "auto");
+      const counts = [0, 10, 15, 30, 60, 90, 100].map((percent) => {
+        cluster.statusOf = (shard) => {
+          const part = 1_000 * percent * shareOf(cluster, shard);
+          return { keys: part, liveBytes: part };
+        };
+        const keyMemory = { usedBytes: percent, maxBytes: 100 };
+        const diskBytes = 1_000 * (100 - percent);
+        cluster.reports.set(2, { room: reason === "keys" ? { keyMemory } : { diskBytes } });
+        expect(cluster.settle()).toEqual({ type: "even" });
+        return cluster.map.shards.length;
+      });
+      expect(counts).toEqual([1, 1, 2, 4, 8, 8, 8]);
+      expect(new Set(reasonsOf(cluster))).toEqual(new Set([reason]));
+    },
+  );
 
   test("say what to do about a shard that has outgrown half of the key memory", () => {
     const cluster = new SplittingCluster(3, "auto");
@@ -284,7 +287,7 @@ describe("automatic splits", () => {
     expect(cluster.map.shards).toHaveLength(2);
   });
 
-  test("follow the nodes beyond the replication factor, but not a replacement", () => {
+  test("are triggered by having more nodes than the replication factor, but not by a replacement node", () => {
     const cluster = new SplittingCluster(3, "auto");
     cluster.down.add(3);
     cluster.addNode();
@@ -294,7 +297,7 @@ describe("automatic splits", () => {
     expect(reasonsOf(cluster)).toEqual(Array.from({ length: 7 }, () => "nodes"));
   });
 
-  test("follow five minutes of saturation, until there is a shard for each node", () => {
+  test("are triggered by five minutes of saturation, until there is one shard per node", () => {
     const cluster = new SplittingCluster(3, "auto");
     const run = (seconds: number, utilization: number): number => {
       cluster.utilization = utilization;

@@ -30,11 +30,11 @@ test("a large cluster fills all new nodes at once, and no node takes part in two
   expect(new Set(involved).size).toBe(2 * moves.length);
 });
 
-test("at most a quarter of the nodes receive a copy", () => {
+test("at most a quarter of the nodes receive a new replica at the same time", () => {
   expect(nextMoves(grown(16, 16))).toHaveLength(8);
 });
 
-test("the moves of a wave advance together, and no other begins meanwhile", () => {
+test("replica moves in one batch advance together, and no other move starts meanwhile", () => {
   const cluster = grown(30, 3);
   const moves = nextMoves(cluster);
   for (const { shard, add, remove } of moves) {
@@ -44,13 +44,13 @@ test("the moves of a wave advance together, and no other begins meanwhile", () =
   expect(nextSteps(cluster)).toEqual(learners);
 });
 
-test("a wave that drains a node has no moves that only balance the load", () => {
+test("a batch of moves that drains a node includes no moves that only balance load", () => {
   const cluster = grown(30, 3);
   cluster.apply({ type: "set-node-state", node: 1, state: "draining" });
   expect(new Set(nextMoves(cluster).map(({ remove }) => remove))).toEqual(new Set([1]));
 });
 
-test("with a quorum keyspace, no move finishes while another of its wave is copying", () => {
+test("with a quorum keyspace, no replica move finishes while another in its batch is still copying", () => {
   const cluster = grown(30, 3);
   const quorum = { r: "quorum", w: "quorum", sloppy: false } as const;
   cluster.apply({
@@ -76,7 +76,7 @@ test("with a quorum keyspace, no move finishes while another of its wave is copy
   expect(typesWith(moves)).toEqual(moves.map(() => "finish-move"));
 });
 
-test("even a small cluster changes its preferred leaders together, so that no plan undoes a part", () => {
+test("even a small cluster updates all preferred leaders at once, so that a later plan cannot undo some", () => {
   const cluster = new SplittingCluster(6, 24);
   cluster.settle();
   for (const { shard, replicas } of cluster.map.shards) {

@@ -4,7 +4,7 @@ import { LIMITS } from "../support/shard-world.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
 import { CutWorld, watched } from "./cut-world.js";
 
-test("a cut from any node has every acknowledged write and no later one, on every replica", async () => {
+test("a snapshot taken through any node contains every acknowledged write and no later one, on every replica", async () => {
   const cluster = await CutWorld.start();
   await cluster.run(0, put("a", "1"));
   await cluster.run(1, put("b", "1"));
@@ -21,7 +21,7 @@ test("a cut from any node has every acknowledged write and no later one, on ever
   }
 });
 
-test("a marked shard blocks all commands, in order, until the last shard is marked", async () => {
+test("a shard frozen for a snapshot queues all commands in order until the last shard is frozen", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const prepared = await cluster.run(0, prepare([put("t", "1")], { home: 1 }));
@@ -44,7 +44,7 @@ test("a marked shard blocks all commands, in order, until the last shard is mark
   expect(await cluster.contents(await cluster.take(), 0)).toEqual({ a: "2", t: "1" });
 });
 
-test("a write freeze times out, and its cut is retaken because it could be inconsistent", async () => {
+test("a snapshot is retaken if its write freeze times out, because it could be inconsistent", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { reached, resume } = cluster.pauseAt("markShard 1");
@@ -60,7 +60,7 @@ test("a write freeze times out, and its cut is retaken because it could be incon
   expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 1, refused: 0 });
 });
 
-test("a release that comes after the end of the freeze is refused", async () => {
+test("a request to release a write freeze is refused after the freeze has expired", async () => {
   const cluster = await CutWorld.start();
   const { reached, resume } = cluster.pauseAt("releaseShard 1");
   const taking = cluster.cuts().take(LIMITS);
@@ -70,7 +70,7 @@ test("a release that comes after the end of the freeze is refused", async () => 
   expect(await cluster.contents(await cluster.world.settled(taking), 1)).toEqual({ a: "1" });
 });
 
-test("a leader that was cut off and replaced cannot release", async () => {
+test("a leader that was partitioned and replaced cannot release its write freeze", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { cuts } = cluster.replica(1, 2);
@@ -84,7 +84,7 @@ test("a leader that was cut off and replaced cannot release", async () => {
   await expect(world.settled(releasing)).rejects.toMatchObject({ code: "NOT_LEADER" });
 });
 
-test("a change of leader ends the freeze at once, and the blocked writes were not applied", async () => {
+test("a leader change ends a write freeze at once, and the blocked writes fail as not applied", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { cuts } = cluster.replica(1, 2);
@@ -98,7 +98,7 @@ test("a change of leader ends the freeze at once, and the blocked writes were no
   });
 });
 
-test("a second coordinator's mark lets the blocked writes through and ends the first cut", async () => {
+test("a second coordinator's snapshot unblocks the waiting writes and makes the first snapshot fail", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const { world } = cluster;
   const { cuts } = cluster.leader(1);
@@ -112,7 +112,7 @@ test("a second coordinator's mark lets the blocked writes through and ends the f
   expect(await release(2, second)).toEqual({ verdicts: [], delayMs: 0 });
 });
 
-test("a caller does not join a cut that has begun", async () => {
+test("a caller does not share a snapshot that started before its request", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { reached, resume } = cluster.pauseAt("releaseShard 1");
@@ -125,7 +125,7 @@ test("a caller does not join a cut that has begun", async () => {
   expect(await cluster.contents(await world.settled(second), 0)).toEqual({ a: "1" });
 });
 
-test("a shard without a leader makes no other shard freeze or log anything", async () => {
+test("while one shard has no leader, a snapshot request neither freezes other shards nor writes to their logs", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   for (const node of [2, 3]) await world.settled(cluster.replica(1, node).close());
@@ -138,7 +138,7 @@ test("a shard without a leader makes no other shard freeze or log anything", asy
   expect(cluster.leader(0).appliedIndex).toBe(appliedIndex);
 });
 
-test("a shard that answers probes but cannot commit makes the others freeze only once", async () => {
+test("if a shard responds but cannot commit, a snapshot request freezes the other shards only once", async () => {
   const cluster = await CutWorld.start();
   const full = new KvError({ code: "DISK_FULL", message: "no space is left" });
   cluster.intercept = (step, send) => (step === "markShard 1" ? Promise.reject(full) : send());
@@ -153,7 +153,7 @@ test("a shard that answers probes but cannot commit makes the others freeze only
   expect((await cluster.take()).shards).toHaveLength(2);
 });
 
-test("a shard that is slower than the freeze gets a longer one", async () => {
+test("the write freeze is made longer when a shard is too slow to respond within it", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   cluster.intercept = (step, send) =>
@@ -164,7 +164,7 @@ test("a shard that is slower than the freeze gets a longer one", async () => {
   expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 1, refused: 0 });
 });
 
-test("a caller gets its cut even if the attempt outlasts one call to the coordinator", async () => {
+test("a caller gets its snapshot even if taking it outlasts one call to the coordinator", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   const delay = (ms: number) => new Promise<void>((resolve) => clock.schedule(ms, resolve));
@@ -175,7 +175,7 @@ test("a caller gets its cut even if the attempt outlasts one call to the coordin
   expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 0, refused: 0 });
 });
 
-test("one shard needs no freeze", async () => {
+test("a snapshot of a single-shard cluster needs no write freeze", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   const freezes: number[] = [];
   cluster.cuts().stats.onFreeze = (frozenMs) => freezes.push(frozenMs);
@@ -184,14 +184,14 @@ test("one shard needs no freeze", async () => {
   expect(freezes).toEqual([]);
 });
 
-test("below feature level 7 nothing is sent", async () => {
+test("below feature level 7, a snapshot is refused without contacting any shard", async () => {
   const cluster = await CutWorld.start();
   cluster.map = { ...cluster.map, featureLevel: 6 };
   await expect(cluster.take(2)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
   expect(cluster.steps).toEqual([]);
 });
 
-test("an earlier cut is current until a key changes or is due, and asking writes nothing", async () => {
+test("a snapshot counts as current until a key changes or expires, and checking this writes no log entry", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const check = ({ shards }: { shards: readonly { revision: number }[] }) => {
@@ -212,7 +212,7 @@ test("an earlier cut is current until a key changes or is due, and asking writes
   expect(await check(third)).toBeUndefined();
 });
 
-test("only a cut that a backup has asked for is remembered, also if it is shared", async () => {
+test("a snapshot can later be verified as current only if a backup requested or shared it", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const isCurrent = async ({ shards }: { shards: readonly { revision: number }[] }) => {

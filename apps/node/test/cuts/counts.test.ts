@@ -47,7 +47,7 @@ async function expectCount(views: readonly CutView[], expected: number): Promise
   }
 }
 
-test("a count takes bounded steps, reads no values, and ignores later writes", async () => {
+test("counting keys works in bounded chunks, reads no values, and ignores later writes", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   for (const key of KEYS) await cluster.run(0, put(key, "1", 60_000));
   // The write buffer reaches the store meanwhile.
@@ -62,7 +62,7 @@ test("a count takes bounded steps, reads no values, and ignores later writes", a
   for (const read of reads) expect(read).not.toHaveBeenCalled();
 });
 
-test("a count has buffered writes and committed parts, and any replica continues it", async () => {
+test("a key count includes buffered writes and committed transactions, and can resume on any replica", async () => {
   const cluster = await CutWorld.start();
   for (const key of KEYS) await cluster.run(0, put(key, "1"));
   await cluster.world.run(2_000);
@@ -74,7 +74,7 @@ test("a count has buffered writes and committed parts, and any replica continues
   await expectCount([await cluster.claim(cut, 0, 1), await cluster.claim(cut, 0, 2)], 9);
 });
 
-test("expired keys that are still stored do not count, unless an undecided part has read them", async () => {
+test("a key count excludes expired keys, unless an undecided transaction has read them", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   await cluster.world.settled(
     Promise.all(KEYS.map((key) => cluster.propose(0, put(key, "1", 100)))),
@@ -95,7 +95,7 @@ test("expired keys that are still stored do not count, unless an undecided part 
   await expectCount([view], 3);
 });
 
-test("a count leaves out the keys that a split has not trimmed yet", async () => {
+test("a key count excludes leftover keys that belong to the other shard after a split", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   for (const key of KEYS) await cluster.run(0, put(key, "1", 60_000));
   const whole = await cluster.claim(await cluster.take(), 0);
@@ -128,7 +128,7 @@ async function withTagOnShard1() {
   return { cluster, tag, take };
 }
 
-test("a hash tag's cut involves no other shard, and is reused until a write", async () => {
+test("a snapshot of one hash tag involves only its shard, and is reused until the next write", async () => {
   const { cluster, tag, take } = await withTagOnShard1();
   await cluster.run(1, prepare([put("elsewhere", "1")], { home: 0 }));
   const first = await take();
@@ -140,13 +140,13 @@ test("a hash tag's cut involves no other shard, and is reused until a write", as
   expect(new Set(cluster.steps)).toEqual(new Set(["takeShardCut 1"]));
 });
 
-test("the cut for a tag has a transaction that another shard has committed", async () => {
+test("a snapshot of one hash tag includes a transaction whose commit was decided on another shard", async () => {
   const { cluster, tag, take } = await withTagOnShard1();
   await cluster.run(0, commit(await cluster.run(1, prepare([put(tag, "1")], { home: 0 })), 1));
   expect(await cluster.contents(await take(), 1)).toEqual({ [tag]: "1" });
 });
 
-test("all shards are cut if the tag's leader runs an older release", async () => {
+test("a snapshot of one hash tag covers all shards if its shard's leader runs an older release", async () => {
   const { cluster, take } = await withTagOnShard1();
   const refusal = new KvError({ code: "NOT_IMPLEMENTED", message: "not served" });
   cluster.intercept = (step, send) =>

@@ -23,7 +23,7 @@ async function shareOf(cluster: CutWorld, cuts: number): Promise<number> {
   return frozenMs / (clock.monotonicMs() - startedMs);
 }
 
-test("an unchanged cluster reuses its last cut at once, without a log entry", async () => {
+test("an unchanged cluster reuses its last snapshot immediately, without writing a log entry", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   await cluster.run(1, put("a", "1"));
@@ -52,7 +52,7 @@ test.each<[string, (cluster: CutWorld) => Promise<unknown>]>([
       await cluster.run(1, { type: "mark", forBackup: false });
     },
   ],
-])("a cut is not reused after %s", async (_, change) => {
+])("a snapshot is not reused after %s", async (_, change) => {
   const cluster = await CutWorld.start();
   await cluster.run(1, put("a", "1", 300));
   const first = await cluster.take();
@@ -60,7 +60,7 @@ test.each<[string, (cluster: CutWorld) => Promise<unknown>]>([
   expect((await cluster.take()).id).not.toBe(first.id);
 });
 
-test("a cut is not reused after a second, or for a backup", async () => {
+test("a snapshot is not reused once it is a second old, or for a backup", async () => {
   const cluster = await CutWorld.start();
   await cluster.take();
   await cluster.world.run(1_000);
@@ -69,14 +69,14 @@ test("a cut is not reused after a second, or for a backup", async () => {
   expect(cluster.cuts().stats.outcomes).toMatchObject({ taken: 3, reused: 0 });
 });
 
-test("cuts that delay no write follow each other without a pause", async () => {
+test("snapshots are not throttled while they delay no write", async () => {
   const cluster = await CutWorld.start();
   delayMarks(cluster, 70);
   await shareOf(cluster, 16);
   expect(await shareOf(cluster, 4)).toBeGreaterThan(0.8);
 });
 
-test("a caller that never pauses delays a writer for a tenth of the time, after a burst", async () => {
+test("after an initial burst, back-to-back snapshots block a writer for only a tenth of the time", async () => {
   const cluster = await CutWorld.start();
   delayMarks(cluster, 70);
   const stop = new AbortController();
@@ -91,7 +91,7 @@ test("a caller that never pauses delays a writer for a tenth of the time, after 
   await cluster.world.settled(writing);
 });
 
-test("at feature level 7 no cut is reused, and a whole freeze counts as a delay", async () => {
+test("at feature level 7, snapshots are never reused, and throttling counts the whole write freeze", async () => {
   const cluster = await CutWorld.start();
   cluster.map = { ...cluster.map, featureLevel: 7 };
   expect((await cluster.take()).id).not.toBe((await cluster.take()).id);
@@ -100,7 +100,7 @@ test("at feature level 7 no cut is reused, and a whole freeze counts as a delay"
   expect(await shareOf(cluster, 4)).toBeCloseTo(0.1, 2);
 });
 
-test("callers on all nodes share cuts, and writes continue between them", async () => {
+test("concurrent callers on all nodes share snapshots, and writes proceed between snapshots", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   const endMs = clock.monotonicMs() + 1_000;
@@ -118,7 +118,7 @@ test("callers on all nodes share cuts, and writes continue between them", async 
   expect((await writing).length).toBeGreaterThan(200);
 });
 
-test("readers that keep their cuts for five seconds stay within a client's limit of 64", async () => {
+test("readers that hold snapshots for five seconds stay within the limit of 64 snapshots per client", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   let cuts = 0;

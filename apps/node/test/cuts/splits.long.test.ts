@@ -16,7 +16,7 @@ interface Opened {
   readonly views: readonly CutView[];
 }
 
-test("cuts during splits have each key once, whole transactions and writes in order", async () => {
+test("snapshots taken during splits contain each key once, only whole transactions, and writes in order", async () => {
   const rig = await RoutingRig.start({ nodes: 3, shards: 1 });
   const { cuts } = partsOf(rig.cluster.node("n2")).front.recovery;
   const together = [0, 3, 5, 7].map((eighth) => rig.keyIn(eighth, "together"));

@@ -28,7 +28,7 @@ function entryOf(view: CutView, key: string) {
   return view.read(1, [Buffer.from(key)])[0]?.entry;
 }
 
-test("a committed part is visible before its finish, in both directions and on every replica", async () => {
+test("a snapshot shows a committed but unapplied transaction, in both scan directions and on every replica", async () => {
   const cluster = await CutWorld.start();
   for (const key of ["a", "b", "d", "f"]) await cluster.run(0, put(key, "old"));
   const writes = [put("0", "new"), remove("b"), put("c", "new", 9_000), put("f", "new")];
@@ -52,7 +52,7 @@ test("a committed part is visible before its finish, in both directions and on e
   expect(await cluster.contents(cut, 1)).toEqual({ home: "new" });
 });
 
-test("a key never keeps the revision of its overlay write, and a watch from there sees the finish", async () => {
+test("a committed but unapplied write has a provisional revision in a snapshot, from which a watch sees it", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
   await cluster.run(1, commit(prepared));
@@ -69,7 +69,7 @@ test("a key never keeps the revision of its overlay write, and a watch from ther
   );
 });
 
-test("a client's view has the final revision of a committed write, although it is overwritten", async () => {
+test("a client's snapshot reports the final revision of a committed write, even after it is overwritten", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
@@ -92,7 +92,7 @@ test("a client's view has the final revision of a committed write, although it i
   expect(entryOf(forBackup, "a")?.revision).toBe(forBackup.revision);
 });
 
-test("the overlay has the branch that was committed, and nothing of an aborted part", async () => {
+test("a snapshot shows the committed branch of a prepared transaction, and nothing of an aborted one", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const aborted = await cluster.run(0, prepare([put("aborted", "1")], { home: 1 }));
   assert(aborted.status === "voted");
@@ -102,7 +102,7 @@ test("the overlay has the branch that was committed, and nothing of an aborted p
   expect(await cluster.contents(await cluster.take(), 0)).toEqual({ b: "otherwise" });
 });
 
-test("a decision that was blocked is not in the cut, although the release comes after it", async () => {
+test("a snapshot excludes a commit that its write freeze blocked, even if it is applied before the release", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
@@ -119,7 +119,7 @@ test("a decision that was blocked is not in the cut, although the release comes 
   expect([verdicts, (await deciding).status]).toEqual([[undefined], "committed"]);
 });
 
-test("a cut fails if the decision for a prepared transaction is no longer known", async () => {
+test("a snapshot fails if the outcome of a prepared transaction is no longer known", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
   assert(prepared.status === "voted");
@@ -128,7 +128,7 @@ test("a cut fails if the decision for a prepared transaction is no longer known"
   await expect(cluster.take(1, { timeoutMs: 90 })).rejects.toThrow("no longer has the decision");
 });
 
-test("expiry is evaluated at the cut, but waits for an undecided transaction that has read the key", async () => {
+test("keys expire as of the snapshot's time, unless an undecided transaction has read them", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   await cluster.run(0, put("gone", "1", 20));
   await cluster.run(0, put("guard", "1", 20));
@@ -143,7 +143,7 @@ test("expiry is evaluated at the cut, but waits for an undecided transaction tha
   expect(await cluster.contents(after, 0)).toEqual({ later: "1" });
 });
 
-test("a view has none of the commands that were applied in one batch with its mark", async () => {
+test("a snapshot excludes later commands that were applied in the same batch as its log entry", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const [, marked] = await cluster.world.settled(
     Promise.all([
@@ -156,7 +156,7 @@ test("a view has none of the commands that were applied in one batch with its ma
   expect(await cluster.rows(view)).toEqual([["a", "1"]]);
 });
 
-test("a view ends after five seconds unless it is claimed, and then with its last claim", async () => {
+test("a replica drops an unused snapshot after five seconds, and a used one when its last reader closes it", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const cut = await cluster.take();
   const first = await cluster.claim(cut, 0);
@@ -171,7 +171,7 @@ test("a view ends after five seconds unless it is claimed, and then with its las
   expect([0, 1].map((shard) => cluster.leader(shard).cuts.views)).toEqual([0, 0]);
 });
 
-test("marks do not pile up views, and a restart keeps the watch history across them", async () => {
+test("a replica retains at most 128 snapshots, and their log entries do not break watches after a restart", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   const { world } = cluster;
   const { revision } = await cluster.run(0, put("a", "1"));
@@ -189,7 +189,7 @@ test("marks do not pile up views, and a restart keeps the watch history across t
   expect(replica.cuts.views).toBe(0);
 });
 
-test("marks that are replayed after a restart pin nothing", async () => {
+test("replaying snapshot log entries after a restart opens no snapshot", async () => {
   const ports = {
     fileSystem: new MemoryFileSystem(),
     clock: new ManualClock(),
@@ -206,7 +206,7 @@ test("marks that are replayed after a restart pin nothing", async () => {
   await machine.close();
 });
 
-test("a cut needs no room in the store", async () => {
+test("a snapshot can be taken when the store is full", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const { fileSystem } = cluster.world.node(1);
   fileSystem.capacityBytes = 0;
@@ -215,7 +215,7 @@ test("a cut needs no room in the store", async () => {
   fileSystem.capacityBytes = Infinity;
 });
 
-test("an open view keeps its range after a split, and a later one hides the other half", async () => {
+test("a snapshot opened before a split keeps its key range, and a later one hides the keys that moved", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   const keys = ["a", "b", "c", "d", "e", "f", "g", "h"];
   for (const key of keys) await cluster.run(0, put(key, "1"));

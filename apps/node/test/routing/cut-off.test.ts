@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { FakeCluster } from "../support/fake-cluster.js";
 
-test("a replica that is cut off says at once that it is too stale, not that others are missing", async () => {
+test("a partitioned replica fails a read at once as too stale, rather than reporting unreachable peers", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   cluster.replica(0, 2).readFailure = new KvError({ code: "TOO_STALE", message: "old" });
   for (const node of [1, 3]) {
@@ -34,7 +34,7 @@ function readWithoutLeader(nodes: number[], cluster = new FakeCluster({ shards: 
     cluster.settled(router.get(router.keyspace(""), Buffer.from("a"), BOUNDED, { timeoutMs }));
 }
 
-test("a read with an age bound waits for an election only if a majority responds", async () => {
+test("a bounded-staleness read waits for an election only if a majority responds", async () => {
   const tooStale = { code: "TOO_STALE" };
   await expect(readWithoutLeader([1, 2, 3])(5_000)).resolves.toMatchObject({ shard: 0 });
   await expect(readWithoutLeader([1, 2])(5_000)).resolves.toMatchObject({ shard: 0 });
@@ -42,7 +42,7 @@ test("a read with an age bound waits for an election only if a majority responds
   await expect(readWithoutLeader([2])(5_000)).rejects.toMatchObject(tooStale);
 });
 
-test("a replica that is still being added does not count towards that majority", async () => {
+test("a replica that is still being added does not count towards the majority needed to await an election", async () => {
   const readWhileAdding = (nodes: number[]) => {
     const cluster = new FakeCluster({ shards: 1, nodes: 4 });
     const shard = { ...cluster.map.shards[0]!, replicas: [1, 2, 3], move: { add: 4, remove: 1 } };
@@ -53,7 +53,7 @@ test("a replica that is still being added does not count towards that majority",
   await expect(readWhileAdding([2, 4])).rejects.toMatchObject({ code: "TOO_STALE" });
 });
 
-test("a bounded read does not wait for peers that time out", async () => {
+test("a bounded-staleness read does not wait for peers that time out", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   cluster.silent.add(1).add(3);
   await expect(readWithoutLeader([2], cluster)(5_000)).rejects.toMatchObject({ code: "TOO_STALE" });
@@ -76,7 +76,7 @@ test.each([1, 3])(
   },
 );
 
-test("bounded reads that crowd a shard without a leader are refused as too stale", async () => {
+test("bounded-staleness reads are refused as too stale when too many wait for a leaderless shard", async () => {
   const cluster = new FakeCluster({ shards: 1, concurrentRequests: 4 });
   const metadata = { leaderless: "true" };
   const failure = new KvError({ code: "TOO_STALE", message: "old", metadata });

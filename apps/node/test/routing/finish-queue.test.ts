@@ -27,7 +27,7 @@ test("an unresponsive shard gets a bounded number of commands, and the rest are 
   expect(sent.length).toBeLessThan(100);
 });
 
-test("a verdict whose delivery failed can be added again", async () => {
+test("a transaction's decision can be queued again after its delivery has failed", async () => {
   let isUp = false;
   const queue = new FinishQueue(() => (isUp ? Promise.resolve() : Promise.reject(new Error())));
   expect(await queue.add({ ticket: 1, verdict: "then" }, false)).toBe(false);

@@ -74,30 +74,33 @@ async function settled<Result>(promise: Promise<Result>): Promise<Result> {
   return promise;
 }
 
-test.each([4, 1, 0])("with %i local shards, pages match those of one sorted list", async (here) => {
-  const { pages, calls } = await open(here);
-  for (const reverse of [false, true]) {
-    const expected = reverse ? [...KEYS].reverse() : KEYS;
-    for (const [limit, pageSize] of [
-      [0, 0],
-      [0, 7],
-      [1, 0],
-      [25, 10],
-      [60, 0],
-      [61, 20],
-    ] as const) {
-      const found = await pages({ reverse, limit, pageSize });
-      expect(rowsOf(found, "value")).toEqual(expected.slice(0, limit || undefined));
-      const { cursor } = found.at(-1)!;
-      expect(cursor.length > 0).toBe(limit > 0 && limit < KEYS.length);
-      if (cursor.length === 0) continue;
-      expect(rowsOf(await pages({ reverse, cursor }))).toEqual(expected.slice(limit));
+test.each([4, 1, 0])(
+  "with %i local shards, a scan returns the same pages as a single sorted list would",
+  async (here) => {
+    const { pages, calls } = await open(here);
+    for (const reverse of [false, true]) {
+      const expected = reverse ? [...KEYS].reverse() : KEYS;
+      for (const [limit, pageSize] of [
+        [0, 0],
+        [0, 7],
+        [1, 0],
+        [25, 10],
+        [60, 0],
+        [61, 20],
+      ] as const) {
+        const found = await pages({ reverse, limit, pageSize });
+        expect(rowsOf(found, "value")).toEqual(expected.slice(0, limit || undefined));
+        const { cursor } = found.at(-1)!;
+        expect(cursor.length > 0).toBe(limit > 0 && limit < KEYS.length);
+        if (cursor.length === 0) continue;
+        expect(rowsOf(await pages({ reverse, cursor }))).toEqual(expected.slice(limit));
+      }
     }
-  }
-  expect(calls).not.toContain("scan");
-});
+    expect(calls).not.toContain("scan");
+  },
+);
 
-test("a peer is asked once for all its shards, and below level 7 for each", async () => {
+test("a scan sends a peer one request for all its shards, or one per shard below feature level 7", async () => {
   const current = await open(1);
   await current.pages();
   expect(current.calls).toEqual(["scanGroup"]);
@@ -107,7 +110,7 @@ test("a peer is asked once for all its shards, and below level 7 for each", asyn
   expect(older.calls).toEqual(["scan", "scan", "scan"]);
 });
 
-test("a limit or a single page reads two rows and one per shard more than it returns", async () => {
+test("a limited or single-page scan reads at most two extra rows, plus one per shard", async () => {
   const { pages } = await open(4);
   const steps = vi.spyOn(RowScan.prototype, "step");
   expect(rowsOf(await pages({ limit: 10 }))).toEqual(KEYS.slice(0, 10));
@@ -117,7 +120,7 @@ test("a limit or a single page reads two rows and one per shard more than it ret
   expect(steps.mock.calls.length).toBeLessThanOrEqual(10 + 2 + 4);
 });
 
-test("scans that arrive together, and their pages, share barriers; a later scan does not", async () => {
+test("simultaneous scans and their pages share read barriers, but a later scan takes its own", async () => {
   const { pages, countBarriers } = await open(2);
   await Promise.all([pages({ pageSize: 5 }), pages(), pages({ limit: 3 })]);
   expect(countBarriers()).toEqual([1, 1, 1, 1]);
@@ -125,18 +128,21 @@ test("scans that arrive together, and their pages, share barriers; a later scan 
   expect(countBarriers()).toEqual([2, 2, 2, 2]);
 });
 
-test.each([4, 0])("a lock blocks only the page that reaches it (%i local shards)", async (here) => {
-  const { pages, worldOf } = await open(here);
-  const world = worldOf("k40+");
-  const vote = await world.run1(prepare([put("k40+", "new")]));
-  expect(rowsOf(await pages({ limit: 10 }))).toEqual(KEYS.slice(0, 10));
-  let found: MergedPage[] | undefined;
-  const scan = pages({ pageSize: 10, limit: 50 }).then((all) => (found = all));
-  await world.run(20);
-  expect(found).toBeUndefined();
-  await world.run1(finish(vote));
-  expect(rowsOf(await settled(scan))).toEqual([...KEYS, "k40+"].sort().slice(0, 50));
-});
+test.each([4, 0])(
+  "a locked key blocks only the scan page that reaches it (%i local shards)",
+  async (here) => {
+    const { pages, worldOf } = await open(here);
+    const world = worldOf("k40+");
+    const vote = await world.run1(prepare([put("k40+", "new")]));
+    expect(rowsOf(await pages({ limit: 10 }))).toEqual(KEYS.slice(0, 10));
+    let found: MergedPage[] | undefined;
+    const scan = pages({ pageSize: 10, limit: 50 }).then((all) => (found = all));
+    await world.run(20);
+    expect(found).toBeUndefined();
+    await world.run1(finish(vote));
+    expect(rowsOf(await settled(scan))).toEqual([...KEYS, "k40+"].sort().slice(0, 50));
+  },
+);
 
 test("an expired key is not returned, and a live one's TTL follows its shard's clock", async () => {
   const { pages, worldOf } = await open(0);
@@ -153,7 +159,7 @@ test("an expired key is not returned, and a live one's TTL follows its shard's c
   expect(expiresAtMs! - nowMs).toBeLessThanOrEqual(59_940);
 });
 
-test("a large value is read shard by shard, and a single page leaves it to a stream", async () => {
+test("a large value makes a scan fall back to per-shard reads, and a single-page scan to streaming", async () => {
   const { pages, worldOf } = await open(2);
   const large = "x".repeat(70_000);
   await worldOf("k45").put("k45", large);
@@ -164,7 +170,7 @@ test("a large value is read shard by shard, and a single page leaves it to a str
 });
 
 test.each(["PEER_UNREACHABLE", "TIMED_OUT"] as const)(
-  "after %s the scan continues shard by shard, and so does the next",
+  "after %s, the current scan and the next one fall back to per-shard reads",
   async (code) => {
     const { pages, calls, peer } = await open(2);
     peer.failure = new KvError({ code, message: "failed" });
@@ -184,16 +190,19 @@ const COUNT = { keysOnly: true, countOnly: true, pageSize: 1 };
 const totalOf = (pages: readonly MergedPage[]): number =>
   pages.reduce((sum, { count, entries }) => sum + (count ?? entries.length), 0);
 
-test.each([4, 1, 0])("with %i local shards, each counts its own keys", async (here) => {
-  const { pages, calls } = await open(here, 9);
-  const steps = await settled(pages(COUNT));
-  expect([totalOf(steps), rowsOf(steps)]).toEqual([60, []]);
-  expect([...new Set(calls)]).toEqual(here === 4 ? [] : ["count"]);
-  // A node that does not count continues at the same cursor.
-  const rest = await settled(pages({ cursor: steps[0]!.cursor }));
-  expect(steps.length).toBeGreaterThan(1);
-  expect(rowsOf(rest)).toEqual(KEYS.slice(steps[0]!.count));
-});
+test.each([4, 1, 0])(
+  "with %i local shards, a key count is computed by each shard itself",
+  async (here) => {
+    const { pages, calls } = await open(here, 9);
+    const steps = await settled(pages(COUNT));
+    expect([totalOf(steps), rowsOf(steps)]).toEqual([60, []]);
+    expect([...new Set(calls)]).toEqual(here === 4 ? [] : ["count"]);
+    // A node that does not count continues at the same cursor.
+    const rest = await settled(pages({ cursor: steps[0]!.cursor }));
+    expect(steps.length).toBeGreaterThan(1);
+    expect(rowsOf(rest)).toEqual(KEYS.slice(steps[0]!.count));
+  },
+);
 
 test("below feature level 9, peers send their keys for a count", async () => {
   const { pages, calls } = await open(1, 8);
@@ -201,7 +210,7 @@ test("below feature level 9, peers send their keys for a count", async () => {
   expect(calls).toEqual(["scanGroup"]);
 });
 
-test("large values make the steps of a count shorter", async () => {
+test("a key count processes fewer keys per chunk when values are large", async () => {
   const { pages, worldOf } = await open(4, 9);
   const tagged = Array.from({ length: 40 }, (_, at) => `{t}${at}`);
   for (const key of tagged) await worldOf(key).put(key, "v".repeat(500_000));

@@ -40,7 +40,7 @@ test.each<[string, Partial<Compare>]>([
   expect(() => txnWith(fields)).toThrow(message);
 });
 
-test("numbers compare exactly from level 8, and long ones are refused below it", async () => {
+test("JSON numbers compare exactly from feature level 8, and long numbers are refused below that level", async () => {
   const { router, call, controls } = await openMachineRouter();
   await router.put({ key, value: Buffer.from("1790000000000000001"), ttlMs: 0 }, call);
   const txn = txnWith({ jsonValue: Buffer.from("1790000000000000002") });
@@ -54,7 +54,7 @@ test("numbers compare exactly from level 8, and long ones are refused below it",
   expect((await router.txn({ ...txn, then }, call)).succeeded).toBe(true);
 });
 
-test("a log entry keeps its meaning, and limits what is parsed", async () => {
+test("a JSON comparison uses the precision and the parse limit that its log entry specifies", async () => {
   const fixture = await MachineFixture.open();
   const value = Buffer.from("1790000000000000001");
   for (const one of [key, thirty])
@@ -70,7 +70,7 @@ test("a log entry keeps its meaning, and limits what is parsed", async () => {
   await expect(run([key, thirty], exact)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
 });
 
-test("fractions are rounded from level 9", async () => {
+test("JSON comparisons round fractions from feature level 9", async () => {
   const { router, call, controls } = await openMachineRouter();
   await router.put({ key, value: Buffer.from("19.989999999999998"), ttlMs: 0 }, call);
   const fields = { operator: CompareOperator.EQUAL, jsonValue: Buffer.from("19.99") };
@@ -81,7 +81,7 @@ test("fractions are rounded from level 9", async () => {
   expect((await router.txn(txn, call)).succeeded).toBe(false);
 });
 
-test("a known result counts only for its revision", async () => {
+test("a precomputed comparison result is used only while the key's revision is unchanged", async () => {
   const fixture = await MachineFixture.open();
   const put = async (one: Buffer, text: string): Promise<number> => {
     const value = Buffer.from(text);

@@ -135,7 +135,7 @@ describe("compare and set", () => {
 });
 
 describe("counters", () => {
-  test("256 increments at once add up", () =>
+  test("256 concurrent increments are all counted", () =>
     withRoutedShard(async (store) => {
       const calls = Array.from({ length: 256 }, () => store.add(2));
       const values = (await store.settled(Promise.all(calls))).map(({ value }) => value);
@@ -264,7 +264,7 @@ describe("batches and transactions", () => {
     ["less", "b", false],
     ["greater", "a", true],
     ["greater", "b", false],
-  ] as const)("stored b is %s %s: %s", (operator, value, expected) =>
+  ] as const)("comparing the stored value b as %s %s gives %s", (operator, value, expected) =>
     withRoutedShard(async (store) => {
       await store.settled(store.put("k", "b"));
       const compares = [{ type: "value", key: bytes("k"), operator, value: bytes(value) }] as const;

@@ -107,7 +107,7 @@ const CODECS = [
 ] as const;
 
 for (const { name, values, encode, decode } of CODECS) {
-  test(`decoding undoes encoding: ${name}`, () => {
+  test(`a peer message round-trips through encoding and decoding: ${name}`, () => {
     fc.assert(
       fc.property(values as fc.Arbitrary<unknown>, (value) => {
         const encoded = (encode as (value: unknown) => Uint8Array)(value);
@@ -116,7 +116,7 @@ for (const { name, values, encode, decode } of CODECS) {
     );
   });
 
-  test(`bytes cut short, changed or made up are refused or read, and nothing else: ${name}`, () => {
+  test(`truncated, corrupted or random bytes are either decoded or cleanly rejected: ${name}`, () => {
     const changed = fc
       .tuple(values as fc.Arbitrary<unknown>, fc.nat(), fc.nat(255), fc.boolean())
       .map(([value, at, byte, isCut]) => {

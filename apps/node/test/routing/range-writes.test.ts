@@ -52,13 +52,13 @@ describe("within one hash tag", () => {
     expect(controls.asked).toEqual(asked.map((what) => `${what} ${shardOf("{q}")}`));
   });
 
-  test("contending takers need one command each", async () => {
+  test("concurrent take calls need only one shard command each", async () => {
     const keys = await fill("{q}", 20);
     expect((await Promise.all(keys.map(() => take("{q}", 1)))).flat()).toEqual(keys);
     expect(rig.controls.asked).toHaveLength(20);
   });
 
-  test("more expired keys than one command removes do not hide a live one", async () => {
+  test("a live key is found even behind more expired keys than one command can remove", async () => {
     const call = await withWriteId();
     await fill("{q}a", 1001, { ttlMs: 10 });
     const live = await fill("{q}b", 1);
@@ -68,7 +68,7 @@ describe("within one hash tag", () => {
   });
 });
 
-describe("a take over several shards", () => {
+describe("take() across several shards", () => {
   test("gives the first free keys in order, however unevenly they are spread", async () => {
     const keys = [...(await fill("qa{tag}", 60)), ...(await fill("qb", 40))];
     expect(await take("q", 70, rig.call, 100)).toEqual(keys.slice(0, 70));
@@ -82,7 +82,7 @@ describe("a take over several shards", () => {
     expect(rig.controls.asked).toEqual(["scan 0", "scan 1", "scan 2", "scan 3"]);
   });
 
-  test("gives each contender a key, and the same one to its concurrent and later retries", async () => {
+  test("gives each concurrent caller a key, and returns the same key to that caller's retries", async () => {
     const keys = await fill("q", 16);
     const calls = await Promise.all(keys.map((_, at) => withWriteId(at + 1)));
     const round = () => Promise.all(calls.map((call) => take("q", 1, call)));
@@ -101,7 +101,7 @@ describe("a take over several shards", () => {
     await expect(take("q", 30)).rejects.toMatchObject({ outcome: "not-applied" });
   });
 
-  test("fails when a shard's answer is lost, unless it only holds the keys", async () => {
+  test("fails when a shard's response is lost, unless it reserves the keys instead of removing them", async () => {
     await fill("q", 30);
     const keys = await fill("r", 30);
     rig.controls.losing = 2;
@@ -110,7 +110,7 @@ describe("a take over several shards", () => {
   });
 
   test.each(["losing", "failing"] as const)(
-    "with a write id fails at a %s shard, and gives all entries to the retry",
+    "fails on a %s shard if it has a write ID, and returns all entries when retried",
     async (fault) => {
       const keys = await fill("q", 30);
       const call = await withWriteId();
@@ -121,7 +121,7 @@ describe("a take over several shards", () => {
     },
   );
 
-  test("passes over a shard that has forgotten the session, but not in a retry", async () => {
+  test("skips a shard that no longer knows the session, except in a retry", async () => {
     const keys = await fill("q", 30);
     const call = await withWriteId();
     rig.controls.failing = 2;
@@ -130,7 +130,7 @@ describe("a take over several shards", () => {
     await expect(take("q", 30, call)).rejects.toMatchObject({ outcome: "unknown" });
   });
 
-  test("is not answered in part when it is a retry", async () => {
+  test("fails a retry instead of returning a partial result when a shard is unavailable", async () => {
     const keys = await fill("q", 30);
     const call = await withWriteId();
     await take("q", 30, call);
@@ -142,7 +142,7 @@ describe("a take over several shards", () => {
 });
 
 test.each(["q", "{q}"])(
-  "a take of %s has 1 MiB or one entry, also when retried",
+  "take() of %s returns at most 1 MiB or a single entry, even when retried",
   async (prefix) => {
     const huge = await fill(`${prefix}a`, 1, { bytes: 1 << 20 });
     const large = await fill(`${prefix}b`, 3, { bytes: 400_000 });
@@ -160,7 +160,7 @@ test("a range deletion that fails on one shard says that others may have deleted
   await expect(step).rejects.toMatchObject({ code: "OVERLOADED", outcome: "unknown" });
 });
 
-test("with older nodes the new calls are refused, and a compare-and-set goes by its ttlMs", async () => {
+test("at feature level 1, take and deleteRange are refused, and compare-and-set uses ttlMs despite keepTtl", async () => {
   const { router, call, controls, clock } = rig;
   controls.level = 1;
   controls.commonLevel = 1;

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { TransactionRecovery } from "../../src/routing/transactions/recovery.js";
 import { TransactionStats } from "../../src/routing/transactions/transaction-stats.js";
 
-test("a part counts as recovered once, however long the delivery of its verdict takes", async () => {
+test("a prepared transaction is counted as recovered once, however long its decision takes to arrive", async () => {
   const [clock, stats] = [new ManualClock(), new TransactionStats()];
   const overdue = (ticket: number) => ({ home: 1, ticket, ageMs: 9000, patienceMs: 1000 });
   let prepared = [overdue(7)];

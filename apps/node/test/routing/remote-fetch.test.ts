@@ -92,7 +92,7 @@ test("a page takes two calls to each peer, and ends at its limit of rows or byte
     expect(await read({ start: bytes(`i${n}`), end: bytes(`i${n}\0`) })).toEqual([row]);
 });
 
-test("a change between the steps repeats the read only if the page depends on it", async () => {
+test("a write between the scan and the fetch causes a retry only if it affects the page", async () => {
   const { read, write, onCall } = await open("elsewhere");
   const readAround = async (key: string, value: string) => {
     onCall.mockClear();
@@ -139,7 +139,7 @@ test.each([
   ["TIMED_OUT", "declined"],
   ["OVERLOADED", "declined"],
 ] as const)(
-  "after a peer's %s, the read is %s and the next tries another",
+  "after a peer fails with %s, the read is %s and the next read tries another peer",
   async (code, result) => {
     const { read, onCall } = await open("elsewhere");
     onCall.mockRejectedValue(new KvError({ code, message: "refused" }));
@@ -169,12 +169,18 @@ test.each(["here", "spread"] as const)("a scan of keys reads no values (%s)", as
 test.each([
   ["here", ["store.read 0", "raft.read 0"]],
   ["spread", ["store.read 0", "raft.read 0", "store.read 0"]],
-] as const)("the trace has the steps of a page with their shard (%s)", async (place, expected) => {
-  const { read } = await open(place);
-  const ended: string[] = [];
-  const trace: CallTrace = {
-    begin: (name, shard) => ({ traceparent: undefined, end: () => ended.push(`${name} ${shard}`) }),
-  };
-  await read({}, { trace });
-  expect(ended).toEqual(expected);
-});
+] as const)(
+  "the trace records each phase of reading a page with its shard (%s)",
+  async (place, expected) => {
+    const { read } = await open(place);
+    const ended: string[] = [];
+    const trace: CallTrace = {
+      begin: (name, shard) => ({
+        traceparent: undefined,
+        end: () => ended.push(`${name} ${shard}`),
+      }),
+    };
+    await read({}, { trace });
+    expect(ended).toEqual(expected);
+  },
+);

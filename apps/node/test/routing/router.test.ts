@@ -40,7 +40,7 @@ function withSession(): FakeCluster {
 }
 
 describe("writes", () => {
-  test("every node takes writes for every shard, and every node shows them", async () => {
+  test("every node accepts writes for every shard, and they can be read through every node", async () => {
     const cluster = new FakeCluster({ shards: 8 });
     for (const [at, shard] of cluster.shards.entries()) shard.leader = (at % 3) + 1;
     for (let at = 0; at < 30; at += 1) {
@@ -100,7 +100,7 @@ describe("writes", () => {
     expect(shard.applied).toBe(1);
   });
 
-  test("a quarter of a node's requests may wait for a failed shard, and all for an election", async () => {
+  test("all of a node's request slots may wait through an election, but only a quarter through a longer outage", async () => {
     const cluster = new FakeCluster({ shards: 1, concurrentRequests: 40 });
     const shard = cluster.shard(0);
     const appliedAfter = async (leaderlessMs: number) => {
@@ -120,7 +120,7 @@ describe("writes", () => {
     expect(await appliedAfter(2_000)).toBe(40);
   });
 
-  test("writes that wait for a failed shard give up the memory that other calls wait for", async () => {
+  test("writes waiting for a failed shard release their memory when other calls need it", async () => {
     const cluster = new FakeCluster({ shards: 2, concurrentRequests: 4096 });
     cluster.shard(0).leader = undefined;
     const router = cluster.router(1);

@@ -82,7 +82,7 @@ test.each(["", "{t}"])("a page ends at its limit of rows or bytes (tag %j)", asy
 test.each([
   ["", [1, 1, 1, 1]],
   ["{t}", [0, 0, 0, 1]],
-])("calls that arrive together share their barriers (tag %j)", async (tag, expected) => {
+])("simultaneous calls share their read barriers (tag %j)", async (tag, expected) => {
   const { read, replicas } = await open({ tag });
   const barriers = replicas.map(({ group }) => vi.spyOn(group, "readIndex"));
   await Promise.all([read(), read({ limit: 1 })]);
@@ -106,7 +106,7 @@ test("a range of one key is read and validated on the shards of that key and its
   expect(await only("i1")).toEqual(["i1=undefined"]);
 });
 
-test("a change of the range, of a record or of what follows the page is noticed", async () => {
+test("a concurrent change to the scanned range, a fetched record or the keys after the page is detected", async () => {
   const { read, write, bytes, beforeValidation } = await open();
   beforeValidation(() => write("i0+", "5"));
   expect(await settled(read({ limit: 2 }))).toEqual([ROWS[0], "i0+=record 5", "more"]);
@@ -121,7 +121,7 @@ test.each([
   ["{t}", "r1", "i1=5"],
   ["", "i1", "i1=record 5"],
   ["{t}", "i1", "i1=record 5"],
-])("a lock holds up only the page that reaches it (tag %j, %s)", async (tag, key, row) => {
+])("a locked key blocks only the page that reaches it (tag %j, %s)", async (tag, key, row) => {
   const { read, worldOf, bytes } = await open({ tag });
   const vote = await worldOf(key).run1(prepare([put(tag + key, "5")]));
   expect(await read({ start: bytes("i2") })).toEqual(ROWS.slice(2));
@@ -145,7 +145,7 @@ test.each([
   expect(await read({ limit: 1 })).toEqual([first, "more"]);
 });
 
-test("the limits of a response and of memory apply", async () => {
+test("scan-and-fetch enforces the response size limit and the memory limit", async () => {
   const { read, write } = await open({ responseBytes: 60 });
   expect(await read()).toEqual([ROWS[0], ROWS[1], "more"]);
   await expect(read({}, { memory: { take: () => false } })).rejects.toMatchObject({

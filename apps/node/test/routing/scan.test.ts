@@ -47,7 +47,7 @@ const key = fc
   .map(([bytes, isBuffer]) => (isBuffer ? Buffer.from(bytes) : bytes));
 const bound = fc.oneof(fc.constant(NOTHING), key);
 
-test("pages over all shards are what one sorted list would give, in both directions, from any cursor", async () => {
+test("a scan across all shards returns the pages of one sorted list, in both directions and from any cursor", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(key, { maxLength: 40 }),
@@ -99,7 +99,7 @@ test("pages over all shards are what one sorted list would give, in both directi
   );
 });
 
-test("a scan asks a peer for shards that are not here, and another one when that fails", async () => {
+test("a scan reads remote shards from a peer, and tries another peer if the first fails", async () => {
   const cluster = new FakeCluster({ shards: 4 });
   const keys = Array.from({ length: 200 }, (_, at) =>
     Buffer.from(`k${String(at).padStart(3, "0")}`),
@@ -113,7 +113,7 @@ test("a scan asks a peer for shards that are not here, and another one when that
   expect(new Set(cluster.calls)).toEqual(new Set(["1>2 scan", "1>3 scan"]));
 });
 
-test("few keys of many shards cost few reads, and a slow reader holds no more than two pages of each", async () => {
+test("a short scan of many shards needs few reads, and a slow reader buffers at most two pages per shard", async () => {
   const cluster = new FakeCluster({ shards: 4 });
   const keys = Array.from({ length: 2_000 }, (_, at) => Buffer.from(String(at).padStart(4, "0")));
   fill(cluster, keys);

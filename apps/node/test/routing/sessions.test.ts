@@ -34,7 +34,7 @@ test.each(["closed", "idle"])("a late extension does not reopen a %s session", a
   expect(await add(sessionId)).toBe("SESSION_EXPIRED");
 });
 
-test("a session is extended to a shard, or replaced if a newer one has ended there", async () => {
+test("a session is opened later on a shard that missed it, or replaced if a newer session has ended there", async () => {
   const { router, call, controls, open, close, extend, add } = await setUp();
   controls.failing = router.shardOf(KEY);
   const first = await router.openPartialSession(IDLE_MS, call.limits);
@@ -47,7 +47,7 @@ test("a session is extended to a shard, or replaced if a newer one has ended the
   expect([await add(second.sessionId), await add(sessionId)]).toEqual(["SESSION_EXPIRED", 1]);
 });
 
-test("sessions open after one from a node whose clock is ahead has ended", async () => {
+test("new sessions can be opened after the end of a session from a node whose clock is ahead", async () => {
   const { open, close, extend, add } = await setUp();
   const id = await open();
   const ahead = withStamp(id, stampOf(id)! + 3_600_000);
@@ -56,7 +56,7 @@ test("sessions open after one from a node whose clock is ahead has ended", async
   expect(await add(await open())).toBe(1);
 });
 
-test("an ID with an impossible stamp is replaced, so that it cannot block later sessions", async () => {
+test("a session ID with an impossible timestamp is replaced, so that it cannot block later sessions", async () => {
   const { open, close, extend, add } = await setUp();
   const damaged = withStamp(await open(), STAMP_LIMIT - 1);
   expect((await extend(damaged)).sessionId).not.toEqual(damaged);
@@ -64,7 +64,7 @@ test("an ID with an impossible stamp is replaced, so that it cannot block later 
   expect(await add(await open())).toBe(1);
 });
 
-test("no stamped ID reaches a log that an older release applies", async () => {
+test("timestamped session IDs are not written to a log that an older release applies", async () => {
   const { controls, open, extend } = await setUp();
   const stamped = await open();
   controls.level = FEATURE_LEVELS.transactions;

@@ -46,12 +46,12 @@ test("a transaction commits although each attempt takes over eight seconds", asy
   expect(await patiencesOf([10_000], () => false)).toEqual([1_000, 8_000, 16_000]);
 });
 
-test("one long outage, or quick aborts, lock keys for at most eight seconds", async () => {
+test("a transaction's lock timeout grows to at most eight seconds after one long outage or many quick aborts", async () => {
   expect(await patiencesOf([60_000, 10], () => false)).toEqual([1_000, 8_000]);
   expect(await patiencesOf([10], (round) => round < 4)).toEqual([1e3, 2e3, 4e3, 8e3, 8e3]);
 });
 
-test("recovery spares an older part that still has time, which an abort would include", async () => {
+test("recovery postpones an abort that would also abort an older transaction that has not timed out", async () => {
   const clock = new ManualClock();
   const part = (ticket: number, home: number, patienceMs: number) => {
     return { ticket, home, patienceMs, ageMs: 2_000 };

@@ -20,7 +20,7 @@ async function start(options: TestClusterOptions): Promise<TransactionRig> {
 }
 
 test.each(["the leader", "every node"])(
-  "the coordinator dies after any step, and so does %s",
+  "a transaction stays atomic when its coordinator crashes at any stage, together with %s",
   async (victim) => {
     const rig = await start({});
     const { cluster } = rig;
@@ -44,7 +44,7 @@ test.each(["the leader", "every node"])(
   },
 );
 
-test("a coordinator that recovery has aborted starts again, and a late prepare is discarded", async () => {
+test("a coordinator retries a transaction that recovery aborted, and a late prepare is discarded", async () => {
   const rig = await start({ nodes: 1 });
   const [a, b] = rig.keys();
   const prepares: (() => Promise<unknown>)[] = [];
@@ -61,7 +61,7 @@ test("a coordinator that recovery has aborted starts again, and a late prepare i
   expect(rig.router.transactionStats.recoveredAborts).toBe(2);
 });
 
-test("a transaction whose finish keeps failing is not acknowledged, and recovery applies it", async () => {
+test("a committed transaction whose final phase keeps failing is not acknowledged, and recovery applies it", async () => {
   const rig = await start({ nodes: 1 });
   const [a, b] = rig.keys();
   const refusal = new KvError({ code: "OVERLOADED", message: "refused" });
@@ -96,7 +96,7 @@ test.each(["recovery", "a finish whose response is lost", "a retry after a crash
   },
 );
 
-test("a home shard without a majority blocks only its transaction's keys, until it returns", async () => {
+test("when a transaction's deciding shard loses its majority, only that transaction's keys are blocked", async () => {
   const rig = await start({ replicationFactor: 1 });
   const { cluster } = rig;
   const leaders = await Promise.all([0, 1, 2, 3].map((shard) => cluster.leaderOf(shard)));
@@ -193,7 +193,7 @@ test("a node that stops right after a commit leaves nothing to recover", async (
   expect(rig.router.transactionStats.recoveredCommits).toBe(0);
 });
 
-test("a watch begins beside a blocked transaction, and reports it once it is applied", async () => {
+test("a watch can start while a transaction is blocked, and reports its writes once they are applied", async () => {
   const rig = await start({ replicationFactor: 1 });
   const [[locked], [, , , home]] = [rig.keys("locked"), rig.keys()];
   rig.setRecovery(false);
@@ -234,27 +234,32 @@ test.each([
   ["jobs/", false],
   ["jobs/", true],
   ["{jobs}/", false],
-])("a take of %s (reverse: %s) gets the keys before a blocked one", async (prefix, reverse) => {
-  const rig = await start({ nodes: 1 });
-  const client = rig.cluster.client();
-  const keys = Array.from({ length: 9 }, (_, at) => `${prefix}${reverse ? 9 - at : at}`);
-  const locked = keys[4]!;
-  for (const key of keys) if (key !== locked) await client.put(key, "job");
-  rig.setRecovery(false);
-  const shard = rig.cluster.shardOf(locked);
-  await preparePuts(rig.cluster, [locked, keyOn(rig.cluster, (shard + 1) % 4)], { patienceMs: 1 });
-  await rig.cluster.until("the part is overdue", () =>
-    rig.replicas.some((replica) => replica.preparedParts().some(({ ageMs }) => ageMs > 1)),
-  );
-  const take = (timeoutMs: number) => client.take({ prefix, reverse, limit: 100, timeoutMs });
-  expect((await take(20_000)).map(({ key }) => key)).toEqual(keys.slice(0, 4));
-  await expect(take(300)).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" });
-  const waiting = take(20_000);
-  rig.setRecovery(true);
-  expect((await waiting).map(({ key }) => key)).toEqual(keys.slice(5));
-});
+])(
+  "take() of %s (reverse: %s) returns the keys that precede a locked key",
+  async (prefix, reverse) => {
+    const rig = await start({ nodes: 1 });
+    const client = rig.cluster.client();
+    const keys = Array.from({ length: 9 }, (_, at) => `${prefix}${reverse ? 9 - at : at}`);
+    const locked = keys[4]!;
+    for (const key of keys) if (key !== locked) await client.put(key, "job");
+    rig.setRecovery(false);
+    const shard = rig.cluster.shardOf(locked);
+    await preparePuts(rig.cluster, [locked, keyOn(rig.cluster, (shard + 1) % 4)], {
+      patienceMs: 1,
+    });
+    await rig.cluster.until("the part is overdue", () =>
+      rig.replicas.some((replica) => replica.preparedParts().some(({ ageMs }) => ageMs > 1)),
+    );
+    const take = (timeoutMs: number) => client.take({ prefix, reverse, limit: 100, timeoutMs });
+    expect((await take(20_000)).map(({ key }) => key)).toEqual(keys.slice(0, 4));
+    await expect(take(300)).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" });
+    const waiting = take(20_000);
+    rig.setRecovery(true);
+    expect((await waiting).map(({ key }) => key)).toEqual(keys.slice(5));
+  },
+);
 
-test("below feature level 7, a take whose plan meets an overdue lock removes nothing", async () => {
+test("below feature level 7, take() removes nothing if it finds an overdue lock while selecting keys", async () => {
   const rig = await start({ nodes: 1 });
   const client = rig.cluster.client();
   const keys = Array.from({ length: 30 }, (_, at) => `jobs/${10 + at}`);

@@ -56,7 +56,7 @@ test("a txn returns results in order with each key's revision, and a retry repea
 });
 
 test.each([0, 1, 3])(
-  "a commit names a changed key on shard %i, except in a retry",
+  "a commit reports a conflicting key on shard %i, but a retry does not conflict with its own writes",
   async (shard) => {
     const keys = rig.keys();
     const reads = [await rig.read(keys[shard]!)];
@@ -70,7 +70,7 @@ test.each([0, 1, 3])(
   },
 );
 
-test("ranges detect a phantom", async () => {
+test("a commit detects a phantom key in a range that the transaction read", async () => {
   const [a, b, c] = rig.keys("range/");
   await rig.write([a, c], "1");
   const ranges = [{ ...under("range/"), entries: [await rig.read(c), await rig.read(a)] }];
@@ -86,7 +86,7 @@ test("ranges detect a phantom", async () => {
   expect(await getMany()).toBeUndefined();
 });
 
-test("a transfer takes three entries, and a consistent read none", async () => {
+test("a cross-shard transfer writes three log entries, and a consistent read writes none", async () => {
   const [a, b] = rig.keys();
   const steps: string[] = [];
   const router = rig.coordinator((step, send) => {
@@ -99,7 +99,7 @@ test("a transfer takes three entries, and a consistent read none", async () => {
   expect(steps).toEqual(["inspect 0", "inspect 1", "validate 0", "validate 1"]);
 });
 
-test("a read-only commit rejects two absences that never held together", async () => {
+test("a read-only commit fails if it read two keys as absent that were never absent at the same time", async () => {
   const [a, b] = rig.keys();
   let turn: Promise<unknown> = Promise.resolve();
   // One of the keys always exists, but never the one that is being read.
@@ -127,22 +127,29 @@ test.each([
   ["decide 3", "response", true, "ok"],
   ["finish 1", "request", false, "ok"],
   ["finish 1", "response", true, "ok"],
-])("%s loses its %s (write id: %s): %s", async (failing, what, hasId, expected) => {
-  const keys = rig.keys();
-  let isDue = true;
-  const router = rig.coordinator(async (step, send) => {
-    if (step !== failing || !isDue) return send();
-    isDue = false;
-    if (what === "response") await send();
-    throw lost();
-  });
-  const txn = { compares: keys.map(absent), then: keys.map((key) => put(key, "1")), otherwise: [] };
-  const end = await router.txn(txn, hasId ? await rig.callWithId() : rig.call()).then(
-    ({ succeeded }) => succeeded && "ok",
-    (error: unknown) => (error as KvError).outcome,
-  );
-  expect([end, await rig.values(keys)]).toEqual([expected, ["1", "1", "1", "1"]]);
-});
+])(
+  "a transaction is applied when %s loses its %s (write ID: %s), and the caller sees: %s",
+  async (failing, what, hasId, expected) => {
+    const keys = rig.keys();
+    let isDue = true;
+    const router = rig.coordinator(async (step, send) => {
+      if (step !== failing || !isDue) return send();
+      isDue = false;
+      if (what === "response") await send();
+      throw lost();
+    });
+    const txn = {
+      compares: keys.map(absent),
+      then: keys.map((key) => put(key, "1")),
+      otherwise: [],
+    };
+    const end = await router.txn(txn, hasId ? await rig.callWithId() : rig.call()).then(
+      ({ succeeded }) => succeeded && "ok",
+      (error: unknown) => (error as KvError).outcome,
+    );
+    expect([end, await rig.values(keys)]).toEqual([expected, ["1", "1", "1", "1"]]);
+  },
+);
 
 test.each([
   ["prepare 1", lost()],

@@ -41,7 +41,7 @@ test("the next transaction in a key's queue sees the previous commit, and its wa
   expect(turn).toEqual({ granted: true, moved: true });
 });
 
-test("a turn that is released, or whose commit conflicts, passes to the next caller without counting as progress", async () => {
+test("after a release or a conflict, a contended key passes to the next caller without counting as progress", async () => {
   const { take, commit } = await setUp();
   await take(1);
   const [second, third] = [take(2), take(3)];
@@ -51,7 +51,7 @@ test("a turn that is released, or whose commit conflicts, passes to the next cal
   expect((await third).turn).toEqual({ granted: true, moved: false });
 });
 
-test("a retry is recognized although an older node has dropped its turn", async () => {
+test("a retried commit is deduplicated even if an older node has dropped its turn field", async () => {
   const { router, commit } = await setUp();
   const sessionId = await router.openSession(60_000, LIMITS);
   const writeId = { sessionId, sequence: 1, acknowledgedBelow: 0 };

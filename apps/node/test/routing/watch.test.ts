@@ -293,7 +293,7 @@ test("a position that no shard has reached is reported as belonging to another h
   expect(reader.events).toEqual([{ type: "compacted", oldest: new Map([[0, 1]]) }]);
 });
 
-test("leaders change, replicas fail and move, watches end and resume: each change comes once and in order", async () => {
+test("a watch delivers each change once and in order despite leader changes, failures, moves and resumes", async () => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const random = new SeededRandom(seed);
     const cluster = new FakeCluster({ shards: 3 });

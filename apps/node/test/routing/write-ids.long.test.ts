@@ -58,21 +58,24 @@ async function setUp() {
   return { router, controls, add, pass };
 }
 
-test.each([false, true])("each kind of write keeps its ID (reserved: %s)", async (reserve) => {
-  const rig = await RoutingRig.start({ shards: 2 });
-  // A write would otherwise go ahead without a reservation that takes more than a second.
-  using _ = vi.spyOn(Deadline.prototype, "scope").mockReturnValue(LIMITS);
-  const send = await sessionOf(() => rig.router, 3_600_000);
-  for (const [at, [method, request]] of requestsOf(1).entries()) {
-    const first = await send(at + 1, method, request, reserve);
-    for (const [other, fields] of reserve ? requestsOf(2) : [requestsOf(2)[at]!])
-      await expect(send(at + 1, other, fields, reserve)).rejects.toMatchObject(REUSED);
-    const retry = { ...request, keyspace: "default" };
-    expect(await send(at + 1, method, retry, reserve)).toEqual(first);
-  }
-});
+test.each([false, true])(
+  "every kind of write is deduplicated by its ID, which a different request cannot reuse (reserved: %s)",
+  async (reserve) => {
+    const rig = await RoutingRig.start({ shards: 2 });
+    // A write would otherwise go ahead without a reservation that takes more than a second.
+    using _ = vi.spyOn(Deadline.prototype, "scope").mockReturnValue(LIMITS);
+    const send = await sessionOf(() => rig.router, 3_600_000);
+    for (const [at, [method, request]] of requestsOf(1).entries()) {
+      const first = await send(at + 1, method, request, reserve);
+      for (const [other, fields] of reserve ? requestsOf(2) : [requestsOf(2)[at]!])
+        await expect(send(at + 1, other, fields, reserve)).rejects.toMatchObject(REUSED);
+      const retry = { ...request, keyspace: "default" };
+      expect(await send(at + 1, method, retry, reserve)).toEqual(first);
+    }
+  },
+);
 
-test("a reserved ID is refused on every shard, but an invalid request reserves none", async () => {
+test("a reserved write ID cannot be reused on any shard, and an invalid request does not reserve its ID", async () => {
   const { add } = await setUp();
   await expect(add(1, Buffer.alloc(0), true)).rejects.toMatchObject({ code: "KEY_EMPTY" });
   await add(1, key, true);
@@ -80,7 +83,7 @@ test("a reserved ID is refused on every shard, but an invalid request reserves n
     await expect(add(1, other, true)).rejects.toMatchObject(REUSED);
 });
 
-test("a shard that is down fails no reserved write to another", async () => {
+test("a write with a reserved ID succeeds while an unrelated shard is down", async () => {
   const { router, controls, add } = await setUp();
   for (const shard of [0, 1, 2, 3]) {
     controls.failing = shard;
@@ -89,7 +92,7 @@ test("a shard that is down fails no reserved write to another", async () => {
   }
 });
 
-test("a retry is recognised whether or not its node knows of level 8", async () => {
+test("a retry is deduplicated whether or not the receiving node knows that feature level 8 is active", async () => {
   const { controls, add, pass } = await setUp();
   const first = await add(1);
   controls.level = FEATURE_LEVELS.sessionStamps;
@@ -117,7 +120,7 @@ test("writes to one shard keep a session and its results alive on all shards", a
     await expect(add(200, one)).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
 });
 
-test("fingerprints outlive a split and a restart", async () => {
+test("the request fingerprints that detect reused write IDs survive a split and a restart", async () => {
   const rig = await RoutingRig.start();
   const send = await sessionOf(() => rig.remote(), 3_600_000);
   for (const [at, [method, request]] of requestsOf(1).entries())
@@ -131,7 +134,7 @@ test("fingerprints outlive a split and a restart", async () => {
   }
 });
 
-test("a fingerprint is the same in every release", () => {
+test("a request's fingerprint is the same in every release", () => {
   const writeId = { sessionId: key, sequence: 1, acknowledgedBelow: 0 };
   const request = METHODS.put.requestType.create({ key, value: key, writeId });
   const { fingerprint = [] } = toWriteId("put", request, "default") ?? {};

@@ -17,7 +17,7 @@ const puts = (keys: readonly string[]) =>
 const pair = (cluster: TestCluster, prefix?: string) =>
   [keyOn(cluster, 0, prefix), keyOn(cluster, 1, prefix)] as const;
 
-test.concurrent("the doctor and the metrics name the shard that blocks a transaction, but no key", async () => {
+test.concurrent("doctor and the metrics identify the shard that blocks a transaction without revealing any key", async () => {
   await using cluster = await TestCluster.start({
     shards: 3,
     replicationFactor: 1,
@@ -62,7 +62,7 @@ test.concurrent("the doctor and the metrics name the shard that blocks a transac
   );
 });
 
-test.concurrent("locks and decisions move with encrypted replicas that have a disk index", () =>
+test.concurrent("transaction locks and commit decisions survive moving an encrypted replica with a disk index", () =>
   withTemporaryDirectory("titan-key", async (directory) => {
     const encryptionKeyFile = join(directory, "key");
     writeFileSync(encryptionKeyFile, "ab".repeat(32), { mode: 0o600 });
@@ -90,7 +90,7 @@ test.concurrent("locks and decisions move with encrypted replicas that have a di
     expect(await read).toEqual(["new", "new"]);
   }));
 
-test.concurrent("a dropped keyspace keeps no key of a transaction that finishes later", async () => {
+test.concurrent("a transaction that finishes after its keyspace was dropped leaves no keys behind", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2, requestTimeout: 2000 });
   const client = cluster.client();
   await client.admin.createKeyspace("shop");
@@ -109,7 +109,7 @@ test.concurrent("a dropped keyspace keeps no key of a transaction that finishes 
   );
 });
 
-test.concurrent("a key can move between shards in a full keyspace, but only to one place", async () => {
+test.concurrent("in a keyspace at its quota, a cross-shard rename succeeds, but only one of several concurrent ones does", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const client = cluster.client();
   const [low, high] = pair(cluster);
@@ -130,7 +130,7 @@ test.concurrent("a key can move between shards in a full keyspace, but only to o
   expect((await client.getMany([low, high, ...targets])).filter(Boolean)).toEqual(["v"]);
 });
 
-test.concurrent("quotas and access rules refuse a whole transaction", async () => {
+test.concurrent("a transaction that violates a quota or an access rule is refused as a whole", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const client = cluster.client();
   const [mine, others] = [pair(cluster, "mine"), pair(cluster, "others")];

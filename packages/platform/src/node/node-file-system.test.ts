@@ -8,7 +8,7 @@ const fileSystem = new NodeFileSystem();
 
 // Node's own recursive mkdir spins for ever there (seen with 20.20).
 test.runIf(process.platform === "linux")(
-  "a directory that cannot be made is an error",
+  "makeDirectory rejects with ENOENT for a path under /proc that cannot be created",
   async () => {
     await expect(fileSystem.makeDirectory("/proc/nowhere/below")).rejects.toMatchObject({
       code: "ENOENT",
@@ -16,7 +16,7 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test("directories are created recursively, also concurrently, but not over a file", async () => {
+test("makeDirectory creates parent directories, tolerates concurrent calls, and fails if a file is in the way", async () => {
   const root = await mkdtemp(join(tmpdir(), "titan-directories-"));
   try {
     const path = join(root, "a", "b", "c");

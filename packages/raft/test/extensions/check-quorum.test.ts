@@ -9,8 +9,8 @@ import { PAPER, TestNode } from "../support/test-node.js";
 const TICKS = 10;
 const CHECKED: RaftCoreOptions = { ...PAPER, checkQuorum: true, electionTicks: TICKS };
 
-describe("check of the quorum", () => {
-  test("a leader that hears from a majority stays", () => {
+describe("CheckQuorum", () => {
+  test("a leader that hears from a majority remains leader", () => {
     const node = new TestNode({ id: 1, options: CHECKED });
     node.becomeLeader();
     for (let i = 0; i < 5; i += 1) {
@@ -31,14 +31,14 @@ describe("check of the quorum", () => {
     expect(node.core.status().leader).toBeUndefined();
   });
 
-  test("a single voter is its own majority", () => {
+  test("a sole voter remains leader without hearing from any other node", () => {
     const node = new TestNode({ id: 1, voters: [1], options: CHECKED });
     node.becomeLeader();
     node.tick(5 * TICKS);
     expect(node.core.status().role).toBe("leader");
   });
 
-  test("learners do not count", () => {
+  test("responses from learners do not count towards the quorum", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], learners: [4, 5], options: CHECKED });
     node.becomeLeader();
     for (let i = 0; i < 2; i += 1) {
@@ -48,14 +48,14 @@ describe("check of the quorum", () => {
     expect(node.core.status().role).toBe("follower");
   });
 
-  test("without it, a leader that hears from nobody stays forever", () => {
+  test("with CheckQuorum off, an isolated leader never steps down", () => {
     const node = new TestNode({ id: 1, options: { ...PAPER, electionTicks: TICKS } });
     node.becomeLeader();
     node.tick(10 * TICKS);
     expect(node.core.status().role).toBe("leader");
   });
 
-  test("a follower that heard its leader lately ignores campaigns, and keeps its term", () => {
+  test("a follower that recently heard from its leader ignores vote requests, and keeps its term", () => {
     const cluster = Cluster.of(3, CHECKED);
     cluster.campaign(1);
     cluster.isolate(3);
@@ -66,7 +66,7 @@ describe("check of the quorum", () => {
     expect(cluster.node(2).core.status()).toMatchObject({ term: 1, leader: 1 });
   });
 
-  test("once the timeout is over, the follower votes", () => {
+  test("a follower grants votes again once the election timeout has elapsed", () => {
     const cluster = Cluster.of(3, CHECKED);
     cluster.campaign(1);
     cluster.isolate(1);
@@ -76,7 +76,7 @@ describe("check of the quorum", () => {
     expect(cluster.leader()?.id).toBe(3);
   });
 
-  test("a stuck candidate of a later term gets back in: its leader learns of the term", () => {
+  test("a candidate stuck in a higher term rejoins the group by making the leader learn that term", () => {
     const cluster = Cluster.of(3, CHECKED);
     cluster.campaign(1);
     cluster.isolate(3);
@@ -113,7 +113,7 @@ describe("check of the quorum", () => {
     expect(cluster.leader()?.id).toBe(3);
   });
 
-  test("with lease reads a leader cannot be forgotten, as leases rest on it", () => {
+  test("with lease reads, a follower refuses to forget its leader, because the lease depends on it", () => {
     const cluster = Cluster.of(3, { ...CHECKED, readMode: "lease" });
     cluster.campaign(1);
     expect(() => cluster.node(2).core.forgetLeader()).toThrow(

@@ -21,13 +21,16 @@ describe("commit indexes in election messages", () => {
     { committed: at(1, 2), after: 2 },
     { committed: at(2, 2), after: 0 },
     { committed: at(1, 9), after: 0 },
-  ])("a log of [1 1 1] believes $committed: commit $after", ({ committed, after }) => {
-    const node = new TestNode({ id: 1, term: 1, log: [1, 1, 1], options: SHARE });
-    node.step({ ...voteRequest({ from: 2, to: 1, term: 2 }), committed });
-    expect(node.core.commitIndex).toBe(after);
-  });
+  ])(
+    "a node with log terms [1 1 1] that is told $committed is committed has commit index $after",
+    ({ committed, after }) => {
+      const node = new TestNode({ id: 1, term: 1, log: [1, 1, 1], options: SHARE });
+      node.step({ ...voteRequest({ from: 2, to: 1, term: 2 }), committed });
+      expect(node.core.commitIndex).toBe(after);
+    },
+  );
 
-  test("a campaign ends where it learns of a configuration change", () => {
+  test("a candidate stops campaigning when it learns of a committed configuration change", () => {
     const node = new TestNode({ id: 1, term: 1, options: SHARE });
     const change = encodeConfigChange({ transition: "auto", changes: parseMemberChanges("v4") });
     const entries: Entry[] = [
@@ -54,7 +57,7 @@ describe("commit indexes in election messages", () => {
     expect(node.core.status()).toMatchObject({ role: "candidate", commitIndex: 2 });
   });
 
-  test("an impossible position is refused", () => {
+  test("a vote request with an invalid commit position is rejected as a bad message", () => {
     const node = new TestNode({ id: 1, term: 1, options: SHARE });
     const request = voteRequest({ from: 2, to: 1, term: 2 });
     const committed = { term: -1, index: 0.5 } as never;

@@ -34,7 +34,7 @@ describe("learners", () => {
     expect(cluster.node(3).appliedTexts()).toEqual(["x"]);
   });
 
-  test("acknowledgements of a learner commit nothing", () => {
+  test("a learner's acknowledgements do not count towards committing an entry", () => {
     const node = new TestNode({ id: 1, voters: [1, 2], learners: [3], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 3, to: 1, term: 1, index: 1 }));
@@ -43,7 +43,7 @@ describe("learners", () => {
     expect(node.core.status().commitIndex).toBe(1);
   });
 
-  test("a vote of a learner does not elect", () => {
+  test("a learner's vote does not count towards winning an election", () => {
     const node = new TestNode({ id: 1, voters: [1, 2], learners: [3], options: PAPER });
     node.core.campaign();
     node.drain();
@@ -51,7 +51,7 @@ describe("learners", () => {
     expect(node.core.status().role).toBe("candidate");
   });
 
-  test("a learner that is asked does vote: it may be a voter by now", () => {
+  test("a learner answers a vote request, because it may have been promoted without knowing", () => {
     const learner = new TestNode({ id: 3, voters: [1, 2], learners: [3], options: PAPER });
     const sent = learner.step(voteRequest({ from: 2, to: 3, term: 2 }));
     expect(sent).toEqual([voteResponse({ from: 3, to: 2, term: 2, granted: true })]);
@@ -141,14 +141,14 @@ describe("learners", () => {
     expect(cluster.node(2).config).toMatchObject({ voters: [2, 3], learners: [1] });
   });
 
-  test("a learner takes over membership from a snapshot", () => {
+  test("a learner restores the group's membership from a snapshot", () => {
     const learner = new TestNode({ id: 3, voters: [], options: PAPER });
     const config = foundingConfig({ voters: [1, 2], learners: [3] });
     learner.step(snapshotRequest({ from: 1, to: 3, term: 2, at: at(2, 5), config }));
     expect(learner.core.status()).toMatchObject({ commitIndex: 5, config });
   });
 
-  test("a learner's progress is followed like a voter's", () => {
+  test("the leader tracks a learner's replication progress like a voter's", () => {
     const cluster = withLearner();
     cluster.campaign(1);
     cluster.propose(1, "x");

@@ -51,7 +51,7 @@ describe("configuration changes", () => {
     expect(node.core.status().lastIndex).toBe(4);
   });
 
-  test("a change also waits for that commit on an empty log", () => {
+  test("a change waits for a commit in the leader's term even if the log was empty", () => {
     const node = new TestNode({ id: 1, options: STRICT });
     node.becomeLeader();
     expect(refusal(() => proposeTo(node, "v4")).reason).toBe("no-commit-in-term");
@@ -84,7 +84,7 @@ describe("configuration changes", () => {
     expect(stored).toEqual(["config-change", "normal"]);
   });
 
-  test("a leader's inherited tail may hide a change, so it waits for all of it", () => {
+  test("a new leader accepts no change until its inherited entries are applied, since they may contain one", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1, 1, 1], options: PAPER });
     node.becomeLeader();
     const ignored = node.core.status().lastIndex;
@@ -107,7 +107,7 @@ describe("configuration changes", () => {
     expect(node.core.status().role).toBe("follower");
   });
 
-  test("a compare and set refuses when the configuration has moved", () => {
+  test("a conditional change is refused if the configuration is no longer the expected one", () => {
     const cluster = Cluster.of(3, STRICT);
     cluster.campaign(1);
     const { core } = cluster.node(1);
@@ -124,7 +124,7 @@ describe("configuration changes", () => {
     expect(atFollower).toMatchObject({ code: "RAFT_NOT_LEADER", leader: 1 });
   });
 
-  test("an explicit joint change stays until it is left, and refuses others meanwhile", () => {
+  test("an explicit joint configuration lasts until it is explicitly left, and blocks other changes", () => {
     const cluster = Cluster.of(3, STRICT);
     cluster.campaign(1);
     proposeTo(cluster.node(1), "v4 r3", "explicit");
@@ -194,7 +194,7 @@ describe("configuration changes", () => {
     expect(node.core.status().commitIndex).toBe(4);
   });
 
-  test("a leader of a joint configuration that is lost is replaced, and the joint is left", () => {
+  test("if the leader fails in a joint configuration, a new leader is elected and completes the change", () => {
     const cluster = Cluster.of(3, { ...PAPER, configChangeValidation: "strict" });
     cluster.campaign(1);
     proposeTo(cluster.node(1), "l3 l4", "implicit");

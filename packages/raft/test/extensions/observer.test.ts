@@ -20,7 +20,7 @@ function observed(id: number): { core: RaftCore; events: CoreEvent[] } {
   return { core, events };
 }
 
-test("an observer sees a campaign, its end, and who leads", () => {
+test("an observer is notified of the start and end of an election, and of the new leader", () => {
   const { core, events } = observed(1);
   core.campaign();
   core.step(heartbeat({ from: 2, to: 1, term: 1 }));
@@ -46,7 +46,7 @@ test("an observer sees votes, ignored messages and restored snapshots", () => {
   ]);
 });
 
-test("the getters show what the status shows", () => {
+test("the getters return the same values as status()", () => {
   const { core } = observed(1);
   core.step(voteRequest({ from: 2, to: 1, term: 4 }));
   core.step(heartbeat({ from: 2, to: 1, term: 4 }));

@@ -20,7 +20,7 @@ describe("pre-vote", () => {
     expect(node.core.status()).toMatchObject({ role: "pre-candidate", term: 3, vote: 2 });
   });
 
-  test("granting keeps the term and the real vote, so it may be done for several", () => {
+  test("granting a pre-vote changes neither term nor vote, so several candidates can be granted one", () => {
     const node = new TestNode({ id: 1, term: 3, vote: 2, options: PRE_VOTE });
     for (const from of [2, 3]) {
       const sent = node.step(voteRequest({ from, to: 1, term: 4, isPreVote: true }));
@@ -50,7 +50,7 @@ describe("pre-vote", () => {
     expect(cluster.node(1).core.status().term).toBe(1);
   });
 
-  test("a node with a good log is elected after two rounds", () => {
+  test("a node with an up-to-date log is elected after a pre-vote round and a vote round", () => {
     const cluster = Cluster.of(3, PRE_VOTE);
     cluster.campaign(1);
     cluster.campaign(2);
@@ -66,7 +66,7 @@ describe("pre-vote", () => {
     expect(node.core.status()).toMatchObject({ role: "follower", term: 9 });
   });
 
-  test("a lost pre-vote makes a follower of the same term", () => {
+  test("a node that loses a pre-vote becomes a follower in the same term", () => {
     const node = new TestNode({ id: 1, term: 3, options: PRE_VOTE });
     node.core.campaign();
     node.drain();
@@ -76,7 +76,7 @@ describe("pre-vote", () => {
     expect(node.core.status()).toMatchObject({ role: "follower", term: 3 });
   });
 
-  test("a late grant of a pre-vote counts for nothing in the vote itself", () => {
+  test("a late pre-vote grant is not counted in the real election", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3, 4, 5], options: PRE_VOTE });
     node.core.campaign();
     node.drain();
@@ -126,7 +126,7 @@ describe("pre-vote", () => {
     expect(cluster.node(2).core.status()).toMatchObject({ role: "follower", leader: 1 });
   });
 
-  test("the answer is held back until the log it speaks for is stored", () => {
+  test("a pre-vote response is not sent until the log on which it is based is persisted", () => {
     const node = new TestNode({ id: 1, log: [1], term: 1, options: PRE_VOTE });
     node.core.step(voteRequest({ from: 2, to: 1, term: 2, last: at(1, 1), isPreVote: true }));
     const ready = node.core.ready();

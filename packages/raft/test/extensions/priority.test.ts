@@ -22,20 +22,20 @@ describe("election priority", () => {
     expect(cluster.leader()?.id).toBe(2);
   });
 
-  test("a longer log is elected whatever its priority", () => {
+  test("the node with the longer log is elected regardless of its priority", () => {
     const voter = new TestNode({ id: 1, term: 1, log: [1], options: { ...PAPER, priority: 9 } });
     const sent = voter.step(voteRequest({ from: 2, to: 1, term: 2, last: at(1, 2), priority: 0 }));
     expect(sent).toEqual([voteResponse({ from: 1, to: 2, term: 2, granted: true })]);
   });
 
-  test("a node that cannot lead does not block lower priorities", () => {
+  test("a node that cannot lead does not block the election of lower-priority nodes", () => {
     const voter = new TestNode({ id: 1, options: { ...PAPER, priority: 9 } });
     voter.core.setEligible(false);
     const sent = voter.step(voteRequest({ from: 2, to: 1, term: 1, priority: 0 }));
     expect(sent).toEqual([voteResponse({ from: 1, to: 2, term: 1, granted: true })]);
   });
 
-  test("leadership can be transferred to any priority", () => {
+  test("leadership can be transferred to a node of any priority", () => {
     const cluster = ranked([9, 0, 0]);
     cluster.campaign(1);
     cluster.node(1).core.transferLeadership(2);

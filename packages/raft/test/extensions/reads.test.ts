@@ -32,7 +32,7 @@ describe("reads", () => {
     expect(cluster.node(id).core.status().appliedIndex).toBeGreaterThanOrEqual(2);
   });
 
-  test("a learner may ask as well", () => {
+  test("a learner can request a read index", () => {
     const cluster = new Cluster(
       [1, 2, 3].map((id) => ({ id, voters: [1, 2], learners: [3], options: SAFE })),
     );
@@ -42,7 +42,7 @@ describe("reads", () => {
     expect(cluster.node(3).readStates).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test("a single voter answers at once", () => {
+  test("a sole voter serves a read immediately", () => {
     const node = new TestNode({ id: 1, voters: [1], options: SAFE });
     node.becomeLeader();
     node.core.readIndex(1);
@@ -64,7 +64,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([{ context: 1, index: 4 }]);
   });
 
-  test("a leader that is not the only voter asks it", () => {
+  test("a leader removed from the group confirms a read with the only remaining voter", () => {
     const node = new TestNode({ id: 1, voters: [1, 2], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -93,7 +93,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test("learners confirm nothing", () => {
+  test("heartbeat responses from learners do not confirm a read", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], learners: [4], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -134,7 +134,7 @@ describe("reads", () => {
     expect(node.readStates).toHaveLength(1);
   });
 
-  test("a repeated context is answered once per request, each after its own confirmation", () => {
+  test("reads with the same context are each answered once, after their own confirmation", () => {
     const node = leaderOf(3);
     node.core.readIndex(5);
     node.core.readIndex(5);
@@ -146,7 +146,7 @@ describe("reads", () => {
     expect(node.readStates).toHaveLength(2);
   });
 
-  test("an ordinary heartbeat asks for what is still unconfirmed", () => {
+  test("a periodic heartbeat also requests confirmation of pending reads", () => {
     const node = leaderOf(3);
     node.core.readIndex(1);
     const [position = 0] = positions(node.drain());
@@ -155,7 +155,7 @@ describe("reads", () => {
     expect(positions(node.tick())).toEqual([0, 0]);
   });
 
-  test("a position that was never sent confirms nothing", () => {
+  test("a heartbeat response with a read position that the leader never sent confirms no read", () => {
     const node = leaderOf(3);
     node.step(heartbeatResponse({ from: 2, to: 1, term: 1, readPosition: 9 }));
     node.core.readIndex(1);
@@ -175,7 +175,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([{ context: 1, index: 2 }]);
   });
 
-  test("a leader that is cut off from its quorum answers nothing", () => {
+  test("a leader partitioned from its quorum serves no reads", () => {
     const cluster = Cluster.of(3, PAPER);
     cluster.campaign(1);
     cluster.isolate(1);
@@ -190,7 +190,7 @@ describe("reads", () => {
     expect(cluster.node(1).readStates).toEqual([]);
   });
 
-  test("reads that wait are dropped with the leadership", () => {
+  test("pending reads are dropped when the leader steps down", () => {
     const node = leaderOf(3);
     node.core.readIndex(1);
     const [position = 0] = positions(node.drain());
@@ -213,7 +213,7 @@ describe("reads", () => {
     );
   });
 
-  test("waiting reads are bounded", () => {
+  test("the number of pending reads is limited", () => {
     const node = leaderOf(3, { ...PAPER, maxPendingReads: 2 });
     node.core.readIndex(1);
     node.core.readIndex(2);
@@ -225,7 +225,7 @@ describe("reads", () => {
     node.core.readIndex(3);
   });
 
-  test("shrinking to one voter confirms what waits", () => {
+  test("pending reads are confirmed when the group shrinks to one voter", () => {
     const node = new TestNode({ id: 1, voters: [1, 2], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -253,14 +253,14 @@ describe("a follower's read", () => {
     expect(new Set(typesSentFor(leaderOf(size), 2))).toEqual(new Set(["heartbeat-request"]));
   });
 
-  test("needs heartbeats when it is a learner's", () => {
+  test("needs heartbeats if the follower is a learner", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], learners: [4], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
     expect(new Set(typesSentFor(node, 4))).toEqual(new Set(["heartbeat-request"]));
   });
 
-  test("needs heartbeats unless the two are a majority of both joint halves", () => {
+  test("needs heartbeats unless leader and follower form a majority in both halves of a joint configuration", () => {
     const node = leaderOf(3);
     node.core.proposeConfigChange({
       transition: "explicit",
@@ -298,14 +298,14 @@ describe("lease reads", () => {
     electionTicks: 10,
   };
 
-  test("a leader answers at once", () => {
+  test("a leader serves a read immediately", () => {
     const node = leaderOf(3, LEASE);
     node.core.readIndex(1);
     expect(positions(node.drain())).toEqual([]);
     expect(node.readStates).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test("but not before a commit of its own term", () => {
+  test("a leader serves no read before it has committed an entry in its own term", () => {
     const node = new TestNode({ id: 1, options: LEASE });
     node.becomeLeader();
     node.core.readIndex(1);
@@ -315,7 +315,7 @@ describe("lease reads", () => {
     expect(node.readStates).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test("they need the check of the quorum", () => {
+  test("enabling lease reads requires CheckQuorum", () => {
     expect(() => new TestNode({ id: 1, options: { ...PAPER, readMode: "lease" } })).toThrow(
       RangeError,
     );

@@ -70,7 +70,7 @@ describe("leadership transfer", () => {
     expect(cluster.leader()?.id).toBe(3);
   });
 
-  test("a node that knows no leader refuses", () => {
+  test("a node that knows no leader refuses a transfer request", () => {
     const node = new TestNode({ id: 1, options: SAFE });
     expect(() => node.core.transferLeadership(2)).toThrow(
       expect.objectContaining({ code: "RAFT_NO_LEADER" }),
@@ -99,7 +99,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).core.status().transferee).toBeUndefined();
   });
 
-  test("proposals are refused and dropped meanwhile, so that the target can catch up", () => {
+  test("proposals are refused during a transfer, so that the target can catch up", () => {
     const cluster = led();
     cluster.isolate(3);
     transfer(cluster, 3);
@@ -110,7 +110,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).core.status().lastIndex).toBe(lastIndex);
   });
 
-  test("it is given up after an election timeout, and proposals are taken again", () => {
+  test("a transfer is abandoned after an election timeout, and proposals are accepted again", () => {
     const cluster = led({ ...PAPER, electionTicks: TICKS });
     cluster.isolate(3);
     transfer(cluster, 3);
@@ -122,7 +122,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).appliedTexts()).toEqual(["x"]);
   });
 
-  test("a second target replaces the first", () => {
+  test("a transfer to a different target replaces the transfer in progress", () => {
     const cluster = led();
     cluster.isolate(3);
     transfer(cluster, 3);
@@ -130,7 +130,7 @@ describe("leadership transfer", () => {
     expect(cluster.leader()?.id).toBe(2);
   });
 
-  test("the same target again changes nothing, and gains no time", () => {
+  test("repeating a transfer to the same target does not extend its timeout", () => {
     const cluster = led({ ...PAPER, electionTicks: TICKS });
     cluster.isolate(3);
     transfer(cluster, 3);
@@ -140,7 +140,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).core.status().transferee).toBeUndefined();
   });
 
-  test("a leader that tries again and again still finds out that its quorum is gone", () => {
+  test("a leader that keeps starting transfers still detects that it has lost its quorum", () => {
     const cluster = led({ ...PAPER, electionTicks: TICKS, checkQuorum: true });
     cluster.tick(1, TICKS - 1);
     cluster.isolate(1);
@@ -156,7 +156,7 @@ describe("leadership transfer", () => {
     expect(core.status()).toMatchObject({ role: "follower", term: 1, transferee: undefined });
   });
 
-  test("one that begins between two checks of the quorum has its whole election timeout", () => {
+  test("a transfer that starts between two quorum checks gets a full election timeout", () => {
     const cluster = led({ ...SAFE, preVote: false });
     cluster.tick(1, TICKS - 1);
     cluster.isolate(3);
@@ -167,7 +167,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).core.status()).toMatchObject({ role: "leader", transferee: undefined });
   });
 
-  test("a later term ends it", () => {
+  test("a transfer is aborted when the leader sees a higher term", () => {
     const cluster = led(PAPER);
     cluster.isolate(3);
     transfer(cluster, 3);
@@ -176,7 +176,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).core.status().transferee).toBeUndefined();
   });
 
-  test("it ends when the target is removed", () => {
+  test("a transfer is aborted when its target is removed from the group", () => {
     const cluster = led();
     cluster.isolate(3);
     cluster.node(1).core.proposeConfigChange({
@@ -199,7 +199,7 @@ describe("leadership transfer", () => {
     ]);
   });
 
-  test("a node that may not lead ignores the order to campaign", () => {
+  test("a node that is not eligible to lead ignores TimeoutNow", () => {
     const node = new TestNode({ id: 4, voters: [1, 2, 3], options: SAFE });
     expect(node.step(timeoutNow({ from: 1, to: 4, term: 1 }))).toEqual([]);
     expect(node.core.status().role).toBe("follower");

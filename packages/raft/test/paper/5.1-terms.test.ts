@@ -16,7 +16,7 @@ function nodeIn(role: Role): TestNode {
 
 describe("terms (§5.1)", () => {
   for (const role of ["follower", "candidate", "leader"] as const) {
-    test(`a ${role} that hears of a later term adopts it and follows`, () => {
+    test(`a ${role} that sees a higher term adopts it and becomes a follower`, () => {
       const node = nodeIn(role);
       node.step(appendRequest({ from: 2, to: 1, term: 5 }));
       expect(node.core.status()).toMatchObject({ role: "follower", term: 5, leader: 2 });
@@ -37,13 +37,13 @@ describe("terms (§5.1)", () => {
     expect(node.core.status().leader).toBeUndefined();
   });
 
-  test("an equal term changes nothing but the leader", () => {
+  test("a follower that gets a heartbeat in its current term records the leader and keeps its term and role", () => {
     const node = new TestNode({ id: 1, term: 4, options: PAPER });
     node.step(heartbeat({ from: 3, to: 1, term: 4 }));
     expect(node.core.status()).toMatchObject({ term: 4, leader: 3, role: "follower" });
   });
 
-  test("a later term clears the vote; the same term never does", () => {
+  test("a node clears its vote on entering a higher term, but never within the same term", () => {
     const node = new TestNode({ id: 1, term: 4, vote: 2, options: PAPER });
     node.step(heartbeat({ from: 3, to: 1, term: 4 }));
     expect(node.core.status().vote).toBe(2);

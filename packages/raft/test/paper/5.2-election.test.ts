@@ -20,7 +20,7 @@ describe("election (§5.2)", () => {
   });
 
   for (const role of ["follower", "candidate"] as const) {
-    test(`a ${role} that hears no leader for its timeout campaigns in the next term`, () => {
+    test(`a ${role} starts an election in the next term when its election timeout elapses`, () => {
       const node = new TestNode({ id: 1, term: 1, options });
       if (role === "candidate") {
         node.core.campaign();
@@ -47,17 +47,20 @@ describe("election (§5.2)", () => {
     { size: 5, granting: [2, 3], refusing: [4, 5], role: "leader" },
     { size: 5, granting: [2], refusing: [3, 4, 5], role: "follower" },
     { size: 5, granting: [2], refusing: [3, 4], role: "candidate" },
-  ] as const)("of $size voters, grants $granting and refusals $refusing: $role", (row) => {
-    const voters = Array.from({ length: row.size }, (_, i) => i + 1);
-    const node = new TestNode({ id: 1, voters, options });
-    node.core.campaign();
-    node.drain();
-    for (const from of row.granting)
-      node.step(voteResponse({ from, to: 1, term: 1, granted: true }));
-    for (const from of row.refusing)
-      node.step(voteResponse({ from, to: 1, term: 1, granted: false }));
-    expect(node.core.status()).toMatchObject({ role: row.role, term: 1 });
-  });
+  ] as const)(
+    "among $size voters, a candidate with votes from $granting and rejections from $refusing ends as $role",
+    (row) => {
+      const voters = Array.from({ length: row.size }, (_, i) => i + 1);
+      const node = new TestNode({ id: 1, voters, options });
+      node.core.campaign();
+      node.drain();
+      for (const from of row.granting)
+        node.step(voteResponse({ from, to: 1, term: 1, granted: true }));
+      for (const from of row.refusing)
+        node.step(voteResponse({ from, to: 1, term: 1, granted: false }));
+      expect(node.core.status()).toMatchObject({ role: row.role, term: 1 });
+    },
+  );
 
   test("votes are counted once per voter", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3, 4, 5], options });
@@ -89,16 +92,19 @@ describe("election (§5.2)", () => {
     expect(sent).toEqual([voteResponse({ from: 1, to: 3, term: 5, granted: false })]);
   });
 
-  test.each([1, 2])("a candidate that hears a leader of term + %i - 1 gives up", (ahead) => {
-    const node = new TestNode({ id: 1, options });
-    node.core.campaign();
-    node.drain();
-    node.step(heartbeat({ from: 2, to: 1, term: ahead }));
-    expect(node.core.status()).toMatchObject({ role: "follower", term: ahead, leader: 2 });
-  });
+  test.each([1, 2])(
+    "a candidate in term 1 becomes a follower on a heartbeat from a leader in term %i",
+    (ahead) => {
+      const node = new TestNode({ id: 1, options });
+      node.core.campaign();
+      node.drain();
+      node.step(heartbeat({ from: 2, to: 1, term: ahead }));
+      expect(node.core.status()).toMatchObject({ role: "follower", term: ahead, leader: 2 });
+    },
+  );
 
   for (const role of ["follower", "candidate"] as const) {
-    test(`timeouts of a ${role} take every value in [n, 2n)`, () => {
+    test(`the randomized election timeout of a ${role} takes every value in [n, 2n)`, () => {
       const seen = new Set<number>();
       const node = new TestNode({ id: 1, options, random: seededRandom(7) });
       for (let i = 0; i < 1000; i += 1) {
@@ -112,7 +118,7 @@ describe("election (§5.2)", () => {
       );
     });
 
-    test(`few of five ${role}s time out at the same tick`, () => {
+    test(`five ${role}s rarely reach their election timeouts on the same tick`, () => {
       const random = seededRandom(11);
       let conflicts = 0;
       for (let round = 0; round < 1000; round += 1) {

@@ -44,15 +44,18 @@ describe("replication (§5.3)", () => {
     { size: 5, acks: [2], commits: false },
     { size: 5, acks: [2, 4], commits: true },
     { size: 5, acks: [2, 2, 2], commits: false },
-  ])("of $size members, acknowledged by $acks: commits $commits", ({ size, acks, commits }) => {
-    const node = leaderOf(size);
-    node.propose("x");
-    for (const from of acks) node.step(appendResponse({ from, to: 1, term: 1, index: 2 }));
-    expect(node.core.status().commitIndex).toBe(commits ? 2 : 1);
-  });
+  ])(
+    "in a group of $size, an entry acknowledged by the followers $acks is committed: $commits",
+    ({ size, acks, commits }) => {
+      const node = leaderOf(size);
+      node.propose("x");
+      for (const from of acks) node.step(appendResponse({ from, to: 1, term: 1, index: 2 }));
+      expect(node.core.status().commitIndex).toBe(commits ? 2 : 1);
+    },
+  );
 
   test.each([[[]], [[2]], [[1, 2]], [[1]]])(
-    "committing an entry of the leader's term commits what precedes it: log %j",
+    "committing an entry of the leader's term also commits all earlier entries: log %j",
     (log) => {
       const cluster = Cluster.of(3, PAPER, log);
       cluster.node(1).storage.setHardState({
@@ -69,7 +72,7 @@ describe("replication (§5.3)", () => {
     },
   );
 
-  test("a follower applies what it learns to be committed, in order", () => {
+  test("a follower applies entries in order once it learns that they are committed", () => {
     const node = new TestNode({ id: 2, term: 1, options: PAPER });
     const entries = entriesOf([1, 1, 1]);
     node.step(appendRequest({ from: 1, to: 2, term: 1, entries, commit: 2 }));
@@ -78,7 +81,7 @@ describe("replication (§5.3)", () => {
     expect(node.applied.map(({ index }) => index)).toEqual([1, 2, 3]);
   });
 
-  test("a follower commits only what it knows to match, since the rest may be replaced", () => {
+  test("a follower commits only entries known to match the leader's log, since later ones may be replaced", () => {
     const node = new TestNode({ id: 2, term: 2, log: [1, 1, 1, 1], options: PAPER });
     node.step(appendRequest({ from: 1, to: 2, term: 2, previous: at(1, 1), commit: 4 }));
     expect(node.core.status().commitIndex).toBe(1);
@@ -93,12 +96,15 @@ describe("replication (§5.3)", () => {
     { previous: at(1, 2), answer: { index: 2, rejectedHint: at(1, 1) } },
     { previous: at(4, 2), answer: { index: 2, rejectedHint: at(2, 2) } },
     { previous: at(3, 3), answer: { index: 3, rejectedHint: at(2, 2) } },
-  ])("a follower with log [1 2] answers an append after $previous", ({ previous, answer }) => {
-    const node = new TestNode({ id: 2, term: 4, log: [1, 2], options: PAPER });
-    const sent = node.step(appendRequest({ from: 1, to: 2, term: 4, previous }));
-    expect(sent).toMatchObject([{ type: "append-response", to: 1, term: 4, ...answer }]);
-    if (!("rejectedHint" in answer)) expect(sent[0]).not.toHaveProperty("rejectedHint");
-  });
+  ])(
+    "a follower with log terms [1 2] accepts an append only if it has the previous entry $previous",
+    ({ previous, answer }) => {
+      const node = new TestNode({ id: 2, term: 4, log: [1, 2], options: PAPER });
+      const sent = node.step(appendRequest({ from: 1, to: 2, term: 4, previous }));
+      expect(sent).toMatchObject([{ type: "append-response", to: 1, term: 4, ...answer }]);
+      if (!("rejectedHint" in answer)) expect(sent[0]).not.toHaveProperty("rejectedHint");
+    },
+  );
 
   test.each([
     { log: [1, 2], previous: at(2, 2), news: [3], first: 3, after: [1, 2, 3] },
@@ -107,7 +113,7 @@ describe("replication (§5.3)", () => {
     { log: [1, 2], previous: at(0, 0), news: [3], first: 1, after: [3] },
     { log: [1, 1, 2, 2], previous: at(1, 1), news: [1], first: 2, after: [1, 1, 2, 2] },
   ])(
-    "log $log after appending $news at $first: $after",
+    "a follower's log $log, after appending $news at index $first, becomes $after",
     ({ log, previous, news, first, after }) => {
       const node = new TestNode({ id: 2, term: 4, log, options: PAPER });
       const entries = entriesOf(news, first);
@@ -133,7 +139,7 @@ describe("replication (§5.3)", () => {
     [[1, 1, 1, 4, 4, 4, 4]],
     [[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
     [[]],
-  ])("a leader brings the follower %j of figure 7 to its own log", (log) => {
+  ])("a leader makes the follower log %j from figure 7 match its own", (log) => {
     const voters = [1, 2, 3];
     const cluster = new Cluster([
       { id: 1, voters, options: PAPER, log: LEADER, term: 8 },

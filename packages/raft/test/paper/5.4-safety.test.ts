@@ -6,7 +6,7 @@ import { appendResponse, at, ofType, voteRequest, voteResponse } from "../suppor
 import { PAPER, TestNode } from "../support/test-node.js";
 
 describe("safety (§5.4)", () => {
-  test("a request for votes says where the candidate's log ends (§5.4.1)", () => {
+  test("a vote request carries the index and term of the candidate's last entry (§5.4.1)", () => {
     const node = new TestNode({ id: 1, term: 3, log: [1, 1, 2], options: PAPER });
     node.core.campaign();
     const sent = ofType(node.drain(), "vote-request");
@@ -25,18 +25,21 @@ describe("safety (§5.4)", () => {
     { log: [2], last: at(1, 2), granted: false },
     { log: [2, 1], last: at(1, 1), granted: false },
     { log: [1, 2], last: at(1, 9), granted: false },
-  ])("a voter with log $log answers a candidate ending at $last: $granted (§5.4.1)", (row) => {
-    const node = new TestNode({ id: 1, term: 3, log: row.log, options: PAPER });
-    const sent = node.step(voteRequest({ from: 2, to: 1, term: 4, last: row.last }));
-    expect(sent).toEqual([voteResponse({ from: 1, to: 2, term: 4, granted: row.granted })]);
-  });
+  ])(
+    "a voter with log $log votes for a candidate whose last entry is $last: $granted (§5.4.1)",
+    (row) => {
+      const node = new TestNode({ id: 1, term: 3, log: row.log, options: PAPER });
+      const sent = node.step(voteRequest({ from: 2, to: 1, term: 4, last: row.last }));
+      expect(sent).toEqual([voteResponse({ from: 1, to: 2, term: 4, granted: row.granted })]);
+    },
+  );
 
   test.each([
     { acknowledged: 1, commits: 0 },
     { acknowledged: 2, commits: 0 },
     { acknowledged: 3, commits: 3 },
   ])(
-    "a majority that has up to $acknowledged of an inherited log commits $commits (§5.4.2)",
+    "when a majority has acknowledged index $acknowledged, a new leader's commit index is $commits (§5.4.2)",
     (row) => {
       const node = new TestNode({ id: 1, term: 2, log: [1, 2], options: PAPER });
       node.becomeLeader();

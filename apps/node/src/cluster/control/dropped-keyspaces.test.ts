@@ -72,12 +72,12 @@ function reports(
   return all;
 }
 
-describe("a dropped keyspace is empty", () => {
-  test("when all nodes know of it, all shards are led, and none has a key", () => {
+describe("the emptiness check of a dropped keyspace", () => {
+  test("passes when all nodes know of the drop, and every shard has a leader and none of its keys", () => {
     expect(emptyKeyspaces(map, reports())).toEqual([DROPPED]);
   });
 
-  test("not while a leader has keys, a node is silent or behind, or a shard has no leader", () => {
+  test("fails while a leader has keys, a node is unresponsive or out of date, or a shard has no leader", () => {
     expect(emptyKeyspaces(map, reports({ fullKeyspaces: [DROPPED] }))).toEqual([]);
     expect(emptyKeyspaces(map, new Map([...reports()].slice(0, 1)))).toEqual([]);
     expect(emptyKeyspaces(map, reports({ epoch: map.epoch - 1 }))).toEqual([]);

@@ -3,7 +3,7 @@ import type { RaftGroup } from "@titan/raft";
 import { expect, test, vi } from "vitest";
 import { campaignEarly } from "./first-leader.js";
 
-test("the preferred member campaigns once it reaches a majority, until it is a candidate", () => {
+test("the preferred first leader starts an election once a majority is reachable, and stops as a candidate", () => {
   const clock = new ManualClock();
   const campaign = vi.fn<() => void>();
   const group = {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { memoryPlanOf } from "../../model/settings/memory-settings.js";
 import { KeyMemory } from "./key-memory.js";
 
-test("keys may take half of the memory", () => {
+test("the memory limit for keys is half of the available memory", () => {
   expect(memoryPlanOf({}, 64).keyBytes).toBe(32);
 });
 
@@ -32,7 +32,7 @@ test.each([
   { indexBytes: 900, retainedBytes: 100, ages: [60_000], ended: [] },
   { indexBytes: 900, retainedBytes: 101, ages: [6_000], ended: [5_000] },
 ])(
-  "old versions never fill key memory, but close the oldest views: %j",
+  "old key versions do not count as full key memory, but cause the oldest snapshots to close: %j",
   ({ ages, ended, isExhausted = false, ...store }) => {
     const memory = new KeyMemory(new ManualClock(), () => [store, undefined], 800);
     const asked: number[] = [];

@@ -57,7 +57,7 @@ test.each([
   ["aaaabc", [1, 5, 6]],
   ["aabc", [1, 3, 4]],
   ["aaaaaa", [1, 2, 3, 4, 5]],
-])("nodes in the zones %s have the voters %j", (zones, voters) => {
+])("with nodes in the zones %s, the meta group's voters are %j", (zones, voters) => {
   const plain = mapOf(...Array<NodeState>(zones.length).fill("active"));
   const map = {
     ...plain,
@@ -92,7 +92,7 @@ test("a new cluster's meta group needs no membership change", () => {
   expect(settle(map, founders)).toEqual(founders);
 });
 
-test("a draining node transfers its vote, and is removed from the group once it has left", () => {
+test("a draining node is replaced as a voter, and is removed from the meta group once it has left", () => {
   const draining = mapOf("active", "draining", "active", "active");
   const group = settle(draining, { voters: [1, 2, 3], learners: [4] });
   expect(sorted(group)).toEqual({ voters: [1, 3, 4], learners: [2] });
@@ -108,7 +108,7 @@ test("a learner is promoted only after catching up, and membership changes do no
   expect(nextMetaChange(map, { config: joint, caughtUp: new Set([2, 3]) })).toBeUndefined();
 });
 
-test("the last vote goes to a node that answers, or the change waits", () => {
+test("the meta group shrinks to a single voter only if that node has caught up", () => {
   const map = mapOf("active", "active", "draining");
   const config = { voters: [1, 2, 3], learners: [], votersOutgoing: [] } as unknown as ConfigState;
   const changes = nextMetaChange(map, { config, caughtUp: new Set([2, 3]) });
@@ -120,19 +120,22 @@ test.each([
   { overdue: [], lost: [], changes: undefined },
   { overdue: [1, 2], lost: [], changes: ["add-voter 6", "add-learner 2"] },
   { overdue: [1, 2], lost: [1, 2], changes: ["add-learner 1", "add-learner 2"] },
-])("two silent voters of six nodes: %j", ({ changes, ...outage }) => {
-  const map = mapOf(...Array<NodeState>(6).fill("active"));
-  const config = { ...metaFounders(map), votersOutgoing: [] } as unknown as ConfigState;
-  const next = nextMetaChange(map, { config, caughtUp: new Set([3, 4, 5, 6]), outage });
-  expect(next?.map(({ operation, node }) => `${operation} ${node}`)).toEqual(changes);
-});
+])(
+  "the meta group makes the expected change when two voters among six nodes are unresponsive: %j",
+  ({ changes, ...outage }) => {
+    const map = mapOf(...Array<NodeState>(6).fill("active"));
+    const config = { ...metaFounders(map), votersOutgoing: [] } as unknown as ConfigState;
+    const next = nextMetaChange(map, { config, caughtUp: new Set([3, 4, 5, 6]), outage });
+    expect(next?.map(({ operation, node }) => `${operation} ${node}`)).toEqual(changes);
+  },
+);
 
 test.each([
   ["aaabbbccc", "", 9, [1, 2, 3, 4, 5]],
   ["aaabbbccc", "", 10, [1, 2, 4, 5, 7]],
   ["aaabc", "xxxyy", 10, [1, 4, 5]],
 ])(
-  "the hosts %s in the zones %j at level %i have the voters %j",
+  "with hosts %s in zones %j at feature level %i, the meta group's voters are %j",
   (hosts, zones, featureLevel, voters) => {
     const plain = mapOf(...Array<NodeState>(hosts.length).fill("active"));
     const nodes = plain.nodes.map((node, at) => ({

@@ -56,7 +56,7 @@ test.each([
   [2, true],
   [1, false],
 ])(
-  "with one peer silent and the other at epoch %i, a newer map is looked for: %s",
+  "with one peer unresponsive and the other at map epoch %i, the node looks for a newer cluster map: %s",
   async (epoch, looks) => {
     const clock = new ManualClock();
     const onSilence = vi.fn();
