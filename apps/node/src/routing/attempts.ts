@@ -92,7 +92,7 @@ const SPLIT_BACKOFF = { baseMs: 10, maxMs: 40, rounds: 50 };
  * A timeout would make its outcome unknown, whereas the client can repeat a refused write.
  */
 const SPLIT_RESERVE = { maxMs: 2_000, share: 0.25 };
-/** With less time left, waiting for a lock again could only blur the error and its outcome. */
+/** With less time left, do not wait for a lock again: a timeout could make the outcome unknown. */
 const MIN_LOCK_WAIT_MS = 300;
 
 /** @throws KvError what the last attempt ended with */
@@ -206,7 +206,7 @@ function recordFailure(
     if (request.stopsAtLock === true || leftMs < MIN_LOCK_WAIT_MS || memory?.isContended === true) {
       throw state.mayBeApplied ? withUnknownOutcome(error) : error;
     }
-    // The node is asked again, unless it may be cut off from the finish that others have applied.
+    // Ask the same node again. A stale read moves on, since its replica may have missed the unlock.
     if (request.kind !== "stale-read") return;
   }
   const isOutcomeUnknown = request.kind === "write" && error.outcome === "unknown";
@@ -268,7 +268,7 @@ export function withUnknownOutcome(error: KvError): KvError {
   return new KvError({ code, message, metadata, outcome: "unknown" }, { cause: error });
 }
 
-/** For the failure of a step that cannot change any key, whatever became of it. */
+/** Marks an error as "not-applied". Use it for steps that cannot have changed any key. */
 export function asNotApplied(error: unknown): unknown {
   if (!(error instanceof KvError) || error.outcome === "not-applied") return error;
   const { code, message, metadata } = error;

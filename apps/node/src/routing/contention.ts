@@ -19,7 +19,7 @@ export interface ContendedPlace extends ContentionCounts {
   readonly keyspace: number;
   /** See {@link collectionCandidate}. */
   readonly candidate: string | undefined;
-  /** It has one character per byte. */
+  /** The key, as a string with one character per byte. */
   readonly key?: string;
 }
 

@@ -1,13 +1,14 @@
 /**
- * One step of a count. All shards count up to the same key, so that its cursor is that of a scan:
- * it stays valid after a split, and at a node of any release.
+ * Counts the keys of a range across shards, one bounded *step* at a time. In each step, all shards
+ * count up to the same key. A count can therefore use an ordinary scan cursor, which stays valid after
+ * a split and at a node of any release.
  */
 
 import { keyAfter } from "@titan/kv-common";
 import type { ShardRange } from "../shard/shard-replica.js";
 import type { ShardCount } from "./peer-bodies.js";
 
-/** @param shares how many shares of the step's work the shard may do */
+/** @param shares the shard's work limit, as a multiple of its even share of one step */
 export type CountShard = (shard: number, range: ShardRange, shares: number) => Promise<ShardCount>;
 
 export interface CountStep {
@@ -17,8 +18,9 @@ export interface CountStep {
 }
 
 /**
- * One share of the shard `first` sets the end of the step, which the others usually reach within two.
- * If one does not, the step ends where that one stopped, and those that went further count again.
+ * The shard `first` counts with one share of work, and the key that it reaches becomes the end of the
+ * step. The other shards get two shares to reach that key. If one stops short, the step ends there
+ * instead, and the shards that went further count again.
  */
 export async function countStep(
   range: ShardRange,

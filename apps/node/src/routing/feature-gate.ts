@@ -1,4 +1,8 @@
-/** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
+/**
+ * Keeps a command out of the shards' logs until every node of the cluster can apply it.
+ *
+ * The cluster's *feature level* is a number that identifies the formats that all its nodes support.
+ */
 
 import { KvError } from "../model/kv/kv-error.js";
 import { featureLevelOf, howToRaiseLevel } from "../model/map/feature-level.js";
@@ -6,7 +10,7 @@ import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { type Timers, waitFor } from "../model/waiting.js";
 import type { ClusterView } from "./shard-routes.js";
 
-/** After an attempt to raise the level, calls go by its result for this long. */
+/** After an attempt to raise the level, no further attempt is made for this long. */
 const RAISE_EVERY_MS = 3_000;
 
 export class FeatureGate {

@@ -33,12 +33,12 @@ interface Group {
 /** Bounds a read, since all its values are in memory together. */
 export const MAX_SHARED_GETS = 128;
 /**
- * A get without memory reads its value only to drop it. Thousands without a yield would stall the
- * node.
+ * Limits per event loop iteration. A get for which there is no memory reads its value only to drop it,
+ * and thousands of those without a yield would stall the node.
  */
 const PER_TURN = { droppedBytes: 2 * 1024 * 1024, deferredGets: 16 };
 const MAX_KEYSPACES = 65_536;
-/** A read has its shortest timeout, so only gets within a factor of two share one. */
+/** A shared read uses its shortest timeout, so gets are grouped by their timeout's power of two. */
 const MAX_TIME_CLASSES = 64;
 
 export class GetBatcher {
@@ -48,7 +48,7 @@ export class GetBatcher {
   #full: Group[] = [];
   #isDue = false;
   #droppedBytes = 0;
-  /** The limits on concurrent calls bound them. */
+  /** The gets postponed to a later iteration. The limit on concurrent calls bounds their number. */
   readonly #deferred: (() => void)[] = [];
   #isTurnDue = false;
 

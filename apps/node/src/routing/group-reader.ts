@@ -64,7 +64,7 @@ export class GroupReader {
         checkScope(scope);
       }
     } catch {
-      // The scan of the single shard names the damaged key, and turns to another replica.
+      // The caller then scans each shard separately, which reports damage and tries other replicas.
       return DECLINED;
     } finally {
       merge.close();

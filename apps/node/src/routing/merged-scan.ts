@@ -26,7 +26,7 @@ export interface MergedPage {
 }
 
 const NOTHING = new Uint8Array(0);
-/** Bytes that an entry takes in a page beside its key and value; an upper bound. */
+/** An upper bound on the bytes that an entry adds to a page in addition to its key and value. */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
 /**

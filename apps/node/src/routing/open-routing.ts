@@ -1,3 +1,4 @@
+/** Creates a node's router from its settings, and registers the handlers for its peers' calls. */
 import type { KvLimits } from "../model/kv/limits.js";
 import { callPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { Settings } from "../model/settings/settings.js";

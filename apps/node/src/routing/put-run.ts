@@ -1,7 +1,8 @@
 /**
- * Routes a run of independent puts (docs/internals/design.md#runs-of-puts). A shard that this node
- * leads gets its puts together, if it can take them at once. All others, and all further attempts,
- * go one by one. Either way, each put is begun before this returns, so no later call overtakes it.
+ * Routes a *run*: consecutive independent puts from one client (docs/internals/design.md#runs-of-puts).
+ * If this node leads a shard that can accept them without waiting, that shard's puts are proposed
+ * together. All other puts, and all retries, are routed one by one. Either way, each put has started
+ * when `routePuts` returns, so no later call overtakes it.
  */
 
 import { addTo } from "../model/collections.js";

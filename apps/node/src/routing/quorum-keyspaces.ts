@@ -1,4 +1,7 @@
-/** What the router needs of the quorum layer, which is above it. */
+/**
+ * The interface through which the router calls quorum keyspaces, whose code it may not import.
+ * *Siblings* are a key's concurrent values, and a *context* names the siblings that a reader has seen.
+ */
 
 import type { QuorumValue, Versions } from "../model/kv/versions.js";
 import type { MapKeyspace } from "../model/map/cluster-map.js";

@@ -10,7 +10,10 @@ import { RaftScans, type RaftScansDeps } from "./raft-scans.js";
 import { checkAtLeast, freshnessOf } from "./read-levels.js";
 import { LINEARIZABLE, type ReadLevel, type Replication } from "./replication.js";
 
-/** With a bound, the read waits for locks, and a leader that is cut off soon stops answering. */
+/**
+ * The level of a get that skips the leadership check. Its staleness bound makes it wait for locks, and
+ * makes a partitioned leader stop answering soon.
+ */
 const UNCONFIRMED: ReadLevel = { ...LINEARIZABLE, consistency: "stale", maxStalenessMs: 1_000 };
 
 export function raftReads(
@@ -52,7 +55,7 @@ export function raftReads(
     } catch (error) {
       if (isUnconfirmed && error instanceof KvError && error.code === "TOO_STALE")
         return get(keyspace, key, LINEARIZABLE, new Deadline(clock, scope, startedMs).scope());
-      // As `replanning` does, which would cost every get another promise.
+      // Retry after a split. Using `replanning` for that would cost every get another promise.
       if (!isWrongShard(error)) throw error;
       return get(keyspace, key, level, new Deadline(clock, scope, startedMs).scope());
     }

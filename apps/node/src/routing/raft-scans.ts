@@ -1,7 +1,7 @@
 /**
- * Scans of Raft keyspaces. A scan asks each node once for all its shards. If a node declines, the
- * scan goes on behind its last page shard by shard, which handles locks, large values and failures.
- * After a split it goes on behind its last page with the new shards.
+ * Scans Raft keyspaces. A scan asks each node for all its shards in one call. If a node declines, the
+ * scan continues after its last page shard by shard, which can handle locks, large values and failures.
+ * After a split, it continues in the same way with the new shards.
  */
 
 import type { KvLimits } from "../model/kv/limits.js";

@@ -13,7 +13,7 @@ export type ReplanDeps = Pick<RoutingDeps, "view" | "clock">;
 
 const MAP_POLL_MS = 20;
 
-/** Runs `work` with the newest layout. Once a run may have been applied, so may the whole. */
+/** Runs `work` with the newest layout. If any attempt may have been applied, errors say so. */
 export async function replanning<Result>(
   { view, clock }: ReplanDeps,
   scope: RequestScope,

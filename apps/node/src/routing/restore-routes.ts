@@ -1,4 +1,8 @@
-/** Routes the stepped writes of a restore to their shards. */
+/**
+ * Routes the writes of a restore to their shards. Each write carries the restore's *run* (its attempt)
+ * and a *step* number, by which shards refuse outdated writes. A *fence* raises that position on all
+ * shards without writing a key.
+ */
 
 import { addTo } from "../model/collections.js";
 import type { KvLimits } from "../model/kv/limits.js";

@@ -1,4 +1,6 @@
-/** One shard's or node's part of a scan. If the scan will need it, the next page is fetched ahead. */
+/**
+ * A cursor over one shard's or node's part of a scan. It prefetches the next page if that is needed.
+ */
 
 import type { ScanEntry } from "../model/kv/requests.js";
 import type { ReadMemory, Reservation } from "../model/memory-budget.js";
@@ -8,7 +10,7 @@ import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { behind } from "./scan-range.js";
 
 export interface FetchOptions {
-  /** Is taken for a value that is larger than a page. */
+  /** The memory to which a value that is larger than a page is charged. */
   readonly memory?: ReadMemory | undefined;
   /** Asks for the first key alone, without its value. */
   readonly isPeek?: boolean;
@@ -43,7 +45,7 @@ export class ShardCursor {
   readonly #fetch: FetchPage;
   readonly #scope: RequestScope;
   readonly #demand: Demand;
-  /** What is left behind the current page; undefined at the end. */
+  /** The part of the range after the current page; undefined at the end. */
   #rest: ShardRange | undefined;
   readonly #range: ShardRange;
   #entries: readonly ScanEntry[] = [];

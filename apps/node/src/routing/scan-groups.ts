@@ -1,4 +1,8 @@
-/** Divides the shards of a scan among few nodes, and fetches each node's shards with one call. */
+/**
+ * Divides the shards of a scan among few nodes, and fetches each node's shards with one call.
+ *
+ * Those shards are the node's *group*.
+ */
 
 import { addTo } from "../model/collections.js";
 import { KvError } from "../model/kv/kv-error.js";

@@ -13,7 +13,7 @@ const CURSOR_VERSION = 1;
 const CURSOR_HEADER_BYTES = 2;
 
 /**
- * The keys that are meant; `undefined` when there can be none.
+ * Returns the span of keys within the bounds, or undefined if it is empty.
  * @throws KvError `FIELD_INVALID`
  */
 export function toKeySpan({ prefix, start, end }: KeyBounds): KeySpan | undefined {
@@ -45,7 +45,7 @@ export function toShardRange(
   return behind(range, last);
 }
 
-/** What is left of `range` in its direction behind `lastKey`; `undefined`: nothing can be. */
+/** Returns the rest of `range` after `lastKey` in scan order, or undefined if nothing can be left. */
 export function behind(range: ShardRange, lastKey: Uint8Array): ShardRange | undefined {
   if (!range.reverse) return { ...range, from: lastKey, afterFrom: true };
   return Buffer.compare(range.from, lastKey) < 0 ? { ...range, to: lastKey } : undefined;

@@ -1,4 +1,10 @@
-/** Opens sessions on the shards. Safety does not depend on the clock in their stamps. */
+/**
+ * Opens client sessions, by which shards recognize retried writes. A *partial* session is open on only
+ * some shards, and is extended when a write needs another.
+ *
+ * A session ID ends with a *stamp* taken from the wall clock. A shard opens no session whose stamp is
+ * at or below that of one it has ended. A wrong clock therefore causes retries, but is not unsafe.
+ */
 
 import { type BasicClock, type Random, randomBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
@@ -39,7 +45,7 @@ const PARTIAL_SESSION_MS = 250;
 /** A client's ID with a stamp further ahead is not accepted, since it could use up all stamps. */
 const MAX_AHEAD_MS = 24 * 3_600_000;
 const MAX_ATTEMPTS = 8;
-/** A repeated attempt aims this much higher, doubling, because more sessions end meanwhile. */
+/** The margin that a retry adds to its stamp. It doubles, because more sessions end meanwhile. */
 const LEAD_MS = 10;
 
 export class Sessions {

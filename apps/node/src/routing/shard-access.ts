@@ -35,7 +35,10 @@ const ANSWER_BYTES = 1024 * 1024;
  * A transaction gives up waiting for memory soon, because its holders may be waiting for its locks.
  */
 const MAX_RESULT_WAIT_MS = 1_000;
-/** Only a write's coordinator knows whether its memory is needed, so it is asked at overdue locks. */
+/**
+ * Makes a forwarded write stop waiting at an overdue lock. Its coordinator then decides whether to
+ * retry, since only that node knows whether other calls need the write's memory.
+ */
 const COORDINATOR_MEMORY: ReadMemory = { take: () => true, isContended: true };
 
 export class ShardAccess {
@@ -143,7 +146,7 @@ export class ShardAccess {
   }
 }
 
-/** It counts a page of a scan, so that both treat locks, expiries and splits alike. */
+/** Counts by scanning a page, so that counts and scans treat locks, expiries and splits alike. */
 async function countHere(
   view: Pick<ClusterView, "replica">,
   { shard, range, page, freshness }: ScanCall,

@@ -1,4 +1,9 @@
-/** Routes writes to the leaders of their shards, and reads to any replica that can serve them. */
+/**
+ * Routes writes to the leaders of their shards, and reads to any replica that can serve them.
+ *
+ * A shard's *generation* is a number that rises with each split. Requests carry it, so that a replica
+ * can refuse those that were routed by an outdated cluster map.
+ */
 
 import { KvError, reusedWriteId } from "../model/kv/kv-error.js";
 import { layoutOf } from "../model/map/shard-layout.js";
@@ -27,7 +32,7 @@ import type { PlannedPart, ReadCall, ScanCall, ShardCount } from "./peer-bodies.
 import { replanning } from "./replan.js";
 import type { Located, SingleKeyWrite, Written } from "./replication.js";
 
-/** A refusal speaks of one attempt only, and an earlier one may have been applied. */
+/** Throws a refusal with the outcome "unknown", because an earlier attempt may have been applied. */
 function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
   try {
     decodeResult(result);
@@ -44,7 +49,7 @@ interface Proposal<Command extends CommandBody = CommandBody> {
   readonly failed?: FirstAttempt;
 }
 
-/** After a split, a decision may find the answer that its write id got while it had one shard. */
+/** A retry after a split may get the stored result of the original single-shard `batch` or `txn`. */
 type WriteAnswer<Type extends CommandBody["type"]> = AnswerTo<
   Type extends "decide" ? Type | "batch" | "txn" : Type
 >;
@@ -147,7 +152,7 @@ export class ShardRequests {
     return done.then(toAnswer, (error: unknown) => search({ node, error, startedMs }));
   }
 
-  /** A read of several keys does not outwait a lock, so that the caller can split it. */
+  /** A read of several keys fails at its first lock timeout, so the caller can retry them singly. */
   read(call: ReadCall, scope: RequestScope): Promise<readonly ReadEntry[]> {
     return this.#atAnyReplica(
       call,

@@ -1,4 +1,8 @@
-/** Lets the reads that arrive together share one linearizable read barrier on each replica. */
+/**
+ * Lets the reads that arrive together share one linearizable read barrier on each replica.
+ *
+ * A *read barrier* waits until the replica has applied everything that was committed when it began.
+ */
 
 import type { Freshness, RowSource } from "../shard/shard-replica.js";
 
@@ -7,7 +11,7 @@ const LINEARIZABLE: Freshness = { type: "linearizable" };
 /** Read barriers that have not begun yet, so that more reads may join. */
 interface Gathering {
   readonly replicas: readonly RowSource[];
-  /** The shortest of its reads. */
+  /** The shortest timeout of the reads that have joined. */
   timeoutMs: number;
   readonly revisions: Promise<number[]>;
 }

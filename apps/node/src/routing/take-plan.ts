@@ -1,4 +1,8 @@
-/** The first phase of a take over several shards (see `take.ts`). */
+/**
+ * Plans a `take`, which removes or reserves the first keys of a range, across several shards (see
+ * `take.ts`). It merges the shards' first *free* (unreserved) keys to find each shard's *share*: how
+ * many keys and bytes that shard should contribute.
+ */
 
 import { heldBytes } from "../model/kv/limits.js";
 import type { ShardLayout } from "../model/map/shard-layout.js";

@@ -14,6 +14,9 @@
  *
  * A plan outlives splits: the shards that now own the tokens of a planned one take its place. They
  * are asked in token order, so a retry never asks a new shard before one that has answered already.
+ *
+ * A *take* returns the first *free* keys of a range. It either removes them or puts them on *hold*,
+ * which makes them unavailable to other takes for a time.
  */
 
 import { toMapKey } from "../model/kv/keyspace.js";
@@ -171,7 +174,7 @@ function restOf(share: ShardTake, taken: ReadonlyMap<string, MergedEntry>): Shar
   };
 }
 
-/** Proposes again only if a command reached its bound on expired keys alone. */
+/** Proposes a take, and repeats it while it uses up its work limit on expired keys alone. */
 async function takeFrom(
   coordinator: Coordinator,
   shard: number,

@@ -1,6 +1,6 @@
 /**
- * Runs a read-only transaction without log entries. If a second pass finds every part unchanged
- * and unlocked, all of them were current at the instant between the passes.
+ * Runs a read-only transaction without log entries. A first pass reads each shard's *part*. If a second
+ * pass finds every part unchanged and unlocked, all were current at the instant between the passes.
  */
 
 import type { Deadline } from "../../model/request-scope.js";

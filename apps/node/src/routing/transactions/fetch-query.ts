@@ -1,4 +1,7 @@
-/** What the local and the remote form of scan and fetch have in common. */
+/**
+ * Types and helpers for *scan and fetch*, which reads a page of a range together with the keys that its
+ * values refer to, as in an index lookup. `scan-and-fetch.ts` and `remote-fetch.ts` share them.
+ */
 
 import type { ScanAndFetch } from "../../model/kv/commit.js";
 import { MAX_KEY_BYTES } from "../../model/kv/limits.js";

@@ -1,6 +1,7 @@
 /**
- * One node's share of the two steps of a remote scan and fetch (`remote-fetch.ts`), and the peer
- * calls that ask for them (docs/formats/peer-calls.md).
+ * Serves one node's share of a *scan and fetch*, a consistent read of a page and of the keys that its
+ * values refer to (`remote-fetch.ts`). The first step scans, and the second validates the scan and
+ * reads those keys. This file also defines the peer calls for both (docs/formats/peer-calls.md).
  */
 
 import { traced } from "../../model/call-trace.js";

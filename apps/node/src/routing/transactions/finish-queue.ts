@@ -1,10 +1,13 @@
-/** The verdicts that wait to be sent to one shard. Under load, more of them share a command. */
+/**
+ * Queues the *verdicts* (commit or abort) for the transaction *parts* that are prepared on one shard,
+ * and sends them in `finish` commands. Under load, several verdicts share one command.
+ */
 
 import { MAX_PREPARED } from "../../shard/state/prepared-table.js";
 import type { LogPosition } from "../../shard/tracking.js";
 import type { Finish } from "../../shard/transaction-types.js";
 
-/** `decision` is an entry of the home at or after the one that committed the part. */
+/** `decision` is a position in the deciding shard's log, at or after the commit of the part. */
 export type PartVerdict = Finish["parts"][number] & { readonly decision?: LogPosition | undefined };
 
 /** @param isMerged whether the parts were added with `mayMerge` */

@@ -1,4 +1,9 @@
-/** Delivers verdicts to prepared parts. Recovery repeats any delivery that fails or finds no room. */
+/**
+ * Runs the last phase of two-phase commit: it sends the *verdict* (commit or abort) of the deciding
+ * *home* shard to each shard that has prepared a *part* of the transaction. A part is identified by its
+ * *ticket*, the revision of its prepare. If a delivery fails or its queue is full, `recovery.ts`
+ * repeats it later.
+ */
 
 import { traced } from "../../model/call-trace.js";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -45,7 +50,7 @@ export class Finisher {
     void this.#enqueue(part, branch, true);
   }
 
-  /** Only for parts that no decision can commit any more. */
+  /** Aborts parts in the background. Use it only if no decision can commit them any more. */
   abort(parts: readonly PartName[]): void {
     for (const part of parts) void this.#enqueue(part, "abort", true);
   }
@@ -166,7 +171,7 @@ export class Finisher {
 
   #addQueue(shard: number): FinishQueue {
     const queue = new FinishQueue(async (parts, isMerged) => {
-      // The coordinator of a part that is finished in its place may yet ask for the revision.
+      // Record the revision of an unmerged part, since its coordinator may still ask for it.
       const body = toFinish(parts, !isMerged && this.#mayRecord);
       await this.#requests.write(shard, body, undefined, BACKGROUND);
     });

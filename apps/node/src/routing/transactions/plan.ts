@@ -1,4 +1,7 @@
-/** Splits a transaction into one part for each of its shards. */
+/**
+ * Splits a transaction into one *part* per shard. Parts are ordered by their shards' ranges of key
+ * hashes (*tokens*), and the last one, the *home*, decides whether the transaction commits.
+ */
 
 import { isWithin, type KeySpan } from "@titan/kv-common";
 import { countBefore } from "../../model/collections.js";

@@ -1,6 +1,9 @@
 /**
- * Settles the overdue prepared parts of the shards that this node leads. Timing affects only
- * progress: the home's log orders a recovery against the coordinator's decision.
+ * Recovers transactions whose coordinator has failed. It polls the shards that this node leads for
+ * *parts* (a shard's share of a transaction) that have been prepared for too long, and asks their
+ * *home*, the deciding shard, for the *verdict*. The home aborts whatever it has not committed.
+ *
+ * Timing affects only progress, since the home's log orders a recovery and the coordinator's decision.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
@@ -58,7 +61,7 @@ export class TransactionRecovery {
   }
 
   #collect(replica: ShardReplica, byHome: Map<number, PartName[]>, counted: Set<string>): void {
-    // An abort includes all older parts of its home, so it waits for those that still have time.
+    // Aborting a part also aborts all older ones with the same home, so wait until those are overdue.
     const spared = new Set<number>();
     for (const { home, ticket, ageMs, patienceMs } of replica.preparedParts()) {
       if (ageMs < patienceMs) spared.add(home);

@@ -8,6 +8,9 @@
  *
  * Each revision was committed before the instant between the steps, and each barrier begins after
  * it. So the result shows that instant, and the fetched values need no third step to validate them.
+ *
+ * A *scan and fetch* reads a page of a range, and the keys that its values refer to. A *read barrier*
+ * waits until a replica has applied everything that was committed when the barrier began.
  */
 
 import { boundedPage, type FetchedRow, fetchedBytes, fillPage } from "@titan/kv-common";

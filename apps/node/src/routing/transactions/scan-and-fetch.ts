@@ -79,7 +79,7 @@ export class FetchReader {
       shards: [...new Set([...rangeShards, ...request.keys.map((key) => layout.shardOf(key))])],
       responseBytes: this.#responseBytes,
     };
-    // The caller needs time for a snapshot, which can turn to other replicas.
+    // Leave the caller time to fall back to a snapshot read, which can use other replicas.
     const timeoutMs = Math.min(scope.timeoutMs / 2, Math.max(view.electionMs ?? 0, FIRST_READ_MS));
     stats.consistentReads += 1;
     const deadline = new Deadline(clock, { ...scope, timeoutMs });
@@ -90,7 +90,7 @@ export class FetchReader {
       });
     } catch (error) {
       if (error instanceof KvError && error.code === "OVERLOADED") throw error;
-      // The snapshot waits for elections and splits, and reports damage.
+      // The caller then falls back to a snapshot, which waits for elections and reports damage.
       return error === UNSUPPORTED ? "unsupported" : "declined";
     }
   }

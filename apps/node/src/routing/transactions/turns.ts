@@ -1,6 +1,7 @@
 /**
- * Forwards clients' requests for a turn on a hot key to the shard's leader
- * (docs/internals/scheduling.md). Turns only reduce conflicts, so nothing is retried: after a
+ * Forwards clients' requests for a *turn* on a contended key to the shard's leader. The leader grants
+ * turns one at a time, so that transactions on that key queue up instead of conflicting
+ * (docs/internals/scheduling.md). Turns are only an optimization, so nothing is retried: after a
  * failure, the client continues without one.
  */
 import { LeaderTurns, type TurnAnswer, type TurnTerms } from "@titan/kv-common";

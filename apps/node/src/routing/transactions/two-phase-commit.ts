@@ -148,7 +148,10 @@ export class TwoPhaseCommit {
     }
   }
 
-  /** With a fixed limit, recovery would abort every attempt of a transaction that needs longer. */
+  /**
+   * Raises the time for which recovery leaves a prepared part alone. With a fixed limit, recovery would
+   * abort every attempt of a transaction that needs longer.
+   */
   #extendPatience(attemptMs: number): void {
     const lastMs = this.#patienceMs;
     const limitMs = Math.max(USUAL_MAX_PATIENCE_MS, attemptMs > lastMs ? 2 * lastMs : lastMs);

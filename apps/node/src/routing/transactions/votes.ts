@@ -1,4 +1,8 @@
-/** The shards' votes, and the outcome that they add up to. */
+/**
+ * Combines the shards' votes into a transaction's outcome. A *vote* has the results of the conditions
+ * and reads in one shard's *part*. A *memo* is an encoded copy of the votes, which the deciding shard
+ * (the *home*) stores so that a retry can return the same results.
+ */
 
 import { type TxnStepResult } from "@titan/kv-common";
 import { KvError } from "../../model/kv/kv-error.js";

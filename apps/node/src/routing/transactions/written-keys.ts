@@ -1,4 +1,7 @@
-/** Lists a transaction's keys in each of its log entries, so that a rescue can name them. */
+/**
+ * Encodes the list of all keys that a transaction writes, for its log entry on each shard. A backup
+ * after a lost majority uses the list to report the keys of partly applied transactions.
+ */
 
 import type { TxnOperation } from "../../model/kv/requests.js";
 import { encode } from "../../model/layout.js";
@@ -6,7 +9,7 @@ import { WRITTEN_KEYS } from "../../shard/tracking.js";
 import type { Plan } from "./plan.js";
 
 const MAX_BYTES = 4096;
-/** Every part has a copy. */
+/** Limits the total size, since each shard of the transaction stores its own copy of the list. */
 const MAX_BYTES_OF_ALL_PARTS = 32 * 1024;
 const SIZE_BYTES = 2;
 const OMITTED = new Uint8Array(0);

@@ -1,4 +1,8 @@
-/** Applies the commands of a shard's log to its state, one after the other. */
+/**
+ * Applies the commands of a shard's log to its state, one after the other. It refuses a command that
+ * was routed by an outdated shard layout or that conflicts with a transaction's lock. For a retry with
+ * a known write ID, it returns the result that the client's session has stored.
+ */
 
 import { ByteReader } from "@titan/platform";
 import { wrongShard } from "../replica-errors.js";
@@ -41,7 +45,7 @@ const STORE_COMMANDS = {
   ...SPLIT_COMMANDS,
 };
 const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAKE];
-/** Only a leader that did not know of the lock yet proposes such a command. Routers try again. */
+/** The result of a command that was proposed before its leader knew of the lock. Routers retry it. */
 const LOCKED = encodeResult(refusal("NOT_SERVING", "a transaction has locked a key of this write"));
 const UNCOMPARED = encodeResult(refusal(COMPARE_FIRST.code, COMPARE_FIRST.message));
 

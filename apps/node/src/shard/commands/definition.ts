@@ -20,15 +20,15 @@ import type { SessionTable } from "./session-table.js";
 export interface CommandDefinition<Body, Result> {
   /** The command's number in the log, and its result's. It never changes. */
   readonly kind: number;
-  /** It only ever makes room, so a full disk does not refuse it. */
+  /** Whether the command is admitted on a full disk, usually because it can only free space. */
   readonly freesSpace: boolean;
-  /** It walks keys in order, which costs more the more of them are buffered. */
+  /** The command scans keys in order, which is slower the more writes are buffered. */
   readonly walksKeys?: true;
   /** It may lock its keys until a later command. */
   readonly takesLocks?: true;
   /** Applying it twice is as good as once, so it may be retried without a write id. */
   readonly isIdempotent?: true;
-  /** It means the same whatever range the shard has, so its generation is not checked. */
+  /** The command is valid whatever key range the shard owns, so a split does not invalidate it. */
   readonly ignoresGeneration?: true;
   readonly body: Layout<Body>;
   readonly result: Layout<Result>;
@@ -140,7 +140,7 @@ export function refusal(
   return { type: "refused", code, message, outcome, metadata: {} };
 }
 
-/** Turns a failed check or unreadable bytes into a result. Anything else is thrown on. */
+/** Turns a failed check or unreadable bytes into a result. Any other error is rethrown. */
 export function toRefusal(error: unknown): ShardRefusal {
   if (error instanceof MalformedBytes) {
     return refusal("FIELD_INVALID", `command: cannot be read: ${error.message}`);

@@ -1,4 +1,7 @@
-/** The keys and ranges that commands and reads use, for comparison with the locks. */
+/**
+ * Computes *footprints*: the keys and ranges that a command or read uses, and whether it writes them.
+ * They are compared with the locks of prepared transactions.
+ */
 
 import type { TxnOperation } from "../../model/kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";

@@ -1,4 +1,4 @@
-/** The writes to named keys. A new one is defined here and listed in `KEY_WRITES`. */
+/** Defines the commands that write explicitly named keys. A new one must be listed in `KEY_WRITES`. */
 
 import { conditionHolds } from "@titan/kv-common";
 import {
@@ -77,7 +77,7 @@ type Written<Type> = {
 
 type Existed<Type> = Written<Type> & { readonly existed: boolean };
 
-/** Replicas check only the contract's bounds, since settings may differ between nodes. */
+/** Replicas check only the API's fixed limits, since configured limits may differ between nodes. */
 export const CONTRACT: KvLimits = {
   keyBytes: MAX_KEY_BYTES,
   valueBytes: Infinity,

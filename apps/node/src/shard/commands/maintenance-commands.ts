@@ -15,7 +15,9 @@ import { KEYSPACE, REVISION } from "./fields.js";
 import { MARK } from "./mark.js";
 import { RESTORE_FENCE } from "./restore-commands.js";
 
-/** It leaves 10^15 revisions that are safe integers. */
+/**
+ * The highest floor that `raise-revision` accepts. It leaves 10^15 revisions that are safe integers.
+ */
 const MAX_REVISION_FLOOR = 8e15;
 
 /** Advances the shard's clock, and ends the holds, keys and sessions that are due. */
@@ -58,7 +60,7 @@ const DROP_KEYSPACE = storeCommand({
   },
 });
 
-/** A last byte of 1. Any other remainder keeps the refusal that earlier releases give it. */
+/** An optional final byte of 1. Other trailing bytes must fail exactly as in earlier releases. */
 const ADDED_FLAG: Layout<boolean | undefined> = {
   write(writer, isSet) {
     if (isSet === true) writer.u8(1);

@@ -1,13 +1,16 @@
-/** The command at which replicas pin a cut (docs/internals/snapshots.md). It needs feature level 7. */
+/**
+ * The `mark` command, which fixes a shard's state for a cluster-wide snapshot or backup
+ * (docs/internals/snapshots.md). It needs feature level 7.
+ */
 
 import { flag, join, struct, trailing } from "../../model/layout.js";
 import { MARKED } from "../cut/cut-types.js";
 import { storeCommand } from "./definition.js";
 
-/** Changes no key. Each replica pins a view of its state as of this command. */
+/** Changes no key. Each replica keeps a frozen view of its state as of this command. */
 export const MARK = storeCommand({
   kind: 25,
-  // A backup matters most when disks run low.
+  // Admit the command on a full disk, since that is when a backup matters most.
   freesSpace: true,
   // The view keeps a copy of the write buffer, so a large one is written first.
   walksKeys: true,
@@ -16,8 +19,8 @@ export const MARK = storeCommand({
   startsTimer: () => false,
   apply({ state }, { type, forBackup }) {
     const [revision, nowMs] = [state.revision, state.nowMs()];
-    // Snapshots are not recorded, since they would displace the mark that a backup follower
-    // continues from.
+    // Record only the marks of backups. Those of snapshots would displace the mark from which a
+    // continuous backup resumes.
     if (forBackup === true) state.transactions.noteMark(state.term, revision, nowMs);
     return { type, revision, nowMs, prepared: state.prepared.all() };
   },

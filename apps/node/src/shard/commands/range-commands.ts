@@ -1,4 +1,8 @@
-/** Takes and range deletions. Each does a bounded step, and reads all it needs before it writes. */
+/**
+ * The commands `take` and `delete-range`. A take returns the first keys of a range, and either removes
+ * them or puts them on *hold*, so that other takes skip them for a time. Each command does a bounded
+ * amount of work, and reads all that it needs before it writes.
+ */
 
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -34,7 +38,7 @@ const TAKE_PHASES = ["plan", "share", "whole"] as const;
 
 const NOTHING = new Uint8Array(0);
 
-/** What one shard is to give to a take over several. */
+/** How many keys and bytes one shard contributes to a take that spans several shards. */
 const SHARE = struct({ shard: varint, limit: varint, maxBytes: varint });
 export type TakeShare = ValueOf<typeof SHARE>;
 
@@ -70,7 +74,7 @@ const TAKE_RESULT = struct({
   nowMs: varint,
   /** The command met only expired keys within its bound, and has to be proposed again. */
   isUnfinished: flag,
-  /** The answer comes from the session's memory. */
+  /** Whether this is the stored result of an earlier command with the same write ID. */
   isRepeated: flag,
   entries: list(TAKEN, 1),
 });
@@ -127,7 +131,7 @@ export function isTakeResult(bytes: Uint8Array): boolean {
   return bytes[0] === TAKE.kind;
 }
 
-/** Whether a take whose range is locked has something to do before the locks. */
+/** Whether a take can proceed although its range has locks, by using the keys that precede them. */
 export function passesLocks(state: ShardState, command: ShardTake, nowMs: number): boolean {
   if (command.stopsAtLock !== true) return false;
   if (command.limit === 0) return true;

@@ -1,4 +1,9 @@
-/** The commands that split a shard (docs/internals/shard-splits.md). They need feature level 7. */
+/**
+ * The commands that split a shard (docs/internals/shard-splits.md). They need feature level 7.
+ *
+ * `seal` stops the shard's writes while its replicas clone their stores for the new *child* shard.
+ * `unseal` resumes them, and `trim` deletes the keys that now belong to the other half.
+ */
 
 import { TOKEN_SPACE } from "@titan/ring";
 import { keyspaceOf, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
@@ -42,7 +47,7 @@ const SEAL = storeCommand({
     const { index, revision, transactions } = state;
     const seal = { child, epoch, middle, index, revision, nowMs: state.nowMs() };
     state.setLayout({ ...NEVER_SPLIT, start, end, ...state.layout, seal });
-    // Counting the seal as a commit makes a gated backup that lacks the child start over.
+    // Count the seal as a commit, so that a backup in progress that lacks the child starts over.
     transactions.noteCommit(revision, true);
     transactions.dropGates();
     return { type, isSealed: true };

@@ -1,4 +1,8 @@
-/** The commands of cross-shard transactions, and those that let a backup find a cut between them. */
+/**
+ * Defines the commands of two-phase commit, which `transaction-steps.ts` implements. Two more commands
+ * let a backup find a state without partial transactions: `gate` makes a shard refuse new prepares for
+ * a time, and `backup-cut` records the state that the backup chose.
+ */
 
 import { list, struct, varint } from "../../model/layout.js";
 import * as messages from "../transaction-types.js";

@@ -1,6 +1,12 @@
 /**
  * A shard's small records about transactions, other than prepared parts. Each is a list of numbers
  * that is overwritten in place, so the write buffer merges the updates of many transactions.
+ *
+ * Terms:
+ * - A *part* is one shard's share of a transaction, and its *ticket* is the revision of its prepare.
+ * - The *home* shard records the *verdict* on each part, and a *finish* carries that verdict out.
+ * - A closed *gate* makes the shard refuse prepares during a backup or before a split.
+ * - A *cut* is a consistent state of all shards. A *mark* is the command that fixes it in one shard.
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
@@ -24,7 +30,7 @@ const FIRST_MARKS = 384;
 const FIRST_VERDICTS = 512;
 const FIRST_DEPENDENCIES = 0x2_0000;
 
-/** Most verdicts for one shard's parts. They pile up only behind a part that awaits recovery. */
+/** The limit on verdicts kept for one shard. They accumulate only while an older part is unfinished. */
 const MAX_VERDICTS = 4096;
 const MAX_GATES = 16;
 const MAX_CUTS = 32;
@@ -36,10 +42,10 @@ const FINISH_PAGES = 128;
 const MARKS_PER_PAGE = 32;
 const MARK_PAGES = 128;
 
-/** What a command did, where a replay of the log could not tell. */
+/** What a command did, recorded where rebuilding the watch history from the log could not tell. */
 const EFFECTS = [undefined, "locked", "then", "otherwise"] as const;
 type Effect = (typeof EFFECTS)[number];
-/** Two bits each. The pages cover twice the longest replay. */
+/** Each effect takes two bits. The pages cover twice as many commands as a rebuild replays. */
 const EFFECTS_PER_WORD = 14;
 const WORDS_PER_PAGE = 10;
 const EFFECT_PAGES = 60;
@@ -77,7 +83,7 @@ export class TransactionRecords {
     this.#set(LAST_COMMIT, isTracked ? [revision, this.untrackedThrough] : [revision]);
   }
 
-  /** Records that this state is part of a cut only with another shard's log up to a position. */
+  /** Records that this state is consistent only if `shard` has applied its log up to this position. */
   dependOn(shard: number, { revision, term }: LogPosition): void {
     const number = FIRST_DEPENDENCIES + shard;
     if (revision > (this.#get(number)[0] ?? 0)) this.#set(number, [revision, term]);
@@ -107,7 +113,7 @@ export class TransactionRecords {
       .map(([number, record]) => ({ shard: number - FIRST_VERDICTS, record }));
   }
 
-  /** Writes the only records that a child inherits. @param revision that of the seal */
+  /** Writes the only records that a split's new shard inherits. @param revision the split's revision */
   keepForChild(revision: number): void {
     this.noteCommit(revision, true);
     for (const one of this.dependencies()) {
