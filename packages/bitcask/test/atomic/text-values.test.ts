@@ -141,7 +141,7 @@ test("TTLs are reported, kept and removed, and an expiry is a conflict", async (
   const seen: unknown[] = [];
   await db.transaction(async (tx) => {
     seen.push(await tx.get("a"));
-    await clock.advance(1001);
+    clock.advance(1001);
     tx.delete("d");
   });
   expect(seen).toEqual(["kept", undefined]);

@@ -70,7 +70,7 @@ test("keys that expire, are not cached or are not ASCII are listed correctly", a
   ]);
   await db.getMany([keyOf(10), "k003é"]);
   expect((await collect(db.entries(TEN)))[0]).toEqual({ key: keyOf(10), value: 10, ttlMs: 5 });
-  await clock.advance(6);
+  clock.advance(6);
   expect(await collect(db.values(TEN))).toEqual(numbers(11, 9));
   expect(await collect(db.values({ prefix: "k002" }))).toEqual(numbers(20, 11));
   expect(await collect(db.values({ prefix: "k003" }))).toEqual(numbers(30, 11));

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
 import { KeyProbe } from "../keys/key-probe.js";
+import { bytesOfWords } from "../keys/key-words.js";
 import { MemoryBudget } from "../tables/memory-budget.js";
 import { createLeaf, LEAF_RECORDS, LeafDivision, PARTS } from "./leaf.js";
 import { RecordTable } from "./record-table.js";
@@ -43,7 +44,7 @@ test.each([
 
   const keyOf = (id: number) => {
     const bytesOfKey = Buffer.alloc(records.keyLength(id));
-    records.readKey(id, bytesOfKey, 0);
+    bytesOfKey.set(bytesOfWords(records.borrowKey(id)));
     return bytesOfKey.toString();
   };
   const parts = [leaf, ...others].map(({ ids, count }) =>
