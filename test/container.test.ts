@@ -86,30 +86,30 @@ describe("the container's entrypoint", () => {
     });
   });
 
-  test("runs another program when the first argument is none of titan-node's", () => {
+  test("runs another program if the first argument is not a titan-node argument", () => {
     expect(enter({}, "echo", "a  b").stdout).toBe("a  b\n");
   });
 
-  test("a stop that a second signal cuts off does not end with 0", async () => {
+  test("exits with a non-zero code if a second signal interrupts the shutdown", async () => {
     const script =
       "let seen = 0; process.on('SIGTERM', () => seen++ ? process.exit(143) : process.kill(process.ppid)); console.error('serves'); setInterval(() => 0, 1000);";
     writeFileSync(join(folder, "titan-node"), `#!${process.execPath}\n${script}\n`);
     expect(await stopWaiting({})).toEqual([143, null]);
   });
 
-  test("a stop ends titan-node at once before it listens for signals", async () => {
+  test("terminates titan-node at once on a stop signal that arrives before its handlers are installed", async () => {
     writeFileSync(join(folder, "titan-node"), "#!/bin/sh\necho loads >&2\nexec sleep 60\n");
     expect(await stopWaiting({})).toEqual([0, null]);
   });
 
-  test("hands a stop on to titan-node, waits for its end and ends with its code", async () => {
+  test("forwards a stop signal to titan-node, waits for it and exits with its code", async () => {
     const script =
       "process.on('SIGTERM', () => setTimeout(() => process.exit(8), 100)); console.error('serves'); setInterval(() => 0, 1000);";
     writeFileSync(join(folder, "titan-node"), `#!${process.execPath}\n${script}\n`);
     expect(await stopWaiting({})).toEqual([8, null]);
   });
 
-  test("forwards SIGHUP, and repeats a start that it interrupted", async () => {
+  test("forwards SIGHUP, and restarts titan-node if the signal interrupted its startup", async () => {
     const script = '[ -e "$0.ran" ] && exit 8\n: >"$0.ran"\necho loads >&2\nexec sleep 60';
     writeFileSync(join(folder, "titan-node"), `#!/bin/sh\n${script}\n`);
     expect(await stopWaiting({}, "SIGHUP")).toEqual([8, null]);
@@ -125,7 +125,7 @@ describe("the container's health check", () => {
     return (await once(child, "exit"))[0];
   };
 
-  test("passes once the node says that it serves, at the port where it listens", async () => {
+  test("passes once the node reports that it is serving on its configured port", async () => {
     let status = 2;
     const server = createHttp2Server().on("stream", (stream) => {
       stream.respond({ ":status": 200, "content-type": "application/grpc" });

@@ -15,7 +15,7 @@ function read(...path: string[]): string {
 }
 
 test.skipIf(process.platform === "win32").each(["systemd", "leaders", "containers", "kubernetes"])(
-  "each command block of %s.md is valid, and belongs to a scenario of the guest",
+  "each command block of %s.md is valid, and is covered by a virtual machine scenario",
   (guide) => {
     const path = `docs/operate/${guide}.md`;
     const scenarios = readdirSync(join(ROOT, SCENARIOS)).map((name) => read(SCENARIOS, name));
@@ -30,18 +30,18 @@ test.skipIf(process.platform === "win32").each(["systemd", "leaders", "container
   },
 );
 
-test("the unit waits for the node's report, which comes from a child process", () => {
+test("the systemd unit waits for the node's readiness notification, which a child process sends", () => {
   expect(read(UNIT)).toMatch(/^Type=notify$/m);
   expect(read(UNIT)).toMatch(/^NotifyAccess=all$/m);
 });
 
-test("the template differs from the unit only in its names", () => {
+test("the systemd template unit differs from the plain unit only in its names", () => {
   const settingsOf = (path: string) => read(path).replace(/^(#|Description=).*\n/gm, "");
   expect(settingsOf(TEMPLATE).replace(/[-/@]%i/g, "")).toBe(settingsOf(UNIT));
 });
 
 test.each([UNIT, TEMPLATE, "docs/operate/systemd.md"])(
-  "%s requires the mount of its data",
+  "%s requires its data directory to be mounted",
   (path) => {
     const dataDir = /^ExecStart=.* --data-dir (\S+)/m.exec(read(path))?.[1];
     expect(read(path).split("\n")).toContain(`RequiresMountsFor=${dataDir}`);

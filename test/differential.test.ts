@@ -172,20 +172,25 @@ describe("an accepted difference from 0.5.0", () => {
     return (await compare(program, run, entries)).used;
   }
 
-  test("has a case here", async () => {
+  test("has an example in this file", async () => {
     const used = await Promise.all(CASES.map(([, example]) => acceptedBy(example)));
     expect(used.flat()).toEqual(entries);
   });
 
-  test.each(CASES)("hides nothing that only resembles %s", async (_, example, variations) => {
-    const { before, after } = example;
-    const general = [
-      { before: after, after: before },
-      { after: { ...after, stored: { ...observed(after).stored, other: { value: "1" } } } },
-      { after: { ...after, events: { other: [{ type: "delete" }] } } },
-    ];
-    for (const variation of [...variations, ...general]) {
-      expect(await acceptedBy({ ...example, ...variation }), JSON.stringify(variation)).toEqual([]);
-    }
-  });
+  test.each(CASES)(
+    "does not hide a difference that only resembles %s",
+    async (_, example, variations) => {
+      const { before, after } = example;
+      const general = [
+        { before: after, after: before },
+        { after: { ...after, stored: { ...observed(after).stored, other: { value: "1" } } } },
+        { after: { ...after, events: { other: [{ type: "delete" }] } } },
+      ];
+      for (const variation of [...variations, ...general]) {
+        expect(await acceptedBy({ ...example, ...variation }), JSON.stringify(variation)).toEqual(
+          [],
+        );
+      }
+    },
+  );
 });

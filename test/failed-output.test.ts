@@ -7,7 +7,7 @@ function linesAfter(printed: string[]): string[] {
   return output.lines();
 }
 
-test("the end of each failed task is kept, and nothing of the tasks that were ended for it", () => {
+test("the last output of each failed task is kept, but not that of tasks cancelled because of it", () => {
   const failed = Array.from({ length: 100 }, (_, at) => `\x1b[35m@titan/ring:test: \x1b[0m${at}`);
   const docs = "//:test:docs: a dead link";
   const others = ["@titan/raft:test: ended", "Failed:    //#test:docs, @titan/ring#test"];

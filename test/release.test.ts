@@ -96,7 +96,7 @@ test("published packages name one version of each dependency, in a form that npm
   }
 });
 
-test("a new repository and version reach every copy, and nothing else", () => {
+test("changing the repository and version updates every file that repeats them, and nothing else", () => {
   const files = (repository: string, owner: string, image: string, version: string) => ({
     "package.json": manifest("Example/kv.js", version),
     "apps/node/package.json": manifest(repository),
@@ -132,7 +132,7 @@ test("a first publication needs the tag, but no workflow", () => {
   expect(releaseProblems(root, {}, { isFirst: true })).toEqual([]);
 });
 
-test("the placeholder is refused, also where one copy of it remains", () => {
+test("a release is refused while any copy of the placeholder remains", () => {
   const env = { ...WORKFLOW, GITHUB_REPOSITORY: PLACEHOLDER };
   expect(releaseProblems(checkout(PLACEHOLDER), env).join()).toContain("is the placeholder");
   const root = checkout("Example/kv", { "README.md": `https://github.com/${PLACEHOLDER}` });

@@ -104,9 +104,9 @@ const declarations = publicDeclarations(ROOT);
 const today = commandsOf(ROOT);
 
 describe.each(readReleases().map(({ commit }) => commit))(
-  "what relies on release %s goes on:",
+  "compatibility with release %s:",
   (release) => {
-    test("programs compile", async () => {
+    test("programs written for that release still compile", async () => {
       const { files, entries } = await read(release);
       const folder = await mkdtemp(join(tmpdir(), "titan-api-"));
       try {
@@ -140,13 +140,13 @@ describe.each(readReleases().map(({ commit }) => commit))(
       }
     });
 
-    test("clients of the gRPC contract find each field and method where it was", async () => {
+    test("every gRPC field and method of that release is unchanged", async () => {
       const { contract } = await read(release);
       expect(contract.length).toBeGreaterThan(100);
       expect(contractOf(ROOT)).toEqual(expect.arrayContaining([...contract]));
     });
 
-    test("scripts find each flag, variable and subcommand", async () => {
+    test("every flag, variable and subcommand of that release still exists", async () => {
       const { commands } = await read(release);
       for (const [line, words] of Object.entries(commands)) {
         expect(words.length).toBeGreaterThan(3);

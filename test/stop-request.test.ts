@@ -13,7 +13,7 @@ const PROGRAM = `
 
 // Windows cannot send signals.
 test.skipIf(process.platform === "win32")(
-  "npm start that gets SIGTERM ends its cluster, though npm tells nobody but its shell",
+  "SIGTERM to npm start stops its cluster, although npm forwards the signal only to its shell",
   async () => {
     const shell = spawn(
       "sh",

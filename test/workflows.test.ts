@@ -28,7 +28,7 @@ function readWorkflow(name: string): string {
   return readFileSync(join(WORKFLOWS, name), "utf8");
 }
 
-test("a release waits only for tests that have passed before", () => {
+test("the release workflow depends only on CI jobs that are known to have passed before", () => {
   const called = readWorkflow("release.yml").match(/(?<=uses: \.\/\.github\/workflows\/)\S+/g);
   expect(called).toEqual(["ci.yml"]);
   const [, jobs = ""] = readWorkflow("ci.yml").split(/^jobs:$/m);

@@ -9,7 +9,7 @@ test.each([
   ["1.5m", 90_000],
   ["2h", 7_200_000],
   ["7d", 604_800_000],
-])("%s is %i ms", (text, ms) => {
+])("the duration %s is parsed as %i ms", (text, ms) => {
   expect(parseDuration(text, "--ttl")).toBe(ms);
 });
 

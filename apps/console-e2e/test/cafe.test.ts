@@ -77,13 +77,13 @@ async function visitCafe(browser: Browser, directory: string, endpoints: string)
   expect(scriptErrors).toEqual([]);
 }
 
-test("two pages follow the café's orders in a directory", ({ browser }) =>
+test("two browser pages show the café's orders live from an embedded store", ({ browser }) =>
   withTemporaryDirectory("titan-cafe", async (directory) => {
     await visitCafe(browser, directory, "");
     expect(await readdir(directory)).toEqual(["cafe-data"]);
   }));
 
-test("two pages follow the café's orders on a node", ({ browser }) =>
+test("two browser pages show the café's orders live from a node", ({ browser }) =>
   withTemporaryDirectory("titan-cafe", async (directory) => {
     await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
     await visitCafe(browser, directory, cluster.nodes.map((id) => cluster.endpoint(id)).join());

@@ -24,7 +24,7 @@ test("any key survives being shown and typed again", () => {
 });
 
 test.each(["Text", "Escaped", "Hex"] as const)(
-  "any value survives a text area as %s",
+  "any value round-trips through a text area when shown as %s",
   (notation) => {
     fc.assert(
       fc.property(anyBytes, (value) => {
@@ -69,7 +69,7 @@ test("a refreshed page replaces only its own range", () => {
   expect([rows.map(({ path }) => path), next]).toEqual([["a", "c", "d"], "e"]);
 });
 
-test("a command names even the default endpoint", () => {
+test("a generated CLI command includes the endpoint even if it is the default", () => {
   const commands = COMMANDS.deletePrefix({ keyspace: "default", prefix: btoa("a/") });
   expect(toShell(commands, "127.0.0.1:7420")).toBe(
     "titan delete a/ --prefix --endpoint 127.0.0.1:7420",

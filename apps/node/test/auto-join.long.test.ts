@@ -59,7 +59,7 @@ const caughtUp = (node: RunningNode) =>
   waitUntil(async () => (await probe(node, "/rolloutz")).ok, { what: node.nodeId });
 const mapOf = (node: RunningNode) => partsOf(node).cluster.map.current;
 
-test("a wiped first node waits while the others are down, then replaces its member", async () => {
+test("a wiped first node waits while the others are down, and then replaces its former self in the cluster", async () => {
   const { client, nodes, start, wipe } = await nodeSet(3);
   await client.put("k", "v");
   await client.admin.createKeyspace("q", { quorum: {} });

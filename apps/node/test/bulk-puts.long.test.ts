@@ -26,7 +26,7 @@ test.each([false, true])("each put has a revision of its own (exactlyOnce: %s)",
   ),
 );
 
-test("the last entry of a key wins, also in a quorum keyspace", () =>
+test("the last entry for a key wins in a bulk put, even in a quorum keyspace", () =>
   withTitan(
     async ({ client }) => {
       await client.admin.createKeyspace("carts", { quorum: true });
@@ -40,7 +40,7 @@ test("the last entry of a key wins, also in a quorum keyspace", () =>
     { shards: 4 },
   ));
 
-test("the limits of batches do not apply, and a refusal is that of the put", () =>
+test("bulk puts are not subject to batch limits, and fail with the error of the refused put", () =>
   withTitan(
     async ({ client }) => {
       await client.putMany(entriesOf("k", 100));

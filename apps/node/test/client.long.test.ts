@@ -261,8 +261,8 @@ describe(`${CALLERS} callers at once`, () => {
     ));
 });
 
-describe("a node that goes away", () => {
-  test("in a graceful restart neither loses nor duplicates a write", () =>
+describe("when a node becomes unavailable", () => {
+  test("a graceful restart neither loses nor duplicates a write", () =>
     withTitan(
       async ({ client, connect, restart }) => {
         const patient = connect({
@@ -294,7 +294,7 @@ describe("a node that goes away", () => {
       { sync: "always", shutdownTimeout: "1m" },
     ));
 
-  test("in the middle of a scan does not shorten it", () =>
+  test("a scan in progress is not cut short", () =>
     withTitan(
       async ({ client, restart }) => {
         const keys = Array.from({ length: 1_000 }, (_, n) => `k${String(n).padStart(4, "0")}`);
@@ -308,7 +308,7 @@ describe("a node that goes away", () => {
       { shutdownTimeout: 0 },
     ));
 
-  test("in a crash gives each call in flight a correct outcome", () =>
+  test("a crash gives each call in flight a correct outcome", () =>
     withDirectory(async (directory) => {
       const args = ["--data-dir", directory, "--log-level", "warn"];
       const sums = { applied: 0, "not-applied": 0, unknown: 0 };

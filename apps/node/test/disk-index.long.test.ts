@@ -47,7 +47,7 @@ function filesIn(directory: string, suffix: string): string[] {
   return names.filter((name) => name.endsWith(suffix)).map((name) => join(directory, name));
 }
 
-test("an encrypted cluster changes its mode node by node, and a node remembers it", () =>
+test("an encrypted cluster changes its index mode node by node, and each node remembers the mode", () =>
   withNodes(async (nodes) => {
     const encryptionKeyFile = nodes.dataDir("keys");
     writeFileSync(encryptionKeyFile, "0123456789abcdef".repeat(4), { mode: 0o600 });
@@ -172,7 +172,7 @@ test("damaged data prevents a conversion to memory, and a damaged index does not
     await expectAllKeys(await nodes.start({ index: "memory" }));
   }));
 
-test("a key rotation opens the stores in the mode of the same start", () =>
+test("a key rotation opens the stores in the index mode that is configured for that startup", () =>
   withNodes(async (nodes) => {
     const encryptionKeyFile = nodes.dataDir("keys");
     let node = await nodes.start({ shards: 1 });

@@ -61,7 +61,7 @@ test("a refused request is reset, so that its client stops sending", () =>
     { maxRequestBytes: "8MiB" },
   ));
 
-test("uploads that stall just before their end do not get a larger one refused", () =>
+test("uploads that stall just before their end do not cause a larger upload to be refused", () =>
   withNode(
     async ({ kv, node }) => {
       const sessions = Array.from({ length: 3 }, () => connect(`http://${node.address}`));

@@ -16,7 +16,7 @@ test.each([
   [[1, 2, 2], ["update 2 was applied more than once"]],
   [[1, 3], ["update 3 is present, but was deleted, refused or never written"]],
   [[2, 1], ["update 1 returned a wrong value"]],
-])("updates that leave %j give the findings %j", (stored, findings) => {
+])("for updates that end with %j, the checker reports %j", (stored, findings) => {
   const appends: Append[] = [
     { id: 1, outcome: "ok", length: 1 },
     { id: 2, outcome: "unknown" },
@@ -55,11 +55,11 @@ test.each<[string[], QueueHistory, Take[]]>([
   [["a was taken after it was deleted"], HELD, [take(0, "a"), take(600, "a")]],
   [["b was never put"], ONE_JOB, [take(0, "a"), take(0, "b")]],
   [["a take exceeded its limit of 1"], TWO_JOBS, [take(0, "a", "b")]],
-])("queue history %# gives the findings %j", (findings, history, takes) => {
+])("for queue history %#, the checker reports %j", (findings, history, takes) => {
   expect(checkQueue({ ...history, takes }, [])).toEqual(findings);
 });
 
-test("a job that stays in a drained queue is found", () => {
+test("the checker reports a job that remains in a drained queue", () => {
   expect(checkQueue(ONE_JOB, ["a"])).toEqual(["a is stored but cannot be taken"]);
 });
 
@@ -74,6 +74,6 @@ test.each<[string[], Partial<MirrorHistory>]>([
   [["a changed unannounced"], { heard: new Map() }],
   [["sync() missed an acknowledged write"], { reads: [{ acknowledged: 2, length: 1 }] }],
   [["it went back in time"], { reads: [2, 1].map((length) => ({ acknowledged: 0, length })) }],
-])("mirror history %# gives the findings %j", (findings, history) => {
+])("for mirror history %#, the checker reports %j", (findings, history) => {
   expect(checkMirror({ ...holding(STORED), reads: [], ...history }, STORED)).toEqual(findings);
 });

@@ -24,7 +24,7 @@ test("an empty value and the largest key and value are accepted", () =>
     expect((await kv.get({ key })).value).toHaveLength(value.length);
   }));
 
-test("delete, batch, compare-and-set, increment and transaction", () =>
+test("delete, batch, compare-and-set, increment and transaction calls work over gRPC", () =>
   withNode(async ({ kv }) => {
     const key = bytes("k");
     await kv.put({ key, value: bytes("1") });

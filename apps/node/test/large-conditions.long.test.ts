@@ -6,7 +6,9 @@ import { TlsRig } from "./tls/rig.js";
 const rig = new TlsRig();
 afterAll(() => rig.close());
 
-test("are decided through the SDK and HTTP", { timeout: 240_000 }, async () => {
+test("transaction conditions on large values are evaluated correctly through the SDK and HTTP", {
+  timeout: 240_000,
+}, async () => {
   const node = await rig.node({ apiAddr: "127.0.0.1:0", shards: 4, requestTimeout: "60s" });
   const api = new ApiClient(node.apiAddress);
   const clients = [false, true].map((exactlyOnce) =>

@@ -266,7 +266,7 @@ test.each(Object.keys(KEY_WRITES))(
   },
 );
 
-test("a new write waits for a feature level that no release has", () => {
+test("a new kind of write must require a feature level above that of every release", () => {
   const versions = readFileSync(
     new URL("../../../docs/operate/upgrade.md", import.meta.url),
     "utf8",

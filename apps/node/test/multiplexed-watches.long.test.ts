@@ -14,7 +14,7 @@ async function keysOf(watch: Watch<string>, count: number): Promise<string[]> {
   return keys;
 }
 
-test("unread watches hold up no other of their client, and then catch up without a gap", () =>
+test("unread watches do not block the client's other watches, and later catch up without a gap", () =>
   withNode(
     async ({ node }) => {
       await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });

@@ -46,7 +46,7 @@ test("a short scan opens no stream, and a long or large one continues in a strea
     { scanPageKeys: 12, shards: 4 },
   ));
 
-test("a page and the stream that continues it are one call toward a quota", () => {
+test("a scan's first page and the stream that continues it count as one call toward a quota", () => {
   const admission = new Admission({ concurrentRequests: 9, concurrentScans: 9, requestBytes: 9 });
   const admitCall = vi.fn<() => void>();
   admission.quotas = { admitCall };

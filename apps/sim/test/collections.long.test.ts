@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sim } from "./sim-command.js";
 
-test("collection seeds pass, twice with the same trace, with builds, jobs, live queries and splits", async () => {
+test("simulations of collections with index builds, jobs, live queries and splits pass deterministically", async () => {
   const { code, output } = await sim("--collections --twice --seeds 1..4 --jobs 1 --coverage");
   expect(code, output).toBe(0);
   for (const what of [

@@ -13,7 +13,7 @@ const EXPECTED = [
   { name: "frozen and killed", leastPerSecond: 8, mostAttempts: 64 },
 ];
 
-test("clients take turns on a hot key, and no call fails or waits behind a turn", async () => {
+test("transactions on a hot key are queued, and no call fails or is blocked by that queue", async () => {
   const { code, output } = await sim("--hot-key");
   expect(code, output).toBe(0);
   const rows = output.match(/^\{.*/gm)?.map((line) => JSON.parse(line) as Row);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sim } from "./sim-command.js";
 
-test("a seed of each disaster passes, twice with the same trace", async () => {
+test("one simulation of each disaster scenario passes, and gives the same trace when repeated", async () => {
   const { code, output } = await sim("--recovery --twice --seeds 1..3 --jobs 1");
   expect(code, output).toBe(0);
   for (const what of [

@@ -35,7 +35,7 @@ test.each([
   expect(code, output).toBe(0);
 });
 
-test("transaction seeds pass, twice with the same trace, and check backups and watches", async () => {
+test("transaction simulations pass deterministically, including their checks of backups and watches", async () => {
   const { code, output } = await sim("--transactions --twice --seeds 1..8 --jobs 1 --coverage");
   expect(code, output).toBe(0);
   const countOf = (name: string) => Number(new RegExp(`(\\d+)  ${name}$`, "m").exec(output)?.[1]);

@@ -6,16 +6,19 @@ import { parseArguments } from "../src/arguments.js";
 import { PLANTED_BUGS } from "../src/planted/bugs.js";
 import { sim } from "./sim-command.js";
 
-test("two seeds pass", async () => {
+test("the simulation passes for two seeds", async () => {
   expect((await sim("--seeds 1,2 --jobs 1")).output).toContain("seeds: 2, failed: 0");
 });
 
-test.each(PLANTED_BUGS)("the planted bug $name fits its source", (bug) => {
-  for (const change of [bug, ...(bug.also ?? [])]) {
-    const source = readFileSync(join(import.meta.dirname, "../../..", change.file), "utf8");
-    expect(plant(bug.name, change, source)).not.toBe(source);
-  }
-});
+test.each(PLANTED_BUGS)(
+  "the patch for the planted bug $name still applies to the source",
+  (bug) => {
+    for (const change of [bug, ...(bug.also ?? [])]) {
+      const source = readFileSync(join(import.meta.dirname, "../../..", change.file), "utf8");
+      expect(plant(bug.name, change, source)).not.toBe(source);
+    }
+  },
+);
 
 test.each([
   ["--twice", /specify one of/],

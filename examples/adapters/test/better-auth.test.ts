@@ -71,7 +71,7 @@ describe.each(BACKENDS)("better-auth on a %s", (name) => {
     expect((await createAuth().api.signInEmail({ body })).user.name).toBe("Ada");
   });
 
-  test("a sign-up that loses at its commit gets 422, and leaves no cookie or row", async () => {
+  test("a sign-up whose commit conflicts gets status 422, and leaves no cookie or row", async () => {
     const body = { name: "Grace", email: "grace@example.com", password };
     const counts = () =>
       Promise.all(["user", "account", "session"].map((table) => adapter.count({ model: table })));
@@ -96,7 +96,7 @@ describe.each(BACKENDS)("better-auth on a %s", (name) => {
     expect(await counts()).toEqual(before.map((count) => count + 1));
   });
 
-  test("an address that is too long for an index is an unknown user", async () => {
+  test("an email address that is too long for the index is treated as an unknown user", async () => {
     const body = { email: `${"a".repeat(2000)}@example.com`, password };
     expect((await createAuth().api.signInEmail({ body, asResponse: true })).status).toBe(401);
   });

@@ -153,7 +153,7 @@ describe.each(BACKENDS)("sessions on a %s", (name) => {
     expect((await site.ask("/")).visits).toBe(2);
   });
 
-  test("compareAndSet refuses another generation", async () => {
+  test("compareAndSet fails if the stored session has a different generation", async () => {
     const store = new TitanSessionStore(backend.connect());
     const compareAndSet = promisify(store.compareAndSet.bind(store));
     const next = { cookie: {}, __fastifySessionMetadata: { generation: "next" } };

@@ -5,7 +5,7 @@ const key = Buffer.alloc(32);
 const nonce = Buffer.alloc(NONCE_BYTES);
 const NONE = Buffer.alloc(0);
 
-test("sealing in place gives test case 14 of the GCM specification", () => {
+test("in-place encryption matches test case 14 of the GCM specification", () => {
   const buffer = Buffer.alloc(16 + TAG_BYTES);
   seal(key, nonce, NONE, buffer.subarray(0, 16), buffer);
   expect(buffer.toString("hex")).toBe(
@@ -14,7 +14,7 @@ test("sealing in place gives test case 14 of the GCM specification", () => {
   expect(unseal(key, nonce, NONE, buffer)).toEqual(Buffer.alloc(16));
 });
 
-test("other additional data and a truncated tag are not authentic", () => {
+test("authentication fails with different additional data or a truncated tag", () => {
   const sealed = seal(key, nonce, Buffer.from("here"), NONE);
   expect(unseal(key, nonce, Buffer.from("here"), sealed)).toEqual(NONE);
   expect(unseal(key, nonce, Buffer.from("there"), sealed)).toBeUndefined();

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { ChurnMap, ChurnSet } from "./churn-map.js";
 import { SeededRandom } from "./testing/seeded-random.js";
 
-test("it holds what a Map holds, in the same order, across many moves", () => {
+test("a ChurnMap has the same entries and order as a Map after many random operations", () => {
   const random = new SeededRandom(1);
   const [churned, model] = [new ChurnMap<number, number>(), new Map<number, number>()];
   for (let step = 1; step <= 20_000; step += 1) {
@@ -19,7 +19,7 @@ test("it holds what a Map holds, in the same order, across many moves", () => {
   expect([churned.keys(), churned.values()]).toEqual([[...model.keys()], [...model.values()]]);
 });
 
-test("a loop that deletes each item meets each once", () => {
+test("a loop that deletes items while iterating visits each item once", () => {
   const items = Array.from({ length: 2_000 }, (_, at) => at);
   const set = new ChurnSet<number>();
   for (const item of items) set.add(item);
@@ -27,7 +27,7 @@ test("a loop that deletes each item meets each once", () => {
   expect(set.size).toBe(0);
 });
 
-test("items that stay shortly in an old set do not reach the old generation", () => {
+test("short-lived items in a long-lived ChurnSet are not promoted to V8's old generation", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const set = new ChurnSet<number[]>();

@@ -33,7 +33,7 @@ test("callers share the lookup of a name, and an IP address needs none", async (
   expect(server.queries).toBe(1);
 });
 
-test("a slow answer is reused, and renewed in the background", async () => {
+test("the result of a slow DNS lookup is cached, and refreshed in the background", async () => {
   const { server, resolve } = withServer(5_000);
   await resolve();
   server.address = "10.0.0.2";
@@ -53,7 +53,7 @@ test.each([
   expect(await resolve()).toEqual(["10.0.0.2"]);
 });
 
-test("failures name DNS, are reported once and are not reused", async () => {
+test("failed lookups mention DNS, are reported once and are not cached", async () => {
   const { server, lookups, resolve } = withServer(1);
   const reported: string[] = [];
   lookups.onProblem((problem) => reported.push(problem));
@@ -66,7 +66,7 @@ test("failures name DNS, are reported once and are not reused", async () => {
   expect(lookups.problemOf("db")).toBeUndefined();
 });
 
-test("a slow lookup is a problem while it runs and for a minute afterwards", async () => {
+test("a slow DNS lookup is reported as a problem while it runs and for a minute afterwards", async () => {
   const { clock, lookups } = withServer(5_000);
   void lookups.resolve("db");
   await clock.advanceAsync(3_000);

@@ -25,7 +25,7 @@ test.each(["timer", "signal", "wake", "immediate wake"])(
   },
 );
 
-test("a signal that has aborted ends a wait and a race at once", async () => {
+test("an already aborted signal ends a wait or a race immediately", async () => {
   const clock = new ManualClock();
   const signal = AbortSignal.abort(new Error("stopped"));
   await waitFor(clock, 10, signal);
@@ -33,7 +33,7 @@ test("a signal that has aborted ends a wait and a race at once", async () => {
   await expect(unlessAborted(never, signal)).rejects.toThrow("stopped");
 });
 
-test("within gives the result or the error in time, and undefined afterwards", async () => {
+test("within() passes on a result or error that arrives in time, and returns undefined on timeout", async () => {
   const clock = new ManualClock();
   expect(await within(clock, 10, Promise.resolve(1))).toBe(1);
   await expect(within(clock, 10, Promise.reject(new Error("failed")))).rejects.toThrow("failed");

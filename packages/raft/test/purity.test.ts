@@ -82,13 +82,13 @@ function thrower(name: string): unknown {
   return new Proxy(refuse, { apply: refuse, construct: refuse, get: refuse });
 }
 
-test("a group elects, replicates and reads without them, the same way every time", () => {
+test("a group elects, replicates and reads deterministically without global clocks, randomness or promises", () => {
   const first = withoutGlobals(run);
   expect(withoutGlobals(run)).toEqual(first);
   expect(first.some((line) => line.includes("leader"))).toBe(true);
 });
 
-test("the stand-ins do throw", () => {
+test("the stubs for Date, Math.random and Promise throw when they are used", () => {
   expect(() => withoutGlobals(() => Date.now())).toThrow("Date was used");
   expect(() => withoutGlobals(() => Math.random())).toThrow("Math.random was called");
   expect(() => withoutGlobals(() => new Promise(() => undefined))).toThrow("Promise was used");

@@ -7,7 +7,7 @@ import { testSeed } from "./support/seeded-random.js";
 const RUNS = Number(process.env["TITAN_RUNS"] || 15);
 
 test(
-  `${RUNS} random groups stay safe, and move again once faults stop`,
+  `${RUNS} random groups stay safe, and make progress again once faults stop`,
   () => {
     const first = testSeed();
     for (let run = 0; run < RUNS; run += 1) {

@@ -90,7 +90,7 @@ describe("arguments", () => {
     expect(() => ranges.rangeOfToken(wrong(2n ** 64n))).toThrow(RangeError);
   });
 
-  test("bytes of another realm, sets of nodes and use as a callback stay valid", () => {
+  test("cross-realm byte arrays, Sets of nodes and the extra arguments of callbacks are accepted", () => {
     expect(tokenOf(runInNewContext("new Uint8Array([97])") as Uint8Array)).toBe(tokenOf("a"));
     expect(new Ring(new Set(NODES), { virtualNodes: 1 }).nodes).toEqual(ring.nodes);
     expect(["a", "{a}b"].map(tokenOf)).toEqual([tokenOf("a"), tokenOf("a")]);

@@ -21,7 +21,7 @@ function expectSameHashes(hasher: KeyHasher): void {
   );
 }
 
-test("a key has the same hash before and after the module has loaded", async () => {
+test("a key has the same hash before and after the WebAssembly module has loaded", async () => {
   const hasher = new KeyHasher();
   expectSameHashes(hasher);
   expect(await hasher.load()).toBe(true);

@@ -10,7 +10,7 @@ const rings = nodes({ minLength: 0, maxLength: 5 }).map(
   (given) => new Ring(given, { virtualNodes: 3 }),
 );
 
-describe("a plan of ranges", () => {
+describe("a plan of token range moves", () => {
   test("says of any token whether and where it moves", () => {
     fc.assert(
       fc.property(rings, rings, fc.bigInt(0n, TOKEN_SPACE - 1n), (from, to, value) => {
@@ -48,7 +48,7 @@ describe("a plan of ranges", () => {
   });
 });
 
-describe("a plan of replicas", () => {
+describe("a plan of replica moves", () => {
   test("pairs each new replica with the one that it replaces", () => {
     const from = [["a", "b", "c"], ["a", "b"], ["a"], ["a", "b"]];
     const to = [["c", "d", "a"], ["a", "b"], ["b", "c"], ["b"]];

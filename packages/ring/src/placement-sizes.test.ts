@@ -22,7 +22,7 @@ test("one large shard weighs as much as two small ones", () => {
 });
 
 test.each([4, 5, 6, 9, 12])(
-  "%i nodes stay near their shares, and settle, while 16 shards double",
+  "%i nodes stay near their fair shares, and placement converges, while 16 shards split into 32",
   (nodes) => {
     const ring = ringOf(nodes);
     let placement = placeShards(ring, { shards: 16, replicas: 3 });

@@ -43,7 +43,7 @@ function expectEvenZones(placement: Placement, ring: Ring): void {
 }
 
 describe("a placement", () => {
-  test("gives each shard as many different nodes as it can, zones evenly used", () => {
+  test("puts each shard on as many distinct nodes as possible, spread evenly over zones", () => {
     fc.assert(
       fc.property(nodes({ minLength: 1 }), sizes, (given, { shards, replicas }) => {
         const ring = new Ring(given, OPTIONS);
@@ -58,7 +58,7 @@ describe("a placement", () => {
     );
   });
 
-  test("keeps loads within the factor, where zones leave a choice", () => {
+  test("keeps each node's load within the load factor, as far as zone constraints allow", () => {
     const counts = fc.integer({ min: 3, max: 12 });
     const factors = fc.constantFrom(1, 1.05, 1.1, 1.5);
     fc.assert(
@@ -81,7 +81,7 @@ describe("a placement", () => {
     for (const load of loadsOf(placement, ring)) expect(load).toBeLessThanOrEqual(330);
   });
 
-  test("follows weights, as far as a node can have each shard once", () => {
+  test("is proportional to node weights, with at most one replica of a shard per node", () => {
     const ring = new Ring([{ id: "big", weight: 8 }, ...named(4)]);
     const placement = placeShards(ring, { shards: 100, replicas: 3, loadFactor: 1 });
     const loads = loadsOf(placement, ring);
@@ -89,7 +89,7 @@ describe("a placement", () => {
     expect(loads.slice(1)).toEqual([50, 50, 50, 50]);
   });
 
-  test("lets each node lead its share", () => {
+  test("gives each node its fair share of leaders", () => {
     const counts = fc.integer({ min: 1, max: 10 });
     fc.assert(
       fc.property(counts, sizes, (count, { shards, replicas }) => {
@@ -121,7 +121,7 @@ describe("a placement", () => {
   });
 });
 
-describe("a placement after another", () => {
+describe("a placement computed from a previous placement", () => {
   const shards = 128;
   const replicas = 3;
 
@@ -146,7 +146,7 @@ describe("a placement after another", () => {
     expect(moved(previous, placement)).toBe(load);
   });
 
-  test("moves only what a node that left had", () => {
+  test("moves only the replicas of a node that has left", () => {
     const before = new Ring(named(10), OPTIONS);
     const previous = placeShards(before, { shards, replicas });
     const placement = placeShards(before.withoutNode("n3"), { shards, replicas, previous });
@@ -155,7 +155,7 @@ describe("a placement after another", () => {
     expect(moved(previous, placement)).toBeLessThanOrEqual(had + 4);
   });
 
-  test("moves to a heavier node only what it gains", () => {
+  test("moves only the additional replicas to a node whose weight has increased", () => {
     const before = new Ring(named(8), OPTIONS);
     const previous = placeShards(before, { shards, replicas });
     const after = before.withNode({ id: "n2", weight: 2 });
@@ -163,7 +163,7 @@ describe("a placement after another", () => {
     for (const move of planReplicaMoves(previous, placement)) expect(move.to).toBe("n2");
   });
 
-  test("stays within the rules through any history of nodes", () => {
+  test("satisfies all constraints after any sequence of node changes", () => {
     const histories = fc.array(nodes({ minLength: 1, maxLength: 8 }), { maxLength: 4 });
     fc.assert(
       fc.property(histories, sizes, (history, size) => {

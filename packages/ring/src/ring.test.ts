@@ -24,7 +24,7 @@ const tenNodes = fc
   .uniqueArray(ids, { minLength: 10, maxLength: 10 })
   .map((names) => names.map((id) => ({ id })));
 
-describe("shares", () => {
+describe("shares of the ring", () => {
   test("of ten equal nodes are at most 1.25 times the mean", () => {
     fc.assert(
       fc.property(tenNodes, (given) => {
@@ -36,7 +36,7 @@ describe("shares", () => {
     );
   });
 
-  test("follow the weights", () => {
+  test("are proportional to node weights", () => {
     for (let weight = 2; weight <= 8; weight++) {
       const ring = new Ring([{ id: "heavy", weight }, { id: "a" }, { id: "b" }]);
       const share = sharesOf(ring).get("heavy") ?? 0;
@@ -49,7 +49,7 @@ describe("shares", () => {
 describe("a node that", () => {
   const some = fc.tuple(nodes({ minLength: 1 }), fc.integer({ min: 1, max: 8 }));
 
-  test("joins takes from others and moves nothing between them", () => {
+  test("joins takes keys from other nodes, and no key moves between those nodes", () => {
     fc.assert(
       fc.property(some, ([given, weight]) => {
         const before = new Ring(given, { virtualNodes: 20 });
@@ -60,7 +60,7 @@ describe("a node that", () => {
     );
   });
 
-  test("leaves gives to others and moves nothing between them", () => {
+  test("leaves passes its keys to other nodes, and no key moves between those nodes", () => {
     fc.assert(
       fc.property(some, ([given]) => {
         const before = new Ring(given, { virtualNodes: 20 });
@@ -73,7 +73,7 @@ describe("a node that", () => {
     );
   });
 
-  test("gets another weight moves only what it gains or loses", () => {
+  test("changes its weight moves only the keys that it gains or loses", () => {
     fc.assert(
       fc.property(some, ([given, weight]) => {
         const before = new Ring([...given, { id: "it", weight: 4 }], { virtualNodes: 20 });

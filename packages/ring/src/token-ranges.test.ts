@@ -6,7 +6,7 @@ import { TokenRanges } from "./token-ranges.js";
 
 const token = fc.bigInt(0n, TOKEN_SPACE - 1n).map(toToken);
 
-describe("ranges", () => {
+describe("token ranges", () => {
   test("match a linear search, also at their bounds", () => {
     const starts = fc
       .uniqueArray(token, { maxLength: 20 })
@@ -24,7 +24,7 @@ describe("ranges", () => {
     );
   });
 
-  test("are of the same size, give or take a token, when they are even", () => {
+  test("differ in size by at most one token when they are divided evenly", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 3000 }), (count) => {
         const { starts } = TokenRanges.even(count);
@@ -37,7 +37,7 @@ describe("ranges", () => {
     );
   });
 
-  test("put a key where its token is", () => {
+  test("assign a key to the range that contains its token", () => {
     const ranges = TokenRanges.even(16);
     fc.assert(
       fc.property(fc.string(), (key) => {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Comparison } from "./comparison.js";
 import { type Figures, Stage } from "./stage.js";
 
-test("each round gives one pair, and a shorter time counts as faster", async () => {
+test("a comparison takes one pair of samples per round, and counts a shorter time as faster", async () => {
   const comparison = new Comparison();
   const run = (side: "now" | "before", ms: number, rates: number[]) => {
     let turn = 0;

@@ -3,14 +3,14 @@ import { parseArguments } from "./arguments.js";
 import { PEERS } from "./engines/engine.js";
 import { ROWS } from "./rows.js";
 
-test("without arguments everything runs", () => {
+test("all benchmarks are selected when no arguments are given", () => {
   const options = parseArguments([]);
   expect(options).toMatchObject({ rounds: 5, keys: 1_000_000 });
   expect(options.stores).toEqual(["titan", ...PEERS]);
   expect(options.rows).toEqual(ROWS);
 });
 
-test("rows are chosen by name or beginning, and run in the order of the table", () => {
+test("benchmarks are selected by name or name prefix, and run in table order", () => {
   const { rows } = parseArguments(["--rows", "open,durable-put-1*"]);
   expect(rows.map(({ id }) => id)).toEqual([
     "durable-put-1",
@@ -21,7 +21,7 @@ test("rows are chosen by name or beginning, and run in the order of the table", 
   ]);
 });
 
-test("no two rows share a name", () => {
+test("no two benchmarks share a name", () => {
   expect(new Set(ROWS.map(({ id }) => id)).size).toBe(ROWS.length);
 });
 

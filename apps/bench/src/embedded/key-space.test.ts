@@ -11,7 +11,7 @@ test("keys are 16 hexadecimal digits, distinct, in no order, and the same for th
   expect(new KeySpace(8).key(0)).not.toBe(keys[0]);
 });
 
-test("first digits of keys are spread evenly, so that a scan has rows behind any start", () => {
+test("the first digits of keys are evenly distributed, so that a scan finds rows after any start key", () => {
   const counts = new Map<string, number>();
   for (const key of new KeySpace(1).keys(0, 16_000)) {
     counts.set(key.charAt(0), (counts.get(key.charAt(0)) ?? 0) + 1);
@@ -20,7 +20,7 @@ test("first digits of keys are spread evenly, so that a scan has rows behind any
   for (const count of counts.values()) expect(Math.abs(count - 1000)).toBeLessThan(200);
 });
 
-test("random are uniform and repeat for a seed", () => {
+test("random numbers are uniform, and the same for the same seed", () => {
   const random = new Random(3);
   const draws = Array.from({ length: 10_000 }, () => random.nextInt(10));
   expect(Math.min(...draws)).toBe(0);

@@ -23,7 +23,7 @@ test("a series whose first backup is refused removes only the directories that i
   expect(readdirSync(root)).toEqual([]);
 });
 
-test("a run removes an abandoned backup, but not that of a long run which it overlaps", async () => {
+test("a backup removes an abandoned partial backup, but not one that is still being written", async () => {
   const root = mkdtempSync(join(tmpdir(), "titan-series-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });

@@ -76,7 +76,7 @@ test("a backup that is dated in the future ages like any other", async () => {
   expect(list()).toEqual([1, 2].map(nameOf));
 });
 
-test("backups without users displace only each other", async () => {
+test("backups without access data cause only other such backups to be pruned", async () => {
   const { add, list } = series(2);
   for (const day of [1, 2]) await add(day);
   for (const day of [3, 4, 5]) await add(day, { noAccess: true });
@@ -101,7 +101,7 @@ test.each([{ isDamaged: true }, { stale: true }, { baseId: "other" }])(
 test.each([
   [{ keyspaces: [{ name: "shop" }] }, 'no newer backup has keyspace "default"'],
   [{ incomplete: ["default"] }, 'may lack writes of keyspace "default"'],
-])("the last backup before those with %j stays", async (fields, warning) => {
+])("pruning keeps the last ordinary backup if all newer ones have %j", async (fields, warning) => {
   const { add, list, warnings } = series(1);
   for (const day of [1, 2]) await add(day);
   for (const day of [3, 4]) await add(day, fields);
@@ -109,7 +109,7 @@ test.each([
   expect(warnings.at(-1)).toContain(warning);
 });
 
-test("a base stays as long as an incremental backup builds on it", async () => {
+test("a base backup is kept as long as an incremental backup depends on it", async () => {
   const { directory, add, write, list } = series(1);
   const elsewhere = join(series(1).directory, "tue");
   await add(1);
@@ -124,7 +124,7 @@ test("a base stays as long as an incremental backup builds on it", async () => {
   expect(list()).toEqual(["mon", ...[1, 4].map(nameOf)]);
 });
 
-test("a base that is named through a symbolic link stays too", async () => {
+test("a base backup is kept if it was specified through a symbolic link", async () => {
   const { add, write, list } = series(1);
   const elsewhere = series(1).directory;
   const [latest, incremental] = [join(elsewhere, "latest"), join(elsewhere, "mon")];
@@ -136,7 +136,7 @@ test("a base that is named through a symbolic link stays too", async () => {
 });
 
 test.each(["utf8", "utf16le"] as const)(
-  "a base that is named by a copy of its manifest in %s stays too",
+  "a base backup is kept if it was specified through a copy of its manifest in %s",
   async (encoding) => {
     const { directory, add, write, list } = series(1);
     const elsewhere = series(1).directory;
@@ -153,7 +153,7 @@ test.each(["utf8", "utf16le"] as const)(
   },
 );
 
-test("the base of a stream stays until it is deleted by hand", async () => {
+test("the base of a backup that went to standard output is kept until it is deleted by hand", async () => {
   const { add, list, warnings } = series(1);
   await noteDependent((await add(1)).path, "8".repeat(32), undefined);
   await add(2);
@@ -161,7 +161,7 @@ test("the base of a stream stays until it is deleted by hand", async () => {
   expect(warnings).toEqual([expect.stringContaining("went to standard output")]);
 });
 
-test("a base in a copy of its series stays there, although the original exists", async () => {
+test("a base backup in a copied series directory is kept, even though the original exists", async () => {
   const [original, copy] = [series(1), series(1)];
   await original.add(1, { series: original.directory });
   cpSync(original.directory, copy.directory, { recursive: true });
@@ -172,7 +172,7 @@ test("a base in a copy of its series stays there, although the original exists",
   expect(original.list()).toEqual([1, 2].map(nameOf));
 });
 
-test("a backup that cannot be read, or is another copy's, stays with a warning", async () => {
+test("a backup that is unreadable or belongs to another copy of the cluster is kept, with a warning", async () => {
   const { directory, add, warnings, list } = series(2);
   for (const day of [1, 2]) await add(day);
   const manifest = join(directory, nameOf(1), "manifest.json");

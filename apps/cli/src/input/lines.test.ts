@@ -38,7 +38,7 @@ test("an oversized line is refused before it has been read completely", async ()
   expect(await linesIn(Buffer.from("x".repeat(10)), 3, 10)).toHaveLength(1);
 });
 
-test("a line that is not UTF-8 is named", async () => {
+test("the error for invalid UTF-8 identifies the line", async () => {
   await expect(linesIn(Buffer.from("ok\n\xff\n", "latin1"), 64)).rejects.toThrow(
     "line 2 is not UTF-8",
   );

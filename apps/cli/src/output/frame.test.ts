@@ -29,7 +29,7 @@ test.each([
   [1, "… 3 more lines; a taller terminal shows them"],
   [0, "1\n2\n3"],
   [undefined, "1\n2\n3"],
-])("on a terminal of %j lines three lines are shown so that nothing scrolls", (rows, shown) => {
+])("a three-line frame is drawn without scrolling on a terminal with %j rows", (rows, shown) => {
   const frame = named(frameText("1\n2\n3\n", { isFirst: false, rows }));
   expect(frame.replaceAll(/<\w+>/g, "")).toBe(`${shown}\n`);
 });

@@ -18,7 +18,7 @@ test.each([
   ["1h30m", 1.5 * HOUR_MS],
   ["1.5d", 36 * HOUR_MS],
   ["0s", 0],
-])("%s is relative", (text, agoMs) => {
+])("%s is parsed as a time relative to now", (text, agoMs) => {
   expect(parse(text)).toEqual({ agoMs });
 });
 
@@ -30,7 +30,7 @@ test.each([
   ["2026-05-01 12:26:48.135697-03", "2026-05-01T15:26:48.135Z"],
   ["2026-05-01 12:26:48 -0330", "2026-05-01T15:56:48.000Z"],
   ["2026-05-01T12:26:48,5+05:45", "2026-05-01T06:41:48.500Z"],
-])("%s has its own zone", (text, expected) => {
+])("%s is parsed in the time zone that it specifies", (text, expected) => {
   expect(parse(text)).toEqual({ at: Date.parse(expected) });
 });
 
@@ -38,7 +38,7 @@ test.each([
   ["2026-07-01 12:00", "+02:00", "2026-07-01T10:00:00.000Z"],
   ["2026-01-01T00:30:00", "+01:00", "2025-12-31T23:30:00.000Z"],
   ["2026-10-25T03:00", "+01:00", "2026-10-25T02:00:00.000Z"],
-])("%s is echoed with the zone of that day", (text, offset, expected) => {
+])("%s is printed with the time zone offset in effect on that day", (text, offset, expected) => {
   expect(parse(text)).toEqual({
     at: Date.parse(expected),
     assumption: `--at ${text} has no zone, so it is read in Europe/Berlin (${offset}) as ${expected}`,

@@ -15,7 +15,7 @@ function bytesOf(line: string): Buffer {
   return Buffer.from(decodeArgument(word ?? "", "utf8", "word"));
 }
 
-describe("words of a line", () => {
+describe("splitting a shell line into words", () => {
   test.each([
     ["", []],
     [" \t ", []],
@@ -29,7 +29,7 @@ describe("words of a line", () => {
     ["PUT k # no comment", ["PUT", "k", "#", "no", "comment"]],
     ["# a comment", []],
     ["non\u00a0breaking", ["non\u00a0breaking"]],
-  ])("%j are %j", (line, expected) => {
+  ])("splits %j into %j", (line, expected) => {
     expect(words(line)).toEqual(expected);
   });
 
@@ -40,7 +40,7 @@ describe("words of a line", () => {
     },
   );
 
-  test("record their positions", () => {
+  test("records the position of each word", () => {
     expect(tokenize(" ab  'c d'")).toEqual([
       { text: "ab", start: 1, end: 3 },
       { text: "c d", start: 5, end: 10 },

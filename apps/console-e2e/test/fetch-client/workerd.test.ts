@@ -91,7 +91,7 @@ test("tokens, JSON, mirrors and the check for nesting work without Node.js", () 
   checkPortableParts(worker.run, rig));
 
 test.each([WITHOUT_CACHE_MODE, WITHOUT_NODE, workerd.compatibilityDate])(
-  "requests share one client, whatever others abandon (compatibility date %s)",
+  "requests can share one client even if some abandon their calls (compatibility date %s)",
   async (date) => {
     await using fresh = await startWorker("worker.ts", date);
     await rig.client.putMany(range(5).map((at) => [`${date}/${at}`, "v"] as const));

@@ -19,7 +19,7 @@ function connectionsWith(
   return { connect, warn };
 }
 
-test("clients get the descriptors that files and peers do not need, and refusals are logged", () => {
+test("client connections are limited to the file descriptors left by files and peers, and refusals are logged", () => {
   const { connect, warn } = connectionsWith(512, 4);
   const open = connect(300);
   expect(open).toHaveLength(512 - 160 - 4 * 36 - 2 * 8);
@@ -30,14 +30,14 @@ test("clients get the descriptors that files and peers do not need, and refusals
   expect(connect(1, { makeRoom: () => true })).toHaveLength(1);
 });
 
-test("clients get the descriptors that the stores do not use, less some headroom", () => {
+test("client connections may use the file descriptors that the stores leave, minus some headroom", () => {
   // The descriptors are counted when the connections that always fit, a quarter, are open.
   const { connect } = connectionsWith(1024, 18, () => 256 + 75);
   expect(connect(1000)).toHaveLength(1024 - 75 - 128 - 18 * 4 - 2 * 8);
   expect(connect(5, { extra: 2 })).toHaveLength(2);
 });
 
-test("the newest connections are closed when the stores grow, down to the safe number", () => {
+test("the newest connections are closed when growing stores need their file descriptors", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   let inUse = 256 + 75;

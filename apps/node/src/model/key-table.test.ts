@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { test } from "vitest";
 import { KeyTable } from "./key-table.js";
 
-test("a table has the items and the order of a Map", () => {
+test("a key table has the same entries and iteration order as a Map", () => {
   const name = fc.nat(80).map((n) => String(n).padStart(n % 3 === 0 ? 15 * n : 0, "\0"));
   const steps = fc.array(fc.tuple(name, fc.nat(3)), { maxLength: 300, size: "max" });
   const property = fc.property(steps, fc.nat(40), (all, expected) => {

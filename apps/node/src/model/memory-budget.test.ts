@@ -30,7 +30,7 @@ function setUp(limitBytes: number) {
   return { budget, pass, hold };
 }
 
-test("reads in several steps all finish, and exceed the limit by one of them at most", async () => {
+test("multi-step reads all finish, and exceed the memory limit by at most one read", async () => {
   const { budget, hold } = setUp(8 * MIB);
   let peak = 0;
   const read = async (owner: string): Promise<void> => {
@@ -58,7 +58,7 @@ test("one owner may use half of the budget, and small reads are admitted when it
   expect(hold("greedy").take(1024)).toBe(true);
 });
 
-test("an owner without memory gets one call past a full budget, unless a similar owner is waiting", () => {
+test("a caller that holds no memory may exceed a full budget by one call, unless another such caller waits", () => {
   const { hold } = setUp(32 * MIB);
   for (const owner of ["a", "b"]) hold(owner, 16 * MIB);
   void hold("a").reserve(MIB, SOON);
@@ -67,7 +67,7 @@ test("an owner without memory gets one call past a full budget, unless a similar
   expect(hold("f").take(MIB)).toBe(false);
 });
 
-test("the owner that holds least is served first", () => {
+test("the waiting caller that holds the least memory is served first", () => {
   const { hold } = setUp(8 * MIB);
   const [leaving] = [hold("a", MIB), hold("b", 3 * MIB), hold("c", 4 * MIB)];
   const waiting = [hold("b"), hold("d")];
@@ -110,7 +110,7 @@ test("a stalled holder is evicted only when its memory is needed", async () => {
   expect(budget.heldBytes).toBe(MIB);
 });
 
-test("the parts of a reservation end with it", () => {
+test("releasing a memory reservation also releases its parts", () => {
   const { budget, hold } = setUp(8 * MIB);
   const whole = hold("a", MIB);
   const part = whole.part();

@@ -14,7 +14,7 @@ const ALL: ShardRange = {
   reverse: false,
 };
 
-test("each step counts exactly the keys up to its end, however unevenly they are spread", async () => {
+test("each chunk of a key count includes exactly the keys up to its end key, even if they are skewed", async () => {
   // Runs of consecutive keys in one shard, as hash tags make them.
   const runs = fc.array(fc.tuple(fc.nat(3), fc.nat(12)), { maxLength: 20 });
   const property = fc.asyncProperty(runs, fc.integer({ min: 1, max: 4 }), async (given, share) => {

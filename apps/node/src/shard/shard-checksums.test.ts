@@ -43,7 +43,7 @@ test("a digest of small records blocks the event loop only briefly", async () =>
   expect(longestMs).toBeLessThan(2);
 });
 
-test("five minutes of reading still fit into the ten minutes of an audit", async () => {
+test("a throttled checksum that needs five minutes of reading finishes within an audit's ten minutes", async () => {
   const { longestMs, totalMs } = await digest(300_000, 1);
   expect(totalMs).toBeLessThan(600_000);
   expect(longestMs).toBeLessThanOrEqual(25);

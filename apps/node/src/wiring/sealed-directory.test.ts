@@ -20,11 +20,14 @@ async function saved(featureLevel: number) {
 test.each([
   [6, true],
   [7, false],
-])("at level %i the saved secret is readable: %s", async (level, isReadable) => {
-  const { read, text } = await saved(level);
-  expect(text.includes(SECRET)).toBe(isReadable);
-  expect(await read(new DataKeys(NEXT_KEY, [KEY]))).toMatchObject({ quorumSecret: SECRET });
-});
+])(
+  "at feature level %i, the cluster secret is saved in plaintext: %s",
+  async (level, isReadable) => {
+    const { read, text } = await saved(level);
+    expect(text.includes(SECRET)).toBe(isReadable);
+    expect(await read(new DataKeys(NEXT_KEY, [KEY]))).toMatchObject({ quorumSecret: SECRET });
+  },
+);
 
 test("a secret that does not decrypt is not used", async () => {
   const { read } = await saved(7);

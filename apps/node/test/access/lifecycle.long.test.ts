@@ -89,7 +89,7 @@ test("permissive mode allows what it would deny, and logs it", async () => {
   expect(logged()).toContainEqual(line({ audit: "would-deny", method: "get" }));
 });
 
-test("switching on is refused if it would lock the caller out or leave a node open", async () => {
+test("enabling access control is refused if it would lock the caller out or leave a node unprotected", async () => {
   await expect(client({}).access.setMode("on")).rejects.toThrow("lock you out");
   await cluster.stop("n3");
   await expect(admin.access.setMode("on")).rejects.toThrow("no response from n3");
@@ -97,7 +97,7 @@ test("switching on is refused if it would lock the caller out or leave a node op
   await cluster.settled();
 });
 
-test("under load, switching on and replacing tokens fails no call and loses no event", async () => {
+test("enabling access control and replacing tokens under load fails no call and loses no event", async () => {
   const anonymous = await watching();
   let current = await admin.access.createToken("app");
   const app = client({ tokenFile: await fileWith("app", current.token) });
@@ -158,7 +158,7 @@ test("the SDK says why it was refused, and locks need only their own key", async
   await expect(client({ token: "wrong" }).get("k")).rejects.toThrow("invalid, revoked");
 });
 
-test("a cursor does not lead out of the allowed range", async () => {
+test("a scan cursor cannot be used to read outside the permitted range", async () => {
   const app = raw("n1", (await admin.access.createToken("app")).token);
   const request = { range: { prefix: Buffer.from("app/") }, cursor: Buffer.from("\x01\x00a") };
   expect(await statusOf(app.scan(request))).toBe("INVALID_ARGUMENT");
@@ -198,7 +198,7 @@ test("answers and logs hold no token, hash, join token or key", async () => {
   expect(logged()).toContainEqual(line({ audit: "denied", method: "put", user: "app" }));
 });
 
-test("a node with old rules takes only its root token, which can make new tokens", async () => {
+test("a node with outdated access rules accepts only its root token, which can create new tokens", async () => {
   const { token, id } = await admin.access.createToken("app");
   await cluster.stop("n3");
   await admin.access.revokeToken(id);

@@ -90,7 +90,7 @@ test("a backup chain restores changes, deletions and recreated keyspaces", async
   await refused(restore(target, at("0"), { resume: true }), "BACKUP_NOT_EMPTY");
 });
 
-test("keys keep their deadlines or their remaining time, whatever the default is", async () => {
+test("restored keys keep their expiry times or remaining TTLs, regardless of the default TTL", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
   const source = connect(cluster).keyspace("cache");
   const target = (await single()).keyspace("cache");
@@ -115,7 +115,7 @@ test("keys keep their deadlines or their remaining time, whatever the default is
   expect(await hours()).toEqual({ short: 1, long: 5, forever: Infinity });
 });
 
-test("a keyspace and a prefix go through a stream into a cluster with other data", async () => {
+test("a streamed backup restores a keyspace and a prefix into a cluster that has other data", async () => {
   const [source, target] = [await single(), await single()];
   await source.admin.createKeyspace("shop");
   await source.put("a/1", "elsewhere");
@@ -171,7 +171,7 @@ test("quotas, users, roles and tokens are restored", async () => {
   expect(await target.access.list()).toEqual(await source.access.list());
 });
 
-test("a restore is refused until a node has room above its reserve", async () => {
+test("a restore is refused until the node has enough disk space above its reserve", async () => {
   const source = await single();
   await source.put("k", "v");
   await backup(source, at("space"));

@@ -37,7 +37,7 @@ async function follow(node: RunningNode, target: string) {
   }
 }
 
-test("a copy whose map still has the original's address stays out of its backup", () =>
+test("a copied node whose map still has the original's address is not used for the original's backup", () =>
   withNodes(async (nodes) => {
     const options = { nodeId: "ada", shards: 1 };
     const original = await nodes.start(options);

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { startNode } from "../../src/index.js";
 import { ACCOUNTS, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 
-test("a disk without any room is backed up, with the writes that only its log has", async () => {
+test("a node with a full disk can be backed up, including the writes that are only in its log", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-full-disk-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const disk = new MemoryFileSystem();

@@ -62,25 +62,28 @@ test.each(KINDS)(
   },
 );
 
-test.each(KINDS)("%s: a replace does what its dry run says", async (kind, settings) => {
-  const name = `replace-${kind}`;
-  const { run, view } = await damaged(name, settings);
-  const before = await view.getEntry("o/3");
-  const changes = { ...NONE, created: 1, overwritten: 1, deleted: 1, unchanged: 1 };
-  const seen: string[] = [];
-  const planned = await run({
-    existing: "replace",
-    dryRun: true,
-    onChange: ({ action, key }) => seen.push(`${action} ${Buffer.from(key).toString()}`),
-  });
-  expect(planned).toMatchObject({ changes, dryRun: true, keys: 2 });
-  expect(seen.sort()).toEqual(["created o/1", "deleted o/4", "overwritten o/2"]);
-  expect(await contents(name)).toEqual(DAMAGED);
-  expect((await run({ existing: "replace" })).changes).toEqual(changes);
-  expect(await contents(name)).toEqual(REPLACED);
-  expect((await view.getEntry("o/3"))?.revision).toBe(before?.revision);
-  expect((await run({ existing: "replace" })).changes).toEqual({ ...NONE, unchanged: 3 });
-});
+test.each(KINDS)(
+  "%s: a restore in replace mode does what its dry run predicted",
+  async (kind, settings) => {
+    const name = `replace-${kind}`;
+    const { run, view } = await damaged(name, settings);
+    const before = await view.getEntry("o/3");
+    const changes = { ...NONE, created: 1, overwritten: 1, deleted: 1, unchanged: 1 };
+    const seen: string[] = [];
+    const planned = await run({
+      existing: "replace",
+      dryRun: true,
+      onChange: ({ action, key }) => seen.push(`${action} ${Buffer.from(key).toString()}`),
+    });
+    expect(planned).toMatchObject({ changes, dryRun: true, keys: 2 });
+    expect(seen.sort()).toEqual(["created o/1", "deleted o/4", "overwritten o/2"]);
+    expect(await contents(name)).toEqual(DAMAGED);
+    expect((await run({ existing: "replace" })).changes).toEqual(changes);
+    expect(await contents(name)).toEqual(REPLACED);
+    expect((await view.getEntry("o/3"))?.revision).toBe(before?.revision);
+    expect((await run({ existing: "replace" })).changes).toEqual({ ...NONE, unchanged: 3 });
+  },
+);
 
 test.each(KINDS)("%s: a key that is written during the restore is kept", async (kind, settings) => {
   const { path, view } = await damaged(`race-${kind}`, settings);
@@ -135,7 +138,7 @@ test("ambiguous options are refused, and change nothing", async () => {
   expect(await contents("unclear")).toEqual(DAMAGED);
 });
 
-test("a replace touches only the prefix that the backup covers, and says so", async () => {
+test("a restore in replace mode changes only the prefix that the backup covers, and reports that", async () => {
   const { view, path } = await damaged("narrow");
   await backup(client, `${path}-u`, { keyspaces: ["narrow"], prefix: "u/" });
   await view.put("u/1", "newer");
@@ -148,7 +151,7 @@ test("a replace touches only the prefix that the backup covers, and says so", as
   expect(await contents("narrow")).toEqual(DAMAGED);
 });
 
-test("a prefix brings back only the dropped keyspaces that had keys under it", async () => {
+test("restoring a prefix recreates only the dropped keyspaces that had keys under it", async () => {
   const names = ["gone-with", "gone-without"];
   for (const name of names) await client.admin.createKeyspace(name);
   await client.view({ keyspace: "gone-with" }).put("g/1", "v");
@@ -192,7 +195,7 @@ test("a restore of a quorum keyspace sets a quorum fence when it begins and when
   expect(map.current.quorumFence).toBeGreaterThan(during);
 });
 
-test("a replace keeps held locks and deadlines, and watches see it", async () => {
+test("a restore in replace mode preserves held locks and expiry times, and watches see its changes", async () => {
   await client.admin.createKeyspace("held", { defaultTtlMs: 9 * HOUR_MS });
   const view = client.view({ keyspace: "held" });
   await view.put("session", "a".repeat(32), { ttlMs: HOUR_MS });
@@ -223,7 +226,7 @@ test("a replace keeps held locks and deadlines, and watches see it", async () =>
   await lock.release();
 });
 
-test("a replace fits a full quota by deleting first, and what cannot fit is refused", async () => {
+test("a restore in replace mode deletes first to stay within a quota, and is refused if it cannot fit", async () => {
   const { run } = await damaged("limited");
   await client.quotas.set("limited", { maxKeys: 4 });
   await cluster.until("the keys are counted", async () =>
@@ -234,7 +237,7 @@ test("a replace fits a full quota by deleting first, and what cannot fit is refu
   expect(await contents("limited")).toEqual(REPLACED);
 });
 
-test("a dropped keyspace comes back with its settings", async () => {
+test("a dropped keyspace is restored with its settings", async () => {
   await client.admin.createKeyspace("dropped", { defaultTtlMs: HOUR_MS });
   await client.quotas.set("dropped", { maxKeys: 7 });
   await client.view({ keyspace: "dropped" }).put("k", "v");
@@ -351,7 +354,7 @@ test("a later restore takes over from a stalled one, also on shards that split m
 });
 
 test.each(KINDS)(
-  "%s: a restore into an empty keyspace yields to a later one",
+  "%s: a restore into an empty keyspace is superseded by a later restore",
   async (kind, settings) => {
     const keyspace = `yields-${kind}`;
     await client.admin.createKeyspace(keyspace, settings);
@@ -391,7 +394,7 @@ test("a short-lived key that looks like a lock is refused or restored, and never
   expect(await view.get("token")).toBe("a".repeat(32));
 });
 
-test("of the keys that look like old locks, only a renewed one outlasts a replace", async () => {
+test("a restore in replace mode keeps a key that looks like a legacy lock only if it is being renewed", async () => {
   const { view, run } = await damaged("lookalikes");
   const value = "a".repeat(32);
   await view.put("o/token", value, { ttlMs: 1_500 });

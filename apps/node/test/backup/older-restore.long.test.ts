@@ -11,7 +11,7 @@ import { TestCluster } from "../../src/testing/test-cluster.js";
 
 const PROGRESS = `titan-restore-${"0".repeat(16)}`;
 
-test("an older client's restore yields to a later one, and its next one works", async () => {
+test("an older client's restore is superseded by a later restore, and that client can then restore again", async () => {
   const cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: 120_000 });
   const client = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs: 60_000 });
   const channel = createChannel(cluster.endpoint("n1"));

@@ -113,7 +113,7 @@ test("a point in time is restored with its keyspaces, and a resumed restore keep
   );
 });
 
-test("a missing delta is found before any write, and without a time the latest moment is restored", async () => {
+test("a restore detects a missing delta before writing, and defaults to the latest point in time", async () => {
   const target = await start(1);
   const damaged = join(directory, "damaged");
   cpSync(feed, damaged, { recursive: true });
@@ -138,7 +138,7 @@ test("a missing delta is found before any write, and without a time the latest m
   ]);
 });
 
-test("a deleted prefix comes back into its live cluster", async () => {
+test("a deleted prefix can be restored into its running cluster", async () => {
   const options = { keyspaces: ["default"], prefix: "o/", existing: "replace" } as const;
   await expect(restore(source, feed, { ...options, agoMs: 1, resume: true })).rejects.toThrow(
     "pass --at with the moment that it printed",

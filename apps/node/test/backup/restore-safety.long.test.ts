@@ -140,7 +140,7 @@ test("fencing tokens exceed all earlier ones, whichever backup is restored", asy
   expect(await fencingToken(behind)).toBeGreaterThan(await fencingToken(client));
 });
 
-test("fencing tokens follow the latest clock, or the token that is given", async () => {
+test("after a restore, fencing tokens continue from the latest clock or from an explicitly given token", async () => {
   const source = (await start()).client;
   await backup(source, at("b"));
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
@@ -153,7 +153,7 @@ test("fencing tokens follow the latest clock, or the token that is given", async
   expect(await fencingToken(source)).toBeGreaterThan(7e15);
 });
 
-test("a write that reaches its node late does not extend a deadline", async () => {
+test("a restore write that reaches its node late does not extend the key's expiry time", async () => {
   const source = (await start()).client;
   await source.put("short", "v", { ttlMs: 3_600_000 });
   await source.put("long", "v", { ttlMs: 3 * 3_600_000 });
@@ -209,7 +209,7 @@ test("all limits that are too low are named before anything is written", async (
   expect(await restore(client, at("b"), part)).toMatchObject({ keys: 2 });
 });
 
-test("lost encryption and TLS are named, and only a presented certificate replaces a token", async () => {
+test("a restore warns of lost encryption and TLS, and its lockout check ignores unpresented certificates", async () => {
   const authority = await TestAuthority.create(rig.directory);
   writeFileSync(at("key"), "ab".repeat(32), { mode: 0o600 });
   const { endpoints } = await start({ ...(await authority.node()), encryptionKeyFile: at("key") });

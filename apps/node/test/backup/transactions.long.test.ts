@@ -189,7 +189,7 @@ test("a node that refuses writes for lack of disk space can still be backed up",
   });
 });
 
-test("a backup never holds a write without an earlier one, also when it is resumed", async () => {
+test("a backup that contains a write also contains all earlier writes, even if it was resumed", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const client = connect(cluster);
   const putInOrder = async (value: string): Promise<void> => {

@@ -69,7 +69,7 @@ test("a copied directory is refused while its original runs, and permanently onc
     expect(existsSync(override)).toBe(false);
   }));
 
-test("a stopped node moves by a copy, and its old directory cannot return", () =>
+test("a stopped node can be moved by copying its directory, after which the old directory is refused", () =>
   withNodes(async (nodes) => {
     const { ada, bob, peers, original, copy, claimed } = await withCopy(nodes);
     const moved = await nodes.start(copy);
@@ -87,7 +87,7 @@ test("a stopped node moves by a copy, and its old directory cannot return", () =
     expect(await stale).toMatchObject(refusal(/is outdated/));
   }));
 
-test("a copy waits for an original that is frozen, or may be restarting after a crash", () =>
+test("a node started from a copied directory waits while the original is frozen or may be restarting", () =>
   withNodes(async (nodes) => {
     const { ada, cleo, original, copy } = await withCopy(nodes);
     const frozen = [cleo.address, cleo.raftAddress].map((address) =>
@@ -117,7 +117,7 @@ test("a copy waits for an original that is frozen, or may be restarting after a 
     expect(entryOf(ada, "cleo")).toMatchObject(addressesOf(cleo));
   }));
 
-test("a member does not move a running node to where another node of that ID responds", () =>
+test("a running node's address is not reassigned to another process that responds with the same node ID", () =>
   withNodes(async (nodes) => {
     const ada = await nodes.start({ nodeId: "ada", shards: 1 });
     const bob = await nodes.start({ nodeId: "bob", join: [ada.address] });
@@ -136,7 +136,7 @@ test("a member does not move a running node to where another node of that ID res
     expect(entryOf(ada, "bob")).toMatchObject(addressesOf(bob));
   }));
 
-test("a founder that lost its disk and bootstrapped again withdraws when a member returns", () =>
+test("an initial member that lost its disk and bootstrapped again stops serving when a former peer returns", () =>
   withNodes(async (nodes) => {
     const ada = await nodes.start({ nodeId: "ada", bootstrap: true, shards: 1 });
     const bob = await nodes.start({ nodeId: "bob", join: [ada.address] });

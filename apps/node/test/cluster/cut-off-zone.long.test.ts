@@ -121,7 +121,7 @@ async function waitForWrites(writers: { ledger: Ledger }[]) {
 
 // Other systems have only one loopback address by default.
 test.runIf(process.platform === "linux")(
-  "a zone that is cut off for three times --replace-after returns whole, and no write is lost",
+  "a zone that is partitioned for three times --replace-after rejoins with all nodes and loses no write",
   { timeout: 600_000 },
   () =>
     withTemporaryDirectory("titan-zones", async (directory) => {

@@ -106,7 +106,7 @@ test("a stale backup reads a quorum keyspace whose number the cluster has reused
   expect(await keysThrough(cluster.endpoint("n3"))).toEqual(["lost"]);
 });
 
-test("a stale backup does not take the cluster's shard for a forked one that is not open", async () => {
+test("a stale backup of a diverged node waits for its replica to open instead of reading another node's", async () => {
   const { cluster } = await rollBack("other");
   await cluster.client("n1").put("new", "v");
   await cluster.start("n3");
@@ -143,7 +143,7 @@ test("a stale backup reads both halves of a shard that split in the lost history
   expect(rescued.toSorted()).toEqual(["lost", ...keys].toSorted());
 });
 
-test("a forked node serves again once the right disks are back and its marker is deleted", async () => {
+test("a diverged node serves again once the right disks are back and its fork marker file is deleted", async () => {
   const { cluster, stopAll, startFrom } = await rollBack("other");
   const marker = join(cluster.dataDir("n3"), "forked");
   await cluster.client("n1").put("new", "v");

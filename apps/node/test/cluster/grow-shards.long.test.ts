@@ -61,7 +61,7 @@ test("a cluster adds shards on request when it can, and restarts with its origin
   for (const key of KEYS) expect(await cluster.client("n4").get(key)).toBe(key);
 });
 
-test("an automatic cluster starts with one shard, and splits it when a node joins", {
+test("a cluster with automatic sharding starts with one shard, and splits it when a node joins", {
   timeout: 300_000,
 }, async () => {
   await using cluster = await TestCluster.start({

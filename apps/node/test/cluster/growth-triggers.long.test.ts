@@ -39,14 +39,14 @@ async function start(options: TestClusterOptions) {
 test.each([
   ["size", "maxShardBytes", 50_000],
   ["keys", "maxShardKeys", 90],
-] as const)("a shard is split for its %s", async (reason, limit, value) => {
+] as const)("a shard is split automatically because of its %s", async (reason, limit, value) => {
   vi.spyOn(GROWTH_LIMITS, limit, "get").mockReturnValue(value);
   await using rig = await start({ nodes: 1 });
   await rig.fill(100, "x".repeat(600));
   expect(await rig.firstReason()).toBe(reason);
 });
 
-test("a node with little key memory splits its shard while it can", async () => {
+test("a node with little key memory splits its shard while it still has enough memory to do so", async () => {
   await using rig = await start({ nodes: 1, maxKeyMemory: 1024 ** 2 });
   await rig.client.admin.pauseBalancer();
   await rig.fill(3_000, "");
@@ -80,7 +80,7 @@ test("the status says why a split was cancelled, and the growth resumes", async 
   expect(await rig.firstReason()).toBe("requested");
 });
 
-test("a single node gains others, and grows while one leaves and the factor changes", async () => {
+test("a single-node cluster gains nodes, and adds shards while one leaves and the replication factor changes", async () => {
   await using rig = await start({ nodes: 1, replicationFactor: 1 });
   const { cluster, client, status } = rig;
   await client.alter.autoSplit(false, CALL);

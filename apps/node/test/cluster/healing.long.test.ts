@@ -5,7 +5,7 @@ import { TestCluster } from "../../src/testing/test-cluster.js";
 
 const WAIT = { timeout: 240_000, interval: 250 };
 
-test("two dead nodes are reported, and rebuilt once there are enough others", async () => {
+test("two dead nodes are reported, and their replicas are rebuilt once there are enough other nodes", async () => {
   await using cluster = await TestCluster.start({
     nodes: 5,
     replicationFactor: 5,

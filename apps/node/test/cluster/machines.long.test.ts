@@ -40,7 +40,7 @@ test("with a zone per machine, the cluster survives the loss of a machine", LONG
   }),
 );
 
-test("one node that is set to even placement decides for the cluster", LONG_TIMEOUT, () =>
+test("setting even placement on one node applies it to the whole cluster", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(["a", "b", "c"]))];
     const started = await nodes.startAll(peers, { shards: 3 });

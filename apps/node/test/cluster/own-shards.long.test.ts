@@ -3,7 +3,7 @@ import { TitanClient } from "@titan/client";
 import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 
-test("a new client needs neither the other shards nor the meta group", async () => {
+test("a new client can use a shard while the other shards and the meta group are unavailable", async () => {
   await using cluster = await TestCluster.start({ shards: 6, replicationFactor: 1 });
   const tags = Array.from({ length: 40 }, (_, at) => `{${at}}`);
   const leaders = await Promise.all(tags.map((tag) => cluster.leaderOf(tag)));

@@ -60,26 +60,29 @@ async function steps(cluster: ProcessCluster, client: TitanClient, load: Load): 
   load.isStopping = true;
 }
 
-test("the factor goes from 3 to 5 and back under writes", { timeout: 600_000 }, () =>
-  withTemporaryDirectory("titan-replication", async (directory) => {
-    const args = ["--shards", "2", "--replication-factor", "3"];
-    const cluster = await ProcessCluster.start({ script: SCRIPT, directory, nodes: 5, args });
-    const endpoints = cluster.nodes.map(({ address }) => address);
-    const client = new TitanClient({ endpoints, timeoutMs: LONG_TIMEOUT_MS, exactlyOnce: true });
-    const load = new Load();
-    try {
-      await cluster.listening();
-      await client.admin.createKeyspace("carts", { quorum: true });
-      await Promise.all([load.run(client), steps(cluster, client, load)]);
-      expect(await client.getMany(["a", "b", "c"])).toEqual(Array(3).fill(`${load.rounds}`));
-      const keys: number[] = [];
-      for await (const { key } of client.keyspace("carts").scan()) keys.push(Number(key));
-      const written = Array.from({ length: load.rounds }, (_, at) => at + 1);
-      expect(keys.sort((a, b) => a - b)).toEqual(written);
-    } finally {
-      load.isStopping = true;
-      await cluster.close();
-      await client.close();
-    }
-  }),
+test(
+  "the replication factor changes from 3 to 5 and back while writes continue",
+  { timeout: 600_000 },
+  () =>
+    withTemporaryDirectory("titan-replication", async (directory) => {
+      const args = ["--shards", "2", "--replication-factor", "3"];
+      const cluster = await ProcessCluster.start({ script: SCRIPT, directory, nodes: 5, args });
+      const endpoints = cluster.nodes.map(({ address }) => address);
+      const client = new TitanClient({ endpoints, timeoutMs: LONG_TIMEOUT_MS, exactlyOnce: true });
+      const load = new Load();
+      try {
+        await cluster.listening();
+        await client.admin.createKeyspace("carts", { quorum: true });
+        await Promise.all([load.run(client), steps(cluster, client, load)]);
+        expect(await client.getMany(["a", "b", "c"])).toEqual(Array(3).fill(`${load.rounds}`));
+        const keys: number[] = [];
+        for await (const { key } of client.keyspace("carts").scan()) keys.push(Number(key));
+        const written = Array.from({ length: load.rounds }, (_, at) => at + 1);
+        expect(keys.sort((a, b) => a - b)).toEqual(written);
+      } finally {
+        load.isStopping = true;
+        await cluster.close();
+        await client.close();
+      }
+    }),
 );

@@ -153,7 +153,7 @@ function refuseClones(disk: MemoryFileSystem): () => void {
 }
 
 test(
-  "a split is cancelled if no majority can clone, and a minority gets snapshots",
+  "a split is cancelled unless a majority can clone the store, and replicas that cannot get snapshots",
   async () => {
     await using fixture = await start();
     const { cluster, client, diskOf } = fixture;
@@ -177,7 +177,7 @@ test(
 );
 
 test(
-  "a power cut of all nodes while they clone ends with a whole cluster",
+  "the cluster recovers fully when all nodes lose power while cloning stores for a split",
   async () => {
     await using fixture = await start();
     const { cluster, diskOf } = fixture;

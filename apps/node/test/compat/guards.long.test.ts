@@ -210,7 +210,7 @@ test("a distkv Put that replaces siblings at the limit is logged", async () => {
   await until("the warning", async () => node.output.includes("at the sibling limit"));
 });
 
-test("a mode's keyspace is reported missing after a drop, but not during startup", async () => {
+test("a compatibility mode's keyspace is reported missing after a drop, but not during startup", async () => {
   const [address = ""] = await consecutiveAddresses();
   startProcess({
     args: ["--compat=distkv", `-address=${address}`, "-data-dir", temporaryDirectory()],

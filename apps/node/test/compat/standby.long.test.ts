@@ -10,7 +10,7 @@ import {
   withRetries,
 } from "./rig.js";
 
-test("a standby creates its mode's keyspace only once it is promoted", async () => {
+test("a standby creates the keyspace of its compatibility mode only after promotion", async () => {
   const [address = ""] = await consecutiveAddresses();
   const args = ["--compat", "kvstore", "--listen", address, "--data-dir", temporaryDirectory()];
   startProcess({ args, env: { TITAN_STANDBY: "true" } });

@@ -5,7 +5,7 @@ import { Browser, b64 } from "./browser.js";
 const rig = new TlsRig();
 afterAll(() => rig.close());
 
-test("a change of a collection's keys marks it, unless it deletes the whole collection", async () => {
+test("editing a collection's keys marks it as modified directly, unless the whole collection is deleted", async () => {
   const node = await rig.node({ consoleAddr: "127.0.0.1:0", shards: 1 });
   const client = rig.client({ endpoints: [node.address] });
   const browser = new Browser(node);

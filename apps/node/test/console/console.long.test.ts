@@ -46,7 +46,7 @@ async function putAll(keys: string[]): Promise<void> {
   }
 }
 
-describe("the port", () => {
+describe("the console's HTTP port", () => {
   test.each(["/", "/ops/titan/"])("serves the page and the API under %s", async (base) => {
     const page = await admin.send(`${base}?from=link`);
     expect(await text(page)).toContain("console.js");
@@ -90,7 +90,7 @@ describe("the port", () => {
     expect(await text(await admin.send(`/api/${name}`, body))).toContain("FIELD_INVALID");
   });
 
-  test("takes the largest value, and explains a larger one", async () => {
+  test("accepts a value of the maximum size, and rejects a larger one with an explanation", async () => {
     const { maxValueBytes } = partsOf(node).settings;
     const put = (size: number) =>
       admin.call("put", {

@@ -47,7 +47,7 @@ async function visit(nodes: TestNodes, options: NodeOptions): Promise<number> {
 }
 
 test(
-  "an older release's data gets encrypted, needs its key, and takes a new one",
+  "an older release's data can be encrypted, then requires the key, and supports key rotation",
   LONG_TIMEOUT,
   () =>
     withNodes(async (nodes) => {

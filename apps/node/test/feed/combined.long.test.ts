@@ -107,11 +107,11 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test("a snapshot keeps a key that expires between its cut and its read", () => {
+test("a snapshot still contains a key that expires after it was taken but before it is read", () => {
   expect(atSnapshot).toEqual(CHANGED);
 });
 
-test("each moment has the expiries up to it, and the writes to the quorum keyspace", async () => {
+test("each restore point reflects the expiries up to that time, and the writes to a quorum keyspace", async () => {
   const { db } = primary;
   const restored = async (at: number, keyspace: string) => {
     const into = `${keyspace}-${at}`;
@@ -124,7 +124,7 @@ test("each moment has the expiries up to it, and the writes to the quorum keyspa
   expect(await restored(moments.last, "carts")).toEqual({ ...CARTS, "after the base": 0 });
 });
 
-test("two hours later, keys that have expired since the moment are left out, or get their time again", async () => {
+test("a restore two hours later either omits keys that have since expired or restarts their remaining TTL", async () => {
   const { cluster, db, carts } = await start();
   cluster.setWallClock(2 * HOUR_MS);
   const at = moments.changed;
@@ -138,7 +138,7 @@ test("two hours later, keys that have expired since the moment are left out, or 
   expect(await hoursIn(db.view({ keyspace: "again" }))).toEqual(CHANGED);
 });
 
-test("a standby needs the key, and keeps the TTLs through its promotion", async () => {
+test("a standby needs the encryption key, and preserves TTLs when it is promoted", async () => {
   const { db, carts } = await start({ standby: true, shards: 3 });
   await expect(followRestore(db, storage)).rejects.toThrow(/encrypt/);
   const stop = new AbortController();

@@ -171,7 +171,7 @@ test("a rollback causes a gap in the backup even if terms and revisions repeat, 
   expect(intervals).toHaveLength(2 + pauses.length);
 });
 
-test("a slow clock of the follower is reported by the restore, and a fast one expires no key", async () => {
+test("a restore reports a backup process's slow clock, and a fast clock expires no key", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1, waitTimeoutMs: 120_000 });
   await using client = connect(cluster);
   const restored = async (aheadMs: number, into: string) => {
@@ -192,7 +192,7 @@ test("a slow clock of the follower is reported by the restore, and a fast one ex
   expect(await restored(3_600_000, "slow")).toEqual({ value: "1", warnings });
 });
 
-test("no restored moment has half a transfer, also of those during the first base", async () => {
+test("no restore point contains half a transaction, even one that ran during the first full backup", async () => {
   await using cluster = await TestCluster.start({ shards: 4, waitTimeoutMs: 120_000 });
   await using client = connect(cluster);
   await client.batch(ACCOUNTS.map((key) => ({ type: "put", key, value: "100" })));

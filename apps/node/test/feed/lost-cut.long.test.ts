@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { rawClient } from "../access/raw-client.js";
 
-test("a cut that a shard never took is neither current nor part of its past", async () => {
+test("a backup position that a shard never recorded is reported as diverged, and not as current", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1, waitTimeoutMs: 120_000 });
   await using client = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs: 60_000 });
   const channel = createChannel(cluster.endpoint("n1"), undefined, { "grpc.enable_http_proxy": 0 });

@@ -74,7 +74,7 @@ test("only changed keys are saved, through a crash, a split and a restart of the
   await expect(followBackup(db, sites.storage, options)).rejects.toThrow("only copy");
 });
 
-test("a planned switch has the writes that preceded the start of the journal", async () => {
+test("a planned switchover includes quorum writes from before the change journal was started", async () => {
   await using sites = await Sites.start();
   const follower = sites.follow({ intervalMs: HOUR_MS });
   sites.restore();

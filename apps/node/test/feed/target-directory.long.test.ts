@@ -81,7 +81,7 @@ function withHost(steps: (host: Host) => Promise<void>): Promise<void> {
   });
 }
 
-test("nothing is written to the mount point while the volume is away, and no cut is lost", () =>
+test("a continuous backup writes nothing to the mount point of an unmounted volume, and loses no change", () =>
   withHost(async (host) => {
     const follower = await host.follow();
     await follower.put("before");
@@ -95,7 +95,7 @@ test("nothing is written to the mount point while the volume is away, and no cut
     expect(await host.client.keyspace("copy").get("meanwhile")).toBe("1");
   }));
 
-test("a start before the mount warns, and leaves the real backup alone", () =>
+test("a continuous backup that starts before its volume is mounted warns, and leaves the real backup intact", () =>
   withHost(async (host) => {
     await (await host.follow()).stop();
     const names = namesIn(host.feed);

@@ -89,7 +89,7 @@ test("after an upgrade, a peer behind a broken link is alive, and routing avoids
   expect([...silent]).toEqual([2]);
 });
 
-test("other traffic from a peer stands in for its acks", async () => {
+test("any traffic from a peer counts as an acknowledgement of its probes", async () => {
   const { detector, link, silent, run } = clusterAt(4);
   link.hasOtherTraffic = true;
   await run(10);

@@ -24,23 +24,26 @@ describe(`scale, TITAN_SEED=${SEED}`, () => {
     expect(network.changes).toEqual([]);
   });
 
-  test.each([2, 3, 100])("all of %i members learn of a death and of the return", (size) => {
-    const network = new SwimNetwork(size);
-    network.kill(2);
-    network.run(5.5);
-    expect(network.opinionsOf(2)).not.toContain("dead");
-    network.run(15);
-    expect(network.opinionsOf(2)).toEqual(["dead"]);
-    expect(network.sent.messages / size / 20).toBeLessThan(6);
-    network.start(2);
-    network.run(12);
-    const seen = network.changes.filter(({ observer }) => observer === 1);
-    expect(seen.map(({ health }) => health)).toEqual(["suspect", "dead", "alive"]);
-    expect(network.opinionsOf(...network.nodes)).toEqual(["alive"]);
-  });
+  test.each([2, 3, 100])(
+    "all %i members learn that a member has failed, and later that it has recovered",
+    (size) => {
+      const network = new SwimNetwork(size);
+      network.kill(2);
+      network.run(5.5);
+      expect(network.opinionsOf(2)).not.toContain("dead");
+      network.run(15);
+      expect(network.opinionsOf(2)).toEqual(["dead"]);
+      expect(network.sent.messages / size / 20).toBeLessThan(6);
+      network.start(2);
+      network.run(12);
+      const seen = network.changes.filter(({ observer }) => observer === 1);
+      expect(seen.map(({ health }) => health)).toEqual(["suspect", "dead", "alive"]);
+      expect(network.opinionsOf(...network.nodes)).toEqual(["alive"]);
+    },
+  );
 });
 
-describe(`a faulty node condemns nobody, TITAN_SEED=${SEED}`, () => {
+describe(`a faulty node gets no healthy member declared dead, TITAN_SEED=${SEED}`, () => {
   test.each([0, 0.25, 0.5, 0.75])("when paused %d s into an interval", (offset) => {
     const network = new SwimNetwork(5);
     network.run(3 + offset);
@@ -93,17 +96,20 @@ describe(`a faulty node condemns nobody, TITAN_SEED=${SEED}`, () => {
 });
 
 describe(`recovery, TITAN_SEED=${SEED}`, () => {
-  test.each([8, 120])("a partition of %i s heals without a death within a side", (seconds) => {
-    const network = new SwimNetwork(10);
-    network.isLost = (from, to) => from % 2 !== to % 2;
-    network.run(seconds);
-    expect(network.opinionsOf(...network.nodes)).toContain("dead");
-    network.isLost = () => false;
-    network.run(20);
-    const deaths = network.changes.filter(({ health }) => health === "dead");
-    expect(deaths.filter(({ observer, node }) => observer % 2 === node % 2)).toEqual([]);
-    expect(network.opinionsOf(...network.nodes)).toEqual(["alive"]);
-  });
+  test.each([8, 120])(
+    "a partition of %i s heals, and no member is declared dead by its own side",
+    (seconds) => {
+      const network = new SwimNetwork(10);
+      network.isLost = (from, to) => from % 2 !== to % 2;
+      network.run(seconds);
+      expect(network.opinionsOf(...network.nodes)).toContain("dead");
+      network.isLost = () => false;
+      network.run(20);
+      const deaths = network.changes.filter(({ health }) => health === "dead");
+      expect(deaths.filter(({ observer, node }) => observer % 2 === node % 2)).toEqual([]);
+      expect(network.opinionsOf(...network.nodes)).toEqual(["alive"]);
+    },
+  );
 
   test("after many restarts that forget incarnations, all are alive and the gossip ends", () => {
     const network = new SwimNetwork(8);

@@ -50,7 +50,7 @@ describe("the behaviour of a single node", () => {
 });
 
 test.each([502, 503, 504, "drop"] as const)(
-  "a write whose answer becomes %s happens once, and is unknown without exactlyOnce",
+  "a write whose response is replaced by %s is applied once, with an unknown outcome unless exactlyOnce",
   async (fault) => {
     await using plain = connect({ exactlyOnce: false });
     await using once = connect();
@@ -137,21 +137,24 @@ test("calls are refused while the URL leads to another cluster", async () => {
   expect(await client.get("home")).toBe("1");
 });
 
-test.each([400, 404, 431])("a gateway may answer %i to all but Get and Put", async (status) => {
-  await using direct = connect();
-  const keyspace = `gateway-${status}`;
-  await direct.admin.createKeyspace(keyspace);
-  const gateway = async (to: string, init: RequestInit): Promise<Response> =>
-    /\/(Get|Put)$/.test(to) ? fetch(to, init) : new Response("refused", { status });
-  await using client = connect({ fetch: gateway });
-  for (const view of [client, client.view({ keyspace })]) {
-    await view.put("gate/a", keyspace);
-    await view.putMany(["gate/b", "gate/c"].map((key) => ({ key, value: keyspace })));
-    expect(await view.getMany(["gate/a", "gate/c"])).toEqual([keyspace, keyspace]);
-  }
-  await using strict = connect({ fetch: gateway, exactlyOnce: true });
-  await expect(strict.put("gate/a", "v")).rejects.toMatchObject({ outcome: "not-applied" });
-});
+test.each([400, 404, 431])(
+  "the client works behind a gateway that answers %i to every method except Get and Put",
+  async (status) => {
+    await using direct = connect();
+    const keyspace = `gateway-${status}`;
+    await direct.admin.createKeyspace(keyspace);
+    const gateway = async (to: string, init: RequestInit): Promise<Response> =>
+      /\/(Get|Put)$/.test(to) ? fetch(to, init) : new Response("refused", { status });
+    await using client = connect({ fetch: gateway });
+    for (const view of [client, client.view({ keyspace })]) {
+      await view.put("gate/a", keyspace);
+      await view.putMany(["gate/b", "gate/c"].map((key) => ({ key, value: keyspace })));
+      expect(await view.getMany(["gate/a", "gate/c"])).toEqual([keyspace, keyspace]);
+    }
+    await using strict = connect({ fetch: gateway, exactlyOnce: true });
+    await expect(strict.put("gate/a", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+  },
+);
 
 test("a transaction reads key by key behind a gateway that refuses GetMany", async () => {
   const gateway = async (to: string, init: RequestInit): Promise<Response> =>
@@ -162,7 +165,7 @@ test("a transaction reads key by key behind a gateway that refuses GetMany", asy
   expect(await client.transaction((tx) => tx.getMany(keys))).toEqual(keys);
 });
 
-test("4,200 clients that are never closed leave an HTTP client its session", async () => {
+test("4,200 clients that are never closed do not evict an HTTP client's session", async () => {
   const single = await TestCluster.start({ nodes: 1, shards: 1, apiAddr: "127.0.0.1:0" });
   onTestFinished(() => single.shutdown());
   const api = new ApiClient(addressesOf(single)[0]);
@@ -184,7 +187,7 @@ test("a prefix that the proxy does not remove is named as the cause", async () =
   });
 });
 
-test("a refused connection has certainly applied nothing", async () => {
+test("a write whose connection is refused is reported as not applied", async () => {
   const gone = await HttpBalancer.start([], "/");
   const { origin } = gone;
   await gone[Symbol.asyncDispose]();
@@ -193,7 +196,7 @@ test("a refused connection has certainly applied nothing", async () => {
 });
 
 describe.each([false, true])("with multiplexing %s", (multiplexing) => {
-  test("scans yield each key once, although their streams are cut", async () => {
+  test("scans yield each key once, even if their streams are interrupted", async () => {
     await using client = connect({ multiplexing });
     const keys = range(60).map((at) => `scan-${multiplexing}-${String(at).padStart(2, "0")}`);
     await client.putMany(keys.map((key) => ({ key, value: "v".repeat(20_000) })));

@@ -84,7 +84,7 @@ test("nice-grpc-web calls and watches with the generated definition", async () =
   await expect(kv.get({})).rejects.toMatchObject({ code: Status.INVALID_ARGUMENT });
 });
 
-test("the text format is accepted in separately padded pieces, and answered in kind", async () => {
+test("a grpc-web-text request may have separately padded chunks, and gets a text response", async () => {
   const frame = getGreeting();
   const pieces = [frame.subarray(0, 5), frame.subarray(5)].map((one) => one.toString("base64"));
   const { status, answer } = await post(GET, pieces.join(""), { "content-type": TEXT });

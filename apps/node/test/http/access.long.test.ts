@@ -178,7 +178,7 @@ test("a page of an allowed origin passes its preflight, and can read errors", as
   });
 });
 
-test("only a listed origin may send credentials, for which headers are named", async () => {
+test("CORS allows credentials only for a listed origin, and then lists the headers explicitly", async () => {
   const { headers } = await as("").send("OPTIONS /v1/kv/k", undefined, {
     origin: "https://app.example",
     "access-control-request-method": "PUT",
@@ -247,7 +247,7 @@ test.each([
   expect((await api.send(`PUT /v1/kv/${"k".repeat(1000)}`, "v")).status).toBe(200);
 });
 
-test("with TLS, a client certificate names the user, and only the probe works without", async () => {
+test("with TLS, a client certificate identifies the user, and only the health probe works without one", async () => {
   const authority = await TestAuthority.create(rig.directory);
   const files = await authority.node({ hosts: ["127.0.0.1", "named.example"] });
   const secure = await rig.node({

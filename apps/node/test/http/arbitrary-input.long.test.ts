@@ -24,7 +24,7 @@ afterAll(() => rig.close());
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
 
-test("every key and value survives, however the key is written", async () => {
+test("every key and value round-trips, however the key is encoded in the request", async () => {
   const pathLike = fc.string({ unit: fc.constantFrom("/", ".", "_", "*", ":", "a"), minLength: 1 });
   const keys = fc.oneof(
     bytes.filter(({ length }) => length > 0),

@@ -80,7 +80,7 @@ test("a long body is ignored", async () => {
   expect((await api.send(line, body, CHUNKED)).brief).toBe("200");
 });
 
-test("a list may be repeated if no operation is lost", async () => {
+test("a JSON body may repeat a list field if no operation is lost as a result", async () => {
   const list = JSON.stringify([{ type: "delete", key: "twice" }]);
   for (const first of ["[]", "null", list]) {
     const body = `{"operations": ${first}, "operations": ${list}}`;
@@ -96,7 +96,7 @@ test("a key may be repeated if it is the same, and the last value counts", async
   expect(await client.get("a")).toBe("2");
 });
 
-test("keys and values may look like fields", async () => {
+test("keys and values that look like JSON fields are accepted", async () => {
   const pairs = { key: '{"key": 1, "key": 2}', ",": "key", '{"key":': "\\" };
   const operations = Object.entries(pairs).map(([key, value]) => ({ type: "put", key, value }));
   expect((await api.send("POST /v1/batch", { operations })).brief).toBe("200");

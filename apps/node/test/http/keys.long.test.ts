@@ -109,7 +109,7 @@ describe("one key", () => {
   });
 });
 
-describe("a mistake", () => {
+describe("a client error", () => {
   test.each<[string, string, Headers?]>([
     ["GET /v1/kv/", "400 KEY_EMPTY"],
     ["GET /v1/kv/100%", "400 FIELD_INVALID"],
@@ -143,7 +143,7 @@ describe("a mistake", () => {
     expect(await client.get("k")).toBeUndefined();
   });
 
-  test("in the method is answered with those that are allowed", async () => {
+  test("in the HTTP method is answered with the list of allowed methods", async () => {
     const allow = "GET, HEAD, PUT, DELETE, OPTIONS";
     expect(await api.send("POST /v1/kv/k")).toMatchObject({ status: 405, headers: { allow } });
     expect(await api.send("OPTIONS /v1/kv/k")).toMatchObject({ status: 204, headers: { allow } });
@@ -177,7 +177,7 @@ test.each<[Headers, "base64" | "utf8", number]>([
   expect(Buffer.from(text, encoding).toString()).toContain(`grpc-status:${status}\r\n`);
 });
 
-test("a node that has begun to stop applies a write on a kept connection", async () => {
+test("a node that is shutting down still applies a write on a keep-alive connection", async () => {
   const stopping = await rig.node({ apiAddr: "127.0.0.1:0" });
   using kept = new RawConnection(stopping.apiAddress, head("GET /readyz"));
   await kept.sees(/"ready":true/);
@@ -216,19 +216,22 @@ describe("preconditions", () => {
     [{ "if-match": "*", "if-none-match": '"1N"' }, 200, 200, 412],
     [{ "if-match": '"N"', "if-none-match": '"N"' }, 304, 412, 412],
     [{ "if-match": "*", "if-none-match": "*" }, 304, 412, 412],
-  ])("%j give %i, %i and %i", async (given, read, written, missing) => {
-    for (const method of ["PUT", "DELETE"]) {
-      const { revision } = await client.put("cond", "old");
-      const headers = JSON.parse(JSON.stringify(given).replaceAll("N", String(revision)));
-      expect((await api.send("GET /v1/kv/cond", undefined, headers)).status).toBe(read);
-      const answer = await api.send(`${method} /v1/kv/cond`, undefined, headers);
-      expect(answer.status).toBe(written);
-      expect((await client.get("cond")) === "old").toBe(written === 412);
-      expect(answer.headers.etag === `"${revision}"`).toBe(written === 412);
-      await client.delete("cond");
-      expect((await api.send(`${method} /v1/kv/cond`, undefined, headers)).status).toBe(missing);
-    }
-  });
+  ])(
+    "%j give status %i for a read, %i for a write and %i for a write to a missing key",
+    async (given, read, written, missing) => {
+      for (const method of ["PUT", "DELETE"]) {
+        const { revision } = await client.put("cond", "old");
+        const headers = JSON.parse(JSON.stringify(given).replaceAll("N", String(revision)));
+        expect((await api.send("GET /v1/kv/cond", undefined, headers)).status).toBe(read);
+        const answer = await api.send(`${method} /v1/kv/cond`, undefined, headers);
+        expect(answer.status).toBe(written);
+        expect((await client.get("cond")) === "old").toBe(written === 412);
+        expect(answer.headers.etag === `"${revision}"`).toBe(written === 412);
+        await client.delete("cond");
+        expect((await api.send(`${method} /v1/kv/cond`, undefined, headers)).status).toBe(missing);
+      }
+    },
+  );
 
   test.each(["/v1/kv", "/v1/kv?prefix=none", "/v1/watch", "/v1/openapi.json", "/readyz"])(
     "are evaluated for %s, which has no ETag",
@@ -345,7 +348,7 @@ describe("a listing", () => {
     expect([first.entries.length, second.entries.length, second.cursor]).toEqual([4, 2, undefined]);
   });
 
-  test("has base64 for what is not text", async () => {
+  test("uses base64 for data that is not text", async () => {
     await api.send("PUT /v1/kv/bin/%FF", "\uFEFFtext\n");
     await api.send("PUT /v1/kv/bin/a", Buffer.alloc(3));
     expect((await api.send("GET /v1/kv?prefix=bin/")).json.entries).toMatchObject([

@@ -80,7 +80,7 @@ test("a silent peer is asked in every round, until it answers", async () => {
   expect((await second()).usage).toBe(8 * 17);
 });
 
-test("nodes that have not heard of a full keyspace exceed it by at most 5%", async () => {
+test("nodes that do not yet know that a keyspace is full exceed its quota by at most 5%", async () => {
   const { nodes, keys } = await setUp(10, { maxKeys: 800 });
   keys[0] = 800;
   const command = encodeCommand({ body: put("k", "v"), atMs: 0, writeId: undefined });
@@ -95,7 +95,7 @@ test("nodes that have not heard of a full keyspace exceed it by at most 5%", asy
   expect(keys.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(840);
 });
 
-test("only nodes above an equal share of a rate ask everyone, and divide it", async () => {
+test("only nodes that need more than an equal share of a rate limit poll all peers, and they split the rest", async () => {
   const { nodes, second } = await setUp(12, { maxRate: 24 });
   const admit = (node: Quotas): boolean => {
     try {

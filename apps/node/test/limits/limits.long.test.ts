@@ -21,46 +21,54 @@ function reasonOf(call: Promise<unknown>): Promise<string | undefined> {
   );
 }
 
-test("a quota counts an older release's data, and refuses only what adds to it", LONG_TIMEOUT, () =>
-  withNodes(async (nodes) => {
-    await unpackRelease("e77ed7d", "stopped", nodes.dataDir("n1"));
-    const node = await nodes.start({ nodeId: "n1" });
-    await using client = clientOf(node.address);
-    const sessions = client.keyspace("sessions");
-    const usage = async () => (await client.quotas.list())[0];
-    await client.quotas.set("sessions", { maxKeys: 2 });
-    await client.quotas.set("sessions", { maxBytes: 20 });
-    expect(await usage()).toMatchObject({ maxKeys: 2, maxRate: null, usedKeys: 1, usedBytes: 12 });
-    await expect(sessions.put("bob", "123456")).rejects.toMatchObject({
-      code: "CLIENT_RESOURCE_EXHAUSTED",
-      outcome: "not-applied",
-      metadata: { keyspace: "sessions", limit: "20", unit: "bytes" },
-    });
-    await sessions.put("bob", "12345");
-    await client.quotas.set("sessions", { maxBytes: 1 });
-    await sessions.put("bob", "1");
-    await client.quotas.set("sessions", { maxBytes: null });
-    expect(await reasonOf(sessions.increment("eve"))).toBe("QUOTA_EXCEEDED");
-    expect(await reasonOf(sessions.batch([{ type: "put", key: "eve", value: "" }]))).toBe(
-      "QUOTA_EXCEEDED",
-    );
-    await client.put("another keyspace", "is not limited");
-    await sessions.delete("bob");
-    await sessions.put("eve", "", { ttlMs: 1 });
-    await expect.poll(usage, LONG_TIMEOUT).toMatchObject({ usedKeys: 1, usedBytes: 12 });
+test(
+  "a quota counts data written by an older release, and refuses only writes that increase usage",
+  LONG_TIMEOUT,
+  () =>
+    withNodes(async (nodes) => {
+      await unpackRelease("e77ed7d", "stopped", nodes.dataDir("n1"));
+      const node = await nodes.start({ nodeId: "n1" });
+      await using client = clientOf(node.address);
+      const sessions = client.keyspace("sessions");
+      const usage = async () => (await client.quotas.list())[0];
+      await client.quotas.set("sessions", { maxKeys: 2 });
+      await client.quotas.set("sessions", { maxBytes: 20 });
+      expect(await usage()).toMatchObject({
+        maxKeys: 2,
+        maxRate: null,
+        usedKeys: 1,
+        usedBytes: 12,
+      });
+      await expect(sessions.put("bob", "123456")).rejects.toMatchObject({
+        code: "CLIENT_RESOURCE_EXHAUSTED",
+        outcome: "not-applied",
+        metadata: { keyspace: "sessions", limit: "20", unit: "bytes" },
+      });
+      await sessions.put("bob", "12345");
+      await client.quotas.set("sessions", { maxBytes: 1 });
+      await sessions.put("bob", "1");
+      await client.quotas.set("sessions", { maxBytes: null });
+      expect(await reasonOf(sessions.increment("eve"))).toBe("QUOTA_EXCEEDED");
+      expect(await reasonOf(sessions.batch([{ type: "put", key: "eve", value: "" }]))).toBe(
+        "QUOTA_EXCEEDED",
+      );
+      await client.put("another keyspace", "is not limited");
+      await sessions.delete("bob");
+      await sessions.put("eve", "", { ttlMs: 1 });
+      await expect.poll(usage, LONG_TIMEOUT).toMatchObject({ usedKeys: 1, usedBytes: 12 });
 
-    await client.quotas.set("sessions", { maxRate: 2 });
-    await using impatient = clientOf(node.address, 1);
-    const gets = Array.from({ length: 50 }, () => impatient.keyspace("sessions").get("ada"));
-    const reasons = await Promise.all(gets.map(reasonOf));
-    expect(new Set(reasons)).toEqual(new Set(["OK", "RATE_LIMITED"]));
-    expect(await sessions.get("ada")).toBe("logged in");
+      await client.quotas.set("sessions", { maxRate: 2 });
+      await using impatient = clientOf(node.address, 1);
+      const gets = Array.from({ length: 50 }, () => impatient.keyspace("sessions").get("ada"));
+      const reasons = await Promise.all(gets.map(reasonOf));
+      expect(new Set(reasons)).toEqual(new Set(["OK", "RATE_LIMITED"]));
+      expect(await sessions.get("ada")).toBe("logged in");
 
-    await client.quotas.clear("sessions");
-    expect(await client.quotas.list()).toEqual([]);
-    expect(await reasonOf(client.quotas.clear("unknown"))).toBe("KEYSPACE_UNKNOWN");
-    await expect(client.quotas.set("sessions", { maxKeys: 0 })).rejects.toThrow(RangeError);
-  }),
+      await client.quotas.clear("sessions");
+      expect(await client.quotas.list()).toEqual([]);
+      expect(await reasonOf(client.quotas.clear("unknown"))).toBe("KEYSPACE_UNKNOWN");
+      await expect(client.quotas.set("sessions", { maxKeys: 0 })).rejects.toThrow(RangeError);
+    }),
 );
 
 test("a quota covers the shards of other nodes, and outlasts a crash", LONG_TIMEOUT, async () => {

@@ -68,7 +68,7 @@ describe.each([
     }
   });
 
-  test("transactions that compete for the last room do not all fail", async () => {
+  test("transactions that compete for the remaining quota do not all fail", async () => {
     const { db, burst } = await limited("across", { maxKeys: 100 });
     const applied = await burst(64, (one, key) =>
       one.batch(["a", "b", "c"].map((end) => put(key + end))),
@@ -83,7 +83,7 @@ describe.each([
     expect(await burst(30, (db, key) => db.put(key, "x".repeat(9_000)))).toBe(1);
   });
 
-  test("writes that turn out to add nothing get no other write refused", async () => {
+  test("writes that turn out not to increase usage do not cause other writes to be refused", async () => {
     const { db, burst } = await limited("few", { maxKeys: 2 });
     expect(await burst(10, (one, key) => one.cas(key, { expected: "present", value: "" }))).toBe(
       10,
@@ -94,14 +94,14 @@ describe.each([
     await expect.poll(() => burst(5, (one, key) => one.put(key, "")), LONG_TIMEOUT).toBe(1);
   });
 
-  test("a delete does not overtake a put that waits for room", async () => {
+  test("a delete does not overtake a put that is waiting for quota", async () => {
     const { db } = await limited("order", { maxKeys: 1 });
     await Promise.all([db.put("k", "1"), db.put("k", "2"), db.delete("k")]);
     expect(await db.get("k")).toBeUndefined();
   });
 });
 
-test("status reports the memory of few keys, and of none", LONG_TIMEOUT, () =>
+test("status reports key memory for a nearly empty and for an empty store", LONG_TIMEOUT, () =>
   withNode(async ({ node }) => {
     await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
     const kilobytes = async () => ((await node.status()).store?.keyMemoryBytes ?? 0) / 1000;

@@ -68,7 +68,7 @@ test("a reservation is released once another leader has replaced the write", asy
   expect(await world.settled(write(leader, "b"))).toBe("ok");
 });
 
-test("a new leader counts the writes that it has inherited", async () => {
+test("a new leader counts its predecessor's pending writes against the quota", async () => {
   const { world, leader, id, write } = await setUp();
   const others = [...world.nodes.values()].filter((node) => node.id !== id);
   // The entry reaches the followers, but their acknowledgements are lost.

@@ -77,7 +77,7 @@ test("status, metrics and the doctor show backups of all keys and followers, thr
   expect((await again.status()).cluster?.backups).toBeUndefined();
 }, 120_000);
 
-test("the doctor warns of a backup without a base, however small its lag is", async () => {
+test("doctor warns of a continuous backup that has no full backup yet, however small its lag is", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
   await using client = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs: 30_000 });
   const storage = memoryStorage({

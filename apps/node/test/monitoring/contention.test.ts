@@ -17,7 +17,7 @@ function setUp() {
   return { clock, lines, monitor, slowLog, contention: new Contention(clock, () => 3) };
 }
 
-test("a hot key stands out among many others in bounded memory, for a minute", () => {
+test("a hot key is detected among many others with bounded memory, and is reported for a minute", () => {
   const { clock, contention } = setUp();
   const onHot = vi.fn();
   contention.onHot = onHot;
@@ -47,7 +47,7 @@ test("metric labels have no hash tags, and stay bounded over many scrapes", asyn
   expect([...labels].slice(63)).toEqual(["{*}c63", "(other)"]);
 });
 
-test("the collection is found in pages, scans, snapshot reads and commits", () => {
+test("page reads, scans, snapshot reads and commits are attributed to their collection", () => {
   const key = bytes("{shop}bücher#r#s:1");
   const requests = [
     GetManyRequest.fromPartial({ scan: { range: { start: bytes("{shop}bücher#i#a.1") } } }),

@@ -10,7 +10,7 @@ import { put, TransactionRig } from "../support/transaction-rig.js";
 
 const LONG_TIMEOUT = { timeout: 60_000 };
 
-test("any node tells administrators where calls conflict, and others only the shard", async () => {
+test("any node shows administrators the contended keys, and shows other users only the shard", async () => {
   await withDirectory(async (directory) => {
     const rootTokenFile = join(directory, "root");
     await writeFile(rootTokenFile, "r".repeat(32));

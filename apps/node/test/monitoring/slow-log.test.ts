@@ -13,7 +13,7 @@ function setUp() {
   return { clock, lines, monitor, slowLog };
 }
 
-test("a slow write says where its time went", () => {
+test("the slow log breaks down where a slow write spent its time", () => {
   const { clock, lines, monitor } = setUp();
   const call = monitor.begin("put", "unary", undefined);
   const forwarded = call.begin("peer.call", 2);
@@ -32,7 +32,7 @@ test("a slow write says where its time went", () => {
   ]);
 });
 
-test("neither a quick call nor a stream that waits for its client is slow", () => {
+test("the slow log ignores fast calls, and streams that are waiting for their client", () => {
   const { clock, lines, monitor } = setUp();
   const scan = monitor.begin("scan", "scan", undefined);
   const get = monitor.begin("get", "unary", undefined);
@@ -43,7 +43,7 @@ test("neither a quick call nor a stream that waits for its client is slow", () =
   expect(lines).toEqual([]);
 });
 
-test("a flood of slow calls makes ten lines a second, and one that counts the rest", () => {
+test("the slow log writes at most ten lines a second, plus one that counts the omitted calls", () => {
   const { clock, lines, slowLog } = setUp();
   for (let count = 0; count < 500; count += 1) slowLog.add({});
   clock.advance(1_000);

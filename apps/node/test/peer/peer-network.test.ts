@@ -92,7 +92,7 @@ test("calls work in both directions, and responses may arrive in any order", asy
   expect(first.peers.stats.streamsOpened).toBe(1);
 });
 
-test("a trace is sent only once all nodes can read it, and one that does not trace skips it", async () => {
+test("trace context is sent only once all nodes support it, and a node without tracing ignores it", async () => {
   let mayTrace = false;
   const { first } = await startNodes(2, {}, () => mayTrace);
   const step = { traceparent: `00-${"a".repeat(32)}-${"b".repeat(16)}-01`, end: () => undefined };
@@ -118,7 +118,7 @@ test("a node calls itself without a connection", async () => {
   expect(text(await first.peers.call(1, READ, Buffer.from("x"), LIMITS))).toBe("1<1:x");
 });
 
-test("frames and other streams go through to the host", async () => {
+test("Raft frames and unrelated streams are passed on to the Raft host", async () => {
   const { first, second } = await startNodes(2);
   first.peers.transport.send(toNodeId(2), Buffer.from("frame"));
   const stream = await first.peers.transport.openStream(toNodeId(2), Buffer.from("head"));
@@ -386,7 +386,7 @@ test("responses without a matching call are counted and dropped", async () => {
 const COUNT = struct({ count: varint });
 const ECHO = peerCall(70, "echo", "plain", COUNT, COUNT);
 
-test("a call is encoded for a peer, and not for this node", async () => {
+test("a call to a peer is serialized, but a call to the local node is not", async () => {
   const { first, second } = await startNodes(2);
   for (const { peers } of [first, second]) peers.serve(ECHO, (request) => request);
   const request = { count: 300 };

@@ -15,7 +15,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster.shutdown());
 
-it("serves the ordinary calls and refuses those that need consensus", async () => {
+it("a quorum keyspace serves ordinary calls, and refuses those that need consensus", async () => {
   const carts = cluster.client("n1").keyspace("carts");
   await carts.put("a", "1", { ttlMs: 600_000 });
   await carts.putMany([
@@ -37,7 +37,7 @@ it("serves the ordinary calls and refuses those that need consensus", async () =
   ).rejects.toThrow("replication factor (3)");
 }, 60_000);
 
-it("serves on a lone node after a power failure, and hands its writes over", async () => {
+it("a lone node serves a quorum keyspace after a power failure, and later hands its writes to its peers", async () => {
   await cluster.client("n1").keyspace("edge").put("before", "1");
   await cluster.until("every node has stored it", () =>
     cluster.nodes.every((id) => parts(id).quorum.store.get(recordKey(3, Buffer.from("before")))),

@@ -26,7 +26,7 @@ async function scan(world: QuorumNodes, node: number, request: object = {}): Pro
   return keys;
 }
 
-describe("quorums", () => {
+describe("quorum reads and writes", () => {
   it("use no disk and no network until a quorum keyspace exists", async () => {
     const world = new QuorumNodes();
     world.change({ type: "begin-move", shard: 0, move: { add: 4, remove: 1 } });
@@ -35,7 +35,7 @@ describe("quorums", () => {
     expect([await world.node(1).disk.list("/"), world.callCount]).toEqual([[], 0]);
   });
 
-  it("answer through any node while a replica is frozen and no time passes", async () => {
+  it("succeed through any node without waiting for a frozen replica", async () => {
     const world = await QuorumNodes.start();
     world.frozen = [1];
     for (const node of [2, 3, 4]) {
@@ -93,7 +93,7 @@ describe("quorums", () => {
     expect([1, 2].map((node) => world.node(node).record("never"))).toEqual([undefined, undefined]);
   });
 
-  it("hold in both replica sets during a move, which a node learns of from its peers", async () => {
+  it("need a quorum of both the old and the new replicas during a move, which a node learns of from peers", async () => {
     const world = await QuorumNodes.start();
     world.change({ type: "begin-move", shard: 0, move: { add: 4, remove: 1 } }, [2]);
     world.isolated = [3];
@@ -107,7 +107,7 @@ describe("quorums", () => {
     expect(await world.node(1).values("k", { r: 1 })).toEqual(["alone"]);
   });
 
-  it("hide fences from clients, and refuse a record from before one", async () => {
+  it("succeed across a fencing epoch change, while replicas refuse records from the earlier epoch", async () => {
     const world = await QuorumNodes.start();
     const { epochs, peers } = world.node(1).quorum;
     const epoch = epochs.current;

@@ -55,7 +55,7 @@ test("a value that may have expired while the machine was off is neither returne
   expect(await listed(world)).toEqual(["brief", "long"]);
 });
 
-test("a value in doubt can be deleted with its range", async () => {
+test("a range deletion removes a value whose expiry is uncertain", async () => {
   const world = await loneNode();
   await reboot(world, HOUR_MS);
   const call = { keyspace: world.keyspace, limits: SCOPE, writeId: undefined };

@@ -18,8 +18,8 @@ function damage(world: QuorumNodes, node: number, value: string): void {
   disk.flipBit(path, offset, 0);
 }
 
-describe("hints", () => {
-  it("survive a crash and three weeks, and reach the holder when it returns", async () => {
+describe("hinted writes", () => {
+  it("survive a crash and a three-week outage, and are delivered when their replica returns", async () => {
     const world = await QuorumNodes.start();
     await world.node(1).put("deleted", "v", { w: 3 });
     world.isolated = [3];
@@ -55,7 +55,7 @@ describe("hints", () => {
     expect(world.node(4).quorum.hints.count).toBe(0);
   });
 
-  it("stay within their limit, which fails no strict quorum", async () => {
+  it("stay within their storage limit, and reaching it fails no strict-quorum write", async () => {
     const world = await QuorumNodes.start({ maxHintBytes: 1000 });
     world.isolated = [3];
     await Promise.all(Array.from({ length: 50 }, (_, at) => world.node(1).put(`k${at}`, "v")));
@@ -65,7 +65,7 @@ describe("hints", () => {
     expect(hints.bytes).toBeLessThanOrEqual(1000);
   });
 
-  it("are not acknowledged by a full disk, and are kept for a holder that has one", async () => {
+  it("are not acknowledged by a node with a full disk, and are kept while their replica's disk is full", async () => {
     const world = await QuorumNodes.start({ sloppy: true });
     await world.pass(0);
     world.isolated = [2, 3];
@@ -86,7 +86,7 @@ describe("hints", () => {
     expect([world.node(3).stored("k"), world.node(5).quorum.hints.count]).toEqual([["v"], 0]);
   });
 
-  it("are delivered past a damaged one", async () => {
+  it("are still delivered when an earlier hint is damaged", async () => {
     const world = await QuorumNodes.start();
     world.isolated = [3];
     for (const key of ["a", "b", "c"]) await world.node(1).put(key, `value of ${key}`);
@@ -102,7 +102,7 @@ describe("hints", () => {
     expect(world.node(1).quorum.hints).toMatchObject({ count: 0, bytes: 0 });
   });
 
-  it("go to the successors of a replaced holder, and end with their keyspace", async () => {
+  it("are redirected when their replica is replaced, and are dropped with their keyspace", async () => {
     const world = await QuorumNodes.start();
     world.isolated = [3];
     await world.node(1).put("k", "v");
@@ -121,7 +121,7 @@ describe("hints", () => {
   });
 });
 
-describe("dots", () => {
+describe("version vector dots", () => {
   it("are not reused after a record is removed, so an old tombstone deletes nothing new", async () => {
     const world = await QuorumNodes.start();
     await world.node(1).put("k", "old");
@@ -198,7 +198,7 @@ describe("dots", () => {
   });
 });
 
-it("lists a key whose first version was lost in a salvage", async () => {
+it("a scan lists a key whose first version was lost when the store was salvaged", async () => {
   const world = await QuorumNodes.start();
   for (const value of ["first", "second", "third"]) await world.node(1).put("k", value, { w: 3 });
   await world.node(1).quorum.close();
@@ -218,7 +218,7 @@ it("lists a key whose first version was lost in a salvage", async () => {
   expect(world.node(1).quorum.store.userKeys(range, 10).map(text)).toEqual(["k"]);
 });
 
-it("hides a collected value that a salvage uncovers, also after another restart", async () => {
+it("a deleted and garbage-collected value that a salvage uncovers stays hidden, even after a restart", async () => {
   const world = await QuorumNodes.start();
   const node = world.node(1);
   await node.put("k", "deleted", { w: 3 });
@@ -240,7 +240,7 @@ it("hides a collected value that a salvage uncovers, also after another restart"
   }
 });
 
-it("has no store statistics after a failed sync", async () => {
+it("a node reports no quorum store statistics after a failed sync", async () => {
   const node = (await QuorumNodes.start()).node(1);
   node.disk.faults.add({ kind: "sync", fault: { type: "error", code: "EIO" } });
   await expect(node.put("k", "v", { w: 3 })).rejects.toMatchObject({ outcome: "unknown" });
@@ -311,7 +311,7 @@ it.each([1, 2, 4])(
   },
 );
 
-it("lists past more tombstones than one call examines, which a replica has missed", async () => {
+it("a scan continues past more tombstones than one call examines, even if a replica has missed them", async () => {
   const world = await QuorumNodes.start({ maxHintBytes: 0 });
   const keys = Array.from({ length: 1100 }, (_, at) => `k${at}`);
   await Promise.all([...keys, "z"].map((key) => world.node(1).put(key, "v", { w: 3 })));
@@ -341,7 +341,7 @@ it("reads many large values at once", async () => {
   );
 });
 
-it("defers the slowest holder under load, until another one freezes", async () => {
+it("under load, writes to the slowest replica are deferred and batched, until another replica freezes", async () => {
   const world = await QuorumNodes.start();
   const burst = (value: string) =>
     Promise.all(Array.from({ length: 16 }, (_, at) => world.node(1).put(`k${at}`, value, BLIND)));
@@ -360,7 +360,7 @@ it("defers the slowest holder under load, until another one freezes", async () =
   expect(world.node(3).stored("k0")).toHaveLength(6);
 });
 
-it("acknowledges nothing under a fence that it cannot save", async () => {
+it("a replica acknowledges no write while it cannot persist a new fencing epoch", async () => {
   const node = (await QuorumNodes.start()).node(1);
   const { epochs } = node.quorum;
   node.saveError = Object.assign(new Error("no space"), { code: "ENOSPC" });

@@ -15,7 +15,7 @@ async function forkedWorld(): Promise<QuorumNodes> {
   return world;
 }
 
-test("a node with a forked map takes no part in its peers' quorums", async () => {
+test("a node whose cluster map has diverged takes no part in its peers' quorums", async () => {
   const world = await forkedWorld();
   for (const node of [1, 4]) await world.node(node).put("k", "v");
   await world.pass(500);
@@ -36,7 +36,7 @@ test("a node with a forked map takes no part in its peers' quorums", async () =>
   await expect(listing).rejects.toMatchObject(REFUSED);
 });
 
-test("a node with a forked map keeps its hints to itself", async () => {
+test("a node whose cluster map has diverged does not deliver its hints", async () => {
   const world = await QuorumNodes.start();
   world.isolated = [3];
   await world.node(3).put("own", "v", { r: 1, w: 1 });
@@ -70,16 +70,19 @@ async function backUp(world: QuorumNodes, at: number, stale: boolean) {
   return { keys: entries.map(({ key }) => Buffer.from(key).toString()), unreadReplicas };
 }
 
-test.each([0, 5])("a stale backup reads one history, with epochs %i apart", async (ahead) => {
-  const world = await forkedWorld();
-  await world.node(1).put("k", "v");
-  const { current } = world.node(1).map;
-  const epoch = current.epoch + ahead;
-  for (const node of [1, 2, 4])
-    world.node(node).map.offer({ ...current, epoch, quorumFence: epoch });
-  expect(await backUp(world, 3, true)).toEqual({ keys: ["own"], unreadReplicas: 2 });
-  expect(await backUp(world, 1, true)).toEqual({ keys: ["k"], unreadReplicas: 1 });
-});
+test.each([0, 5])(
+  "a stale backup reads only one of two diverged histories, whose map epochs are %i apart",
+  async (ahead) => {
+    const world = await forkedWorld();
+    await world.node(1).put("k", "v");
+    const { current } = world.node(1).map;
+    const epoch = current.epoch + ahead;
+    for (const node of [1, 2, 4])
+      world.node(node).map.offer({ ...current, epoch, quorumFence: epoch });
+    expect(await backUp(world, 3, true)).toEqual({ keys: ["own"], unreadReplicas: 2 });
+    expect(await backUp(world, 1, true)).toEqual({ keys: ["k"], unreadReplicas: 1 });
+  },
+);
 
 test("an ordinary backup leaves out a forked node, and needs a majority without it", async () => {
   const world = await forkedWorld();

@@ -16,7 +16,7 @@ async function start() {
   return { world, read, entries };
 }
 
-test("the journal starts at the first read, and keeps a collected delete through a power cut", async () => {
+test("the change journal starts at its first read, and keeps a garbage-collected delete across a power cut", async () => {
   const { world, read, entries } = await start();
   await world.node(1).put("old", "1", ALL);
   expect(entries()).toEqual([]);

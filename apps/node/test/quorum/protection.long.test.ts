@@ -106,7 +106,7 @@ test("prefix rules cover siblings, contexts and listings, and denials are audite
   expect(rig.log.join()).not.toContain(MARKER);
 });
 
-test("only a cluster administrator can allow saved rules", async () => {
+test("only a cluster administrator can allow the use of locally saved access rules", async () => {
   const { admin } = as(tokens.owner);
   await expect(admin.createKeyspace("own", { quorum: { savedRules: true } })).rejects.toMatchObject(
     DENIED,
@@ -117,7 +117,7 @@ test("only a cluster administrator can allow saved rules", async () => {
   );
 });
 
-test("a node that reboots alone uses saved rules only where they are allowed", async () => {
+test("a node that reboots alone uses its saved access rules only where that is allowed", async () => {
   await Promise.all([abandon(nodes[1]!), abandon(nodes[2]!)]);
   await as(tokens.expiring).keyspace("edge").put("shop/hinted", MARKER);
   await until(() => partsOf(nodes[0]!).cluster.quorum.hints.count === 2);

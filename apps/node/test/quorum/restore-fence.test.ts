@@ -28,32 +28,38 @@ test.each([
   ["a holder", 1, [1, 2, 3, 4]],
   ["a holder that missed the fence", 1, [2, 3]],
   ["another node that missed the fence", 4, [1, 2, 3]],
-])("a write that %s had accepted does not land after a takeover", async (_name, node, informed) => {
-  const world = await QuorumNodes.start();
-  let isSuperseded = false;
-  const stalled = restore(world, node, async () => {
-    if (isSuperseded) throw new KvError({ code: "CLUSTER_STATE", message: "superseded" });
-    isSuperseded = true;
-    world.change({ type: "fence-quorum" }, informed);
-    world.isolated = [node];
-    await world.node(2).put("k", "later");
-    world.isolated = [];
-  });
-  await expect(stalled).rejects.toThrow("superseded");
-  expect(await world.node(2).values("k", { r: "all" })).toEqual(["later"]);
-});
+])(
+  "a restore write that %s had accepted is not applied after another restore takes over",
+  async (_name, node, informed) => {
+    const world = await QuorumNodes.start();
+    let isSuperseded = false;
+    const stalled = restore(world, node, async () => {
+      if (isSuperseded) throw new KvError({ code: "CLUSTER_STATE", message: "superseded" });
+      isSuperseded = true;
+      world.change({ type: "fence-quorum" }, informed);
+      world.isolated = [node];
+      await world.node(2).put("k", "later");
+      world.isolated = [];
+    });
+    await expect(stalled).rejects.toThrow("superseded");
+    expect(await world.node(2).values("k", { r: "all" })).toEqual(["later"]);
+  },
+);
 
-test.each([1, 4])("another fence only makes node %i check the step again", async (node) => {
-  const world = await QuorumNodes.start();
-  let checks = 0;
-  await restore(world, node, async () => {
-    checks += 1;
-    if (checks === 1) world.change({ type: "fence-quorum" });
-  });
-  expect([checks, await world.node(2).values("k")]).toEqual([2, ["restored"]]);
-});
+test.each([1, 4])(
+  "an unrelated fencing epoch change makes node %i revalidate a restore write, which then succeeds",
+  async (node) => {
+    const world = await QuorumNodes.start();
+    let checks = 0;
+    await restore(world, node, async () => {
+      checks += 1;
+      if (checks === 1) world.change({ type: "fence-quorum" });
+    });
+    expect([checks, await world.node(2).values("k")]).toEqual([2, ["restored"]]);
+  },
+);
 
-test("a replace covers a value that only one replica has", async () => {
+test("a restore in replace mode also replaces a value that only one replica has", async () => {
   const world = await QuorumNodes.start({ r: 1, w: 1 });
   world.isolated = [3];
   await world.node(3).put("k", "wrong");
@@ -62,7 +68,7 @@ test("a replace covers a value that only one replica has", async () => {
   expect(await world.node(2).values("k", { r: "all" })).toEqual(["restored"]);
 });
 
-test("a takeover needs the fence on a majority of each shard", async () => {
+test("a restore takes over only once a majority of each shard has the new fencing epoch", async () => {
   const world = await QuorumNodes.start();
   const fence = (failing: readonly number[]) => {
     const adopt = async (node: number): Promise<void> => {

@@ -51,7 +51,7 @@ test("gRPC: a resent put is one sibling, and options that would be ignored are r
   await expect(admin.createKeyspace({ keyspace })).rejects.toThrow("CreateQuorumKeyspace");
 });
 
-test("each level needs its replicas, and a new client is served by a lone node", async () => {
+test("each consistency level needs its number of replicas, and a lone node can serve a new client", async () => {
   const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
   const put = async (consistency: "one" | "quorum" | "all"): Promise<string | undefined> => {
     await using client = new TitanClient({

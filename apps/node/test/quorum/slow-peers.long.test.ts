@@ -19,7 +19,7 @@ describe("a coordinator", () => {
     expect(keys.map((key) => world.node(2).stored(key)?.length)).toEqual(keys.map(() => 0));
   });
 
-  it("keeps no hint for a holder that was replaced while a write to it was in flight", async () => {
+  it("keeps no hint for a replica that was replaced while a write to it was in flight", async () => {
     const world = await QuorumNodes.start();
     let disconnect = (): void => undefined;
     const lost = new Promise<never>((_, reject) => {

@@ -40,7 +40,7 @@ async function writeWithRelease(commit = RELEASE) {
 }
 
 test.runIf(canInstallRelease(RELEASE))(
-  "its collection opens unchanged, and stays usable by it",
+  "a collection written by the earlier release opens unchanged, and that release can still use it",
   async () => {
     const { db, users, dump } = await writeWithRelease();
     const before = await dump();
@@ -69,21 +69,24 @@ test.runIf(canInstallRelease(RELEASE)).each([
   ["includeMissing", { indexes: { added: { fields: ["role"], includeMissing: true } } }],
   ["ignoreCase", { indexes: { added: { fields: ["role"], ignoreCase: true } } }],
   ["migrations", { migrations: [(user: object) => user] }],
-] as const)("it refuses a collection with %s, and changes nothing", async (_, options) => {
-  const { release, db, users, dump } = await writeWithRelease();
-  await today.openCollection(db, "users", { ...USERS, ...options } as never);
-  const before = await dump();
-  for (const call of [
-    () => release.openCollection(db, "users", USERS),
-    () => users.put({ id: 3, email: "3" }),
-    () => users.update(1, (user) => user && { ...user, role: "admin" }),
-    () => users.delete(1),
-    () => users.by.role.list(),
-    () => users.rebuild(),
-  ])
-    await expect(call()).rejects.toMatchObject(UNSUPPORTED);
-  expect(await dump()).toEqual(before);
-});
+] as const)(
+  "the earlier release refuses a collection with %s, and changes nothing",
+  async (_, options) => {
+    const { release, db, users, dump } = await writeWithRelease();
+    await today.openCollection(db, "users", { ...USERS, ...options } as never);
+    const before = await dump();
+    for (const call of [
+      () => release.openCollection(db, "users", USERS),
+      () => users.put({ id: 3, email: "3" }),
+      () => users.update(1, (user) => user && { ...user, role: "admin" }),
+      () => users.delete(1),
+      () => users.by.role.list(),
+      () => users.rebuild(),
+    ])
+      await expect(call()).rejects.toMatchObject(UNSUPPORTED);
+    expect(await dump()).toEqual(before);
+  },
+);
 
 const WITH_MIGRATIONS = "b4920257";
 const upperEmail: today.Migration = (user) => ({ ...user, email: user.email.toUpperCase() });

@@ -40,7 +40,7 @@ async function startReleased(release: string, directory: string) {
 
 describe.each(["9c69d673", "2d6265e2", "b4920257", "06984175"])("with release %s", (release) => {
   test.runIf(canInstallRelease(release)).each(["released", "new"])(
-    "the %s process is the owner, and hands over",
+    "the %s process owns the shared store, and hands it over to the other",
     async (owner) => {
       const directory = join(root, `${release}-${owner}`);
       const first = owner === "released" ? await startReleased(release, directory) : undefined;

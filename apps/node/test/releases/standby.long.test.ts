@@ -50,7 +50,7 @@ describe.each(["9c69d673", "2d6265e2", "b4920257", "06984175"])("from release %s
   test
     .runIf(canInstallRelease(commit))
     .each(["standby, restorer, primary, follower", "follower, primary, restorer, standby"])(
-    "a standby follows without a reload when they are upgraded as: %s",
+    "a standby keeps following without a full reload when the clusters are upgraded in the order: %s",
     (order) =>
       withTemporaryDirectory("titan-release", async (directory) => {
         const { server } = installRelease(commit, directory);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Collector } from "../../src/quorum/repair/collector.js";
 import { ToyCluster, toyNode } from "../balancer/support/toy-cluster.js";
 
-test("a replica move counts as a stall while there are tombstones", async () => {
+test("tombstone collection is reported as stalled during a replica move only if there are tombstones", async () => {
   const cluster = new ToyCluster([toyNode(1), toyNode(2)], 1, 1);
   cluster.perform({ type: "begin-move", shard: 0, add: 2, remove: 1 });
   const clock = new ManualClock();

@@ -57,7 +57,7 @@ test("a scan that relies on a damaged record fails, unless its range excludes th
   expect(await list("", "")).toBe(1);
 });
 
-test("a damaged record that no other holder has is absent after a minute", async () => {
+test("a damaged record that no other replica has is reported as absent after a minute", async () => {
   const rig = await restarted([2]);
   rig.away.clear();
   expect(() => read(rig)).toThrow(/awaits repair/);

@@ -2,7 +2,7 @@ import { write } from "@titan/versions";
 import { expect, test } from "vitest";
 import { HOLDERS, keyOf, Rig, ROUND_MS, TOMBSTONE, VALUE } from "./rig.js";
 
-test("a key whose hint changes during every delivery does not hold up collection", async () => {
+test("a key whose hint changes during every delivery does not block tombstone collection", async () => {
   const rig = new Rig();
   const [hot, deleted] = [keyOf("hot"), keyOf("deleted")];
   await rig.store(HOLDERS, [deleted], TOMBSTONE);

@@ -81,7 +81,7 @@ describe("anti-entropy", () => {
   });
 
   test.each(["restart", "scrub"])(
-    "finds damage in a record that nobody reads by a %s",
+    "a %s finds damage in a record that is never read",
     async (by) => {
       const rig = new Rig();
       const keys = manyKeys(500);
@@ -201,7 +201,7 @@ describe.each(["hint", "former holder"] as const)(
       }
     });
 
-    test("keeps a tombstone that one holder loses during the round", async () => {
+    test("keeps a tombstone if one replica loses it during the collection round", async () => {
       const { rig, hold } = await deleted(copy);
       rig.onMessage = (message) => {
         hold(message);
@@ -216,7 +216,7 @@ describe.each(["hint", "former holder"] as const)(
 );
 
 describe("cleanup", () => {
-  test("keeps a tombstone until every holder has it", async () => {
+  test("keeps a tombstone until every replica has it", async () => {
     const rig = new Rig();
     await rig.store([1, 2], [KEY], TOMBSTONE);
     await rig.store([3], [KEY], VALUE);
@@ -297,7 +297,7 @@ describe("cleanup", () => {
   });
 });
 
-describe("moves", () => {
+describe("replica moves", () => {
   /** Each holder has a record that the others lack, and anti-entropy does not work. */
   async function diverged(): Promise<Rig> {
     const rig = new Rig();
@@ -306,7 +306,7 @@ describe("moves", () => {
     return rig;
   }
 
-  test("the new holder receives each record once, from every old holder", async () => {
+  test("the new replica receives the records of all old replicas, each once", async () => {
     const rig = await diverged();
     await rig.store(HOLDERS, manyKeys(600), VALUE);
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
@@ -322,7 +322,7 @@ describe("moves", () => {
     expect(rig.counts()).toEqual([3, 3, 1, 0]);
   });
 
-  test("a majority of the old holders must take part", async () => {
+  test("a majority of the old replicas must take part in the copy", async () => {
     const rig = await diverged();
     rig.away.add(2).add(3);
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
@@ -332,14 +332,17 @@ describe("moves", () => {
   test.each([
     [false, 3],
     [true, 2],
-  ])("a forced node copies if it can (broken: %s)", async (isBroken, copied) => {
-    const rig = await diverged();
-    rig.node(3).isCrashed = isBroken;
-    rig.change({ type: "force-leave", node: 3 });
-    rig.change({ type: "begin-move", shard: 0, move: MOVE });
-    expect((await rig.transfers()).copies.get(0)).toBeUndefined();
-    expect(rig.counts()[3]).toBe(copied);
-  });
+  ])(
+    "a node that is forced to leave still copies its records if it is running (crashed: %s)",
+    async (isBroken, copied) => {
+      const rig = await diverged();
+      rig.node(3).isCrashed = isBroken;
+      rig.change({ type: "force-leave", node: 3 });
+      rig.change({ type: "begin-move", shard: 0, move: MOVE });
+      expect((await rig.transfers()).copies.get(0)).toBeUndefined();
+      expect(rig.counts()[3]).toBe(copied);
+    },
+  );
 
   test("a shard's copy completes while that of another fails", async () => {
     const rig = new Rig(2);
@@ -362,7 +365,7 @@ describe("moves", () => {
     expect(failing).toEqual(new Set([0]));
   });
 
-  test("a full disk holds the move back and is named", async () => {
+  test("a full disk blocks the move, and is reported as the cause", async () => {
     const rig = await diverged();
     rig.node(4).isFull = true;
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
@@ -410,7 +413,7 @@ describe("moves", () => {
     expect(rig.values(keyOf("only 3"))).toEqual(["old", "-", "-", "old"]);
   });
 
-  test("a node that becomes a holder during its handover keeps its records", async () => {
+  test("a node that becomes a replica again while handing over its records keeps them", async () => {
     const rig = new Rig();
     await rig.store([1, 2, 3, 4], [KEY], VALUE);
     rig.onMessage = ({ from, to }) => {
@@ -422,7 +425,7 @@ describe("moves", () => {
   });
 });
 
-test("hints and misplaced records outlast a drop that only a peer's map has", async () => {
+test("hints and misplaced records are kept if only a peer's map shows their keyspace as dropped", async () => {
   const rig = new Rig();
   const { map, quorum } = rig.node(4);
   map.offer(rig.map);

@@ -34,7 +34,7 @@ async function reverted(): Promise<Rig> {
   return rig;
 }
 
-test("a salvage revives nothing, keeps recent writes, and reports what it removes", async () => {
+test("salvaging a store revives no deleted value, keeps recent writes, and reports what it removes", async () => {
   const rig = await reverted();
   await salvage(rig, [2]);
   await expect(rig.run(PASS_MS)).rejects.toMatchObject({ actual: [{ records: 1 }] });

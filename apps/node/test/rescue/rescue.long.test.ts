@@ -32,7 +32,7 @@ async function keysIn(entries: AsyncIterable<{ key: Uint8Array | string }>): Pro
   return keys.sort();
 }
 
-test("pins that were taken during transfers become a cut, also in a chain of backups", async () => {
+test("stale backups taken during transactions are proven consistent, including incremental ones", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 4 });
   const client = connect(cluster);
   await openAccounts(client);
@@ -49,7 +49,7 @@ test("pins that were taken during transfers become a cut, also in a chain of bac
   expect(onWarning).not.toHaveBeenCalled();
 });
 
-test("a committed part is included after a lost majority and a restart, and on resuming", async () => {
+test("a stale backup completes a committed transaction after a lost majority and a restart, even if resumed", async () => {
   await using cluster = await TestCluster.start({ shards: 4 });
   await openAccounts(connect(cluster));
   const rig = new TransactionRig(cluster);
@@ -73,7 +73,7 @@ test("a committed part is included after a lost majority and a restart, and on r
   expect(other).toMatchObject({ keys: 0, rescue: { verdict: "proved" } });
 });
 
-test("a snapshot that is replaced after the check voids the proof", async () => {
+test("a stale backup is reported as unproved if a shard's snapshot is replaced after the consistency check", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 4 });
   const client = connect(cluster);
   await openAccounts(client);
@@ -139,7 +139,7 @@ testWith("2b353c36")(
   },
 );
 
-test("a stale increment never relies on a value that a transaction has replaced in its base", async () => {
+test("a stale incremental backup never relies on a value that a transaction has replaced in its base backup", async () => {
   await using cluster = await TestCluster.start({ nodes: 2, shards: 4, replicationFactor: 1 });
   await connect(cluster).admin.pauseBalancer();
   await cluster.led();

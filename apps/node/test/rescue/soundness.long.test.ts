@@ -183,11 +183,11 @@ test("complete logs prove consistency, however little of them was applied", asyn
   expect(await outcomes({}, { lostSteps: 0, unapplied: 30 })).toEqual(["proved"]);
 });
 
-test("consistency is proven for a healthy cluster under load, however far apart its pins are", async () => {
+test("consistency is proven for a healthy cluster under load, however far apart its shard snapshots are", async () => {
   expect(await outcomes({}, { lostSteps: 40, unapplied: 0, isLive: true })).toEqual(["proved"]);
 });
 
-test("a repeated vote does not make the home shard forget a part that is prepared at its ticket", () => {
+test("a repeated prepare does not let the deciding shard forget a transaction that is still prepared", () => {
   const [shard] = new History(new SeededRandom(1), PLAIN).shards as [LoggedShard];
   const vote = (key: string) => {
     const flags = { home: 1, mayWait: true, skipIfFalse: true, patienceMs: 1 };
@@ -227,7 +227,7 @@ test.each<[string, Partial<HistoryOptions>, Damage]>([
   expect(await outcomes(options, damage)).toContain("partial");
 });
 
-test("later transactions prove those from before an upgrade", async () => {
+test("transactions after an upgrade allow consistency to be proven for untracked ones from before it", async () => {
   const complete = { lostSteps: 0, unapplied: 0 };
   expect(await outcomes({ trackedFrom: Infinity }, complete)).toContain("unproved");
   expect(await outcomes({ trackedFrom: 30 }, complete)).toContain("proved");

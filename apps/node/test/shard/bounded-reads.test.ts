@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { failure, newWorld, nodeOf, others, read } from "../support/shard-calls.js";
 
-test("a bounded read does not share a confirmation that the previous leader was asked for", async () => {
+test("a bounded-staleness read does not reuse a read index request that was sent to the previous leader", async () => {
   const world = newWorld();
   await world.found(3);
   await world.put("a", "1");

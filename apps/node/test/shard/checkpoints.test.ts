@@ -35,7 +35,7 @@ test("a clean stop compacts the log and leaves nothing to replay, and watches ca
   expect(await world.settled(again.changes(0, 0, LIMITS))).toHaveProperty("changes.length", 6);
 });
 
-test("large commands bring checkpoints forward, and leave few bytes in the log", async () => {
+test("large commands trigger checkpoints earlier, which keeps the log small", async () => {
   const world = newWorld({
     compaction: { checkpointEntries: 1000, keepEntries: 1000, checkpointBytes: 4_000 },
   });
@@ -100,7 +100,7 @@ test("a store that is lost after a checkpoint is rebuilt if the log has all comm
   expect(again.status().keys).toBe(5);
 });
 
-test("a stop whose store cannot be synced leaves no checkpoint", async () => {
+test("no checkpoint is written at shutdown if the store cannot be synced", async () => {
   const world = newWorld({ compaction });
   await world.found(1);
   await fill(world, 5);

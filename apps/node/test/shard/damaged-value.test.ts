@@ -44,7 +44,7 @@ test.each([
   },
 );
 
-test("a shard that was closed with a damaged value opens, and serves no older one", async () => {
+test("a shard that was closed with a damaged value reopens, and does not serve the key's older value", async () => {
   const first = await filled(0);
   damage(first);
   await first.machine.close();

@@ -28,7 +28,7 @@ async function killed(fixture: MachineFixture, options: ShardOptions = {}) {
   return MachineFixture.open(fixture.fileSystem.crash(), options, fixture.log);
 }
 
-test("expiries are known after two crashes in a row, and the journal is sealed", async () => {
+test("the history journal preserves expiry events across two consecutive crashes, and is encrypted", async () => {
   const invert = (bytes: Uint8Array) => Buffer.from(bytes.map((byte) => ~byte));
   const options = { cipher: { seal: invert, unseal: invert } };
   const fixture = await withExpiry(true, options);
@@ -38,7 +38,7 @@ test("expiries are known after two crashes in a row, and the journal is sealed",
   expect(changesOf(await killed(await killed(fixture, options), options))).toEqual(before);
 });
 
-test("a shard that no backup follows has no journal", async () => {
+test("a shard without a continuous backup keeps no history journal", async () => {
   expect(await filesOf(await withExpiry(false))).toEqual([]);
   const fixture = await withExpiry(true);
   await fixture.put("later", "1", { atMs: 3 * 3_600_000 });

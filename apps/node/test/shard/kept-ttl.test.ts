@@ -17,31 +17,34 @@ async function crashed(fixture: MachineFixture): Promise<MachineFixture> {
   return MachineFixture.open(fixture.fileSystem.crash(), {}, fixture.log);
 }
 
-test.each(["home", "participant"])("at a %s, only absent keys get a new expiry", async (role) => {
-  let fixture = await MachineFixture.open();
-  for (const key of ["timed", "removed"]) await fixture.run(put(key, "old", 60_000));
-  await fixture.run(put("lasting", "old"));
-  const before = entryOf(fixture, "timed")?.expiresAtMs;
-  const keys = ["timed", "lasting", "absent", "removed"];
-  const steps = [remove("removed"), ...keys.map((key) => keep(key, 500))];
-  const first = await fixture.run(role === "home" ? decide(steps) : prepare(steps));
-  fixture = await crashed(fixture);
-  if (role === "participant") await fixture.run(finish(first));
-  const fresh = fixture.machine.nowMs + 500;
-  const expiries = [before, undefined, fresh, fresh];
-  expect(keys.map((key) => entryOf(fixture, key)?.expiresAtMs)).toEqual(expiries);
+test.each(["home", "participant"])(
+  "on a %s, a transaction that preserves TTLs sets a new expiry only for absent keys",
+  async (role) => {
+    let fixture = await MachineFixture.open();
+    for (const key of ["timed", "removed"]) await fixture.run(put(key, "old", 60_000));
+    await fixture.run(put("lasting", "old"));
+    const before = entryOf(fixture, "timed")?.expiresAtMs;
+    const keys = ["timed", "lasting", "absent", "removed"];
+    const steps = [remove("removed"), ...keys.map((key) => keep(key, 500))];
+    const first = await fixture.run(role === "home" ? decide(steps) : prepare(steps));
+    fixture = await crashed(fixture);
+    if (role === "participant") await fixture.run(finish(first));
+    const fresh = fixture.machine.nowMs + 500;
+    const expiries = [before, undefined, fresh, fresh];
+    expect(keys.map((key) => entryOf(fixture, key)?.expiresAtMs)).toEqual(expiries);
 
-  const { machine } = await crashed(fixture);
-  await machine.loadWatchHistory();
-  const history = machine.changes(3, { changes: 10, bytes: 1_000 });
-  assert(history.type === "changes");
-  const reported = new Map(
-    history.changes.map(({ key, expiresAtMs }) => [Buffer.from(key).toString(), expiresAtMs]),
-  );
-  expect(keys.map((key) => reported.get(key))).toEqual(expiries);
-});
+    const { machine } = await crashed(fixture);
+    await machine.loadWatchHistory();
+    const history = machine.changes(3, { changes: 10, bytes: 1_000 });
+    assert(history.type === "changes");
+    const reported = new Map(
+      history.changes.map(({ key, expiresAtMs }) => [Buffer.from(key).toString(), expiresAtMs]),
+    );
+    expect(keys.map((key) => reported.get(key))).toEqual(expiries);
+  },
+);
 
-test("a key that expires while its part is prepared stays expired", async () => {
+test("a key that expires while its transaction is prepared stays expired", async () => {
   const fixture = await MachineFixture.open();
   await fixture.run(put("a", "old", 1_000));
   const prepared = await fixture.run(prepare([keep("a")]));

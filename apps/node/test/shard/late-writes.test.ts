@@ -66,7 +66,7 @@ test("a scan keeps its state while the buffer changes and is written", async () 
   expect(seen).toEqual(["1", "1", "1"]);
 });
 
-test("killed between log and store, a shard replays to the same answers and records", async () => {
+test("a shard killed between its log write and its store write replays to the same results and records", async () => {
   const fixture = await MachineFixture.open();
   let again = await MachineFixture.open();
   const answers: Uint8Array[] = [];
@@ -123,7 +123,7 @@ test("a store that is older than the start of its compacted log is refused", asy
   });
 });
 
-test("a pinned view has the buffered writes, also on a full disk", async () => {
+test("a pinned snapshot includes buffered writes, even on a full disk", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   await world.put("a", "1");

@@ -5,7 +5,7 @@ import { covers, type Footprint, joinSpans, LockIndex } from "../../src/shard/st
 
 const nameOf = (at: number): string => String(at).padStart(5, "0");
 
-test("the index finds exactly the owners that overlap, as they come and go", () => {
+test("the lock index finds exactly the owners of overlapping locks as locks are added and removed", () => {
   const random = new SeededRandom(7);
   const names = Array.from({ length: 40 }, (_, at) => nameOf(at));
   const some = <Item>(make: (at: number) => Item): Item[] =>

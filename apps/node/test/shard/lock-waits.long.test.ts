@@ -40,7 +40,7 @@ function send(body: CommandBody, scope: RequestScope = LIMITS): Promise<ShardAns
     .then(decodeResult);
 }
 
-test("writes wait for a prepared key, keep their order and take one entry each", async () => {
+test("writes to a key locked by a prepared transaction wait, keep their order and use one log entry each", async () => {
   const before = leader.appliedIndex;
   const preparing = send(prepare([put("a", "prepared")]));
   const writes = [send(put("a", "1"))];
@@ -65,7 +65,7 @@ test("a write that times out or is cancelled while it waits is never applied", a
   expect(await world.get(leader, "a")).toBe("old");
 });
 
-test("new shared locks do not starve a writer, and a repeated prepare passes it", async () => {
+test("new shared locks do not starve a waiting writer, but a repeated prepare may overtake it", async () => {
   const first = prepare([get("a")]);
   const vote = await world.run1(first);
   const writing = send(put("a", "new"));
@@ -96,7 +96,7 @@ test("the 99 transactions that lose a conflict on one key fail together", async 
     expect(loser).toMatchObject({ ticket: 0 });
 });
 
-test("the queue is bounded, empties when leadership is lost, and the lock survives", async () => {
+test("the lock wait queue is bounded, and is emptied when leadership is lost, while the lock survives", async () => {
   const vote = await world.run1(prepare([put("a", "new")]));
   const waiting = Promise.all(Array.from({ length: MAX_WAITING }, () => send(remove("a"))));
   expect(await failure(world, send(remove("a")))).toMatchObject({ code: "OVERLOADED" });
@@ -127,7 +127,7 @@ test("reads wait for a prepared write, but not for later ones", async () => {
   for (const one of reads) expect(await world.settled(one)).toMatchObject(holding("new"));
 });
 
-test("a page waits for a pending insert only within its own keys", async () => {
+test("a scan page waits for a pending insert only if it falls within the page's key range", async () => {
   for (const key of ["b", "y", "z"]) await world.put(key, "1");
   const vote = await world.run1(prepare([put("m", "1")]));
   const scan = async (maxKeys: number, reverse: boolean) => {
@@ -151,7 +151,7 @@ test("a reader does not see a key expire under a shared lock", async () => {
   expect(await world.get(leader, "lease")).toBeUndefined();
 });
 
-test("the second pass of a read detects changes, expiry and pending writes", async () => {
+test("the validation pass of a read detects changes, expiry and pending writes", async () => {
   const reading = part([get("a"), get("b")], { ranges: [range("m", "p")] });
   const isValidAfter = async (...bodies: CommandBody[]) => {
     const { revision } = await world.settled(leader.inspect(reading, LIMITS));
@@ -168,7 +168,7 @@ test("the second pass of a read detects changes, expiry and pending writes", asy
   expect(await isValidAfter(prepare([put("o", "1")]))).toBe(false);
 });
 
-test("a watch from now starts after the writes of prepared parts", async () => {
+test("a watch without a start position begins after the writes of prepared transactions", async () => {
   await world.run1(prepare([get("b")]));
   const vote = await world.run1(prepare([put("a", "new")]));
   const now = follower.changes("now", 0, LIMITS);
@@ -177,7 +177,7 @@ test("a watch from now starts after the writes of prepared parts", async () => {
   expect(await world.settled(now)).toMatchObject({ progress: leader.appliedIndex });
 });
 
-test("a batch that waits for an overdue part delays no write to its other keys", async () => {
+test("a batch that waits for an overdue transaction delays no write to its other keys", async () => {
   const stuck = await world.run1(prepare([put("b", "1")], { patienceMs: 50 }));
   const batch = send({ type: "batch", keyspace: 1, operations: [put("b", "2"), put("c", "2")] });
   await world.settled(send(put("c", "3"), { timeoutMs: 1_000 }));
@@ -186,7 +186,7 @@ test("a batch that waits for an overdue part delays no write to its other keys",
   expect(await world.get(leader, "c")).toBe("2");
 });
 
-test("a command that waits for an overdue part delays no transaction on other keys", async () => {
+test("a command that waits for an overdue transaction delays no transaction on other keys", async () => {
   const stuck = await world.run1(prepare([put("b", "1")], { patienceMs: 50 }));
   const deleting = send({ type: "delete-range", range: range("", "") });
   await world.run1(finish(await world.run1(prepare([put("c", "1")]))));

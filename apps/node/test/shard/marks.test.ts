@@ -8,7 +8,7 @@ async function mark(fixture: MachineFixture, atMs: number): Promise<[number, num
 }
 
 test.each([0, 1, 5])(
-  "a shard that resumes from a memory image and writes %i keys does not have a lost mark",
+  "a shard that is rolled back and then writes %i keys does not recognize a backup point that it lost",
   async (writes) => {
     const [original, resumed] = [await MachineFixture.open(), await MachineFixture.open()];
     const shared = await mark(original, 1_000);
@@ -22,7 +22,7 @@ test.each([0, 1, 5])(
   },
 );
 
-test("a shard knows its last 4,096 marks for backups, however many snapshots follow", async () => {
+test("a shard remembers its last 4,096 backup points, however many client snapshots follow", async () => {
   const fixture = await MachineFixture.open();
   const marks: [number, number][] = [];
   for (let at = 1; at <= 4_096; at += 1) marks.push(await mark(fixture, at));

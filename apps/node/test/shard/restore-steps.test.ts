@@ -18,7 +18,7 @@ const entryOf = ({ machine }: MachineFixture, key: string) =>
 const valueOf = (fixture: MachineFixture, key: string) =>
   Buffer.from(entryOf(fixture, key)?.value ?? []).toString();
 
-test("a delayed write undoes neither a later step nor a later run, also after a restart", async () => {
+test("a delayed restore write cannot undo a later write or a later restore attempt, even after a restart", async () => {
   let fixture = await MachineFixture.open();
   await fixture.run(write(at(1, 1), put("a", "1"), put("b", "1")));
   await fixture.run(write(at(1, 2), put("a", "2")));
@@ -49,7 +49,7 @@ test("only the 2,048 latest restores are remembered", () => {
   expect(["0", "1", "new"].map((id) => table.highest(id).run)).toEqual([0, 5, 5]);
 });
 
-test("an expiry is absolute, and existing keys can be kept", async () => {
+test("a restore write uses absolute expiry times, and can leave existing keys unchanged", async () => {
   const fixture = await MachineFixture.open();
   await fixture.put("new", "mine");
   await fixture.put("expired", "mine", { ttlMs: 10 });
@@ -76,7 +76,7 @@ test("the watch history has restored writes and no refused ones, also after a cr
   }
 });
 
-test("a bad ID or expiry is refused, and raises no step", async () => {
+test("a restore write with an invalid ID or expiry is refused, and does not advance the restore's position", async () => {
   const fixture = await MachineFixture.open();
   await expect(fixture.run(write(at(5, 1, ""), put("a", "1")))).rejects.toThrow("restore_id");
   await expect(fixture.run(write(at(5, 1), put("a", "1", 2 ** 52)))).rejects.toThrow(

@@ -63,7 +63,7 @@ test("a snapshot with any corrupt byte is refused, and the state is unchanged", 
   await target.put("t9", "still works");
 });
 
-test("a name that leads out of the directory is refused", async () => {
+test("a snapshot with a file name that points outside the directory is refused", async () => {
   const source = await filled(1, "s");
   const { index, bytes } = await source.snapshot();
   const at = bytes.indexOf(".data");
@@ -137,7 +137,7 @@ test("a removed directory opens as empty, even if the removal was interrupted", 
   expect(again.records()).toEqual([]);
 });
 
-test("a removal that is tried again deletes no store until the loss of `current` is durable", async () => {
+test("a retried removal deletes no store until the deletion of the file `current` is durable", async () => {
   const { machine, fileSystem } = await filled(4, "s");
   await machine.close();
   const fault = { type: "error", code: "EMFILE" } as const;
@@ -148,7 +148,7 @@ test("a removal that is tried again deletes no store until the loss of `current`
   }
 });
 
-test("an opening deletes no leftover store until the name `current` is durable", async () => {
+test("opening a replica deletes no leftover store until the file `current` is durable", async () => {
   const { machine, fileSystem } = await filled(4, "s");
   await machine.close();
   await fileSystem.makeDirectory("/data/shards/0/store-7");

@@ -109,24 +109,27 @@ test("an idle session expires together with its stored results", async () => {
   expect(fixture.machine.earliestDueMs).toBe(Number.POSITIVE_INFINITY);
 });
 
-test.each([false, true])("the idlest sessions end first (reopened: %s)", async (isReopened) => {
-  const ids = Array.from({ length: 20 }, (_, at) => Buffer.from([at]));
-  for (const one of ids) await open(one);
-  // One expiry ends 16 sessions.
-  const usedLast = ids.slice(0, 4);
-  for (const one of usedLast) await write(id(1, 0, one));
-  if (isReopened) {
-    await fixture.machine.close();
-    fixture = await fixture.reopen();
-  }
-  await fixture.run({ type: "expire" }, IDLE_MS);
-  for (const [at, one] of usedLast.entries()) {
-    await open(one, IDLE_MS);
-    expect(await write(id(1, 0, one), IDLE_MS)).toMatchObject({ value: at + 1 });
-  }
-});
+test.each([false, true])(
+  "the sessions that have been idle longest end first (reopened: %s)",
+  async (isReopened) => {
+    const ids = Array.from({ length: 20 }, (_, at) => Buffer.from([at]));
+    for (const one of ids) await open(one);
+    // One expiry ends 16 sessions.
+    const usedLast = ids.slice(0, 4);
+    for (const one of usedLast) await write(id(1, 0, one));
+    if (isReopened) {
+      await fixture.machine.close();
+      fixture = await fixture.reopen();
+    }
+    await fixture.run({ type: "expire" }, IDLE_MS);
+    for (const [at, one] of usedLast.entries()) {
+      await open(one, IDLE_MS);
+      expect(await write(id(1, 0, one), IDLE_MS)).toMatchObject({ value: at + 1 });
+    }
+  },
+);
 
-test("a stamped session stays closed after a restart and a snapshot", async () => {
+test("a closed session with a timestamped ID stays closed after a restart and a snapshot", async () => {
   const stamped = (stamp: number) => Buffer.from(withStamp(Buffer.alloc(16), stamp));
   await open(stamped(5));
   await fixture.run({ type: "close-session", sessionId: stamped(5) });
@@ -140,7 +143,7 @@ test("a stamped session stays closed after a restart and a snapshot", async () =
   expect(await write(id(1, 0, stamped(6)))).toMatchObject({ value: 1 });
 });
 
-test("opening a session again keeps its answers", async () => {
+test("opening an existing session again keeps its stored results", async () => {
   await open();
   const first = await write(id(1));
   await open();
@@ -263,15 +266,18 @@ test.each<[string, ShardWrite]>([
     "adding 9007199254740991 would take the counter beyond ±(2^53 - 1)",
     { ...INCREMENT, delta: Number.MAX_SAFE_INTEGER },
   ],
-])("a session stores a refusal with its released text: %s", async (text, body) => {
-  await open();
-  await write(id(1));
-  await expect(write(id(2), 0, body)).rejects.toHaveProperty("message", text);
-  const values = [...fixture.machine.db.entriesSync({})].map(({ value }) => Buffer.from(value));
-  expect(values.filter((value) => value.includes(text))).toHaveLength(1);
-});
+])(
+  "a session stores an error with the same message as earlier releases: %s",
+  async (text, body) => {
+    await open();
+    await write(id(1));
+    await expect(write(id(2), 0, body)).rejects.toHaveProperty("message", text);
+    const values = [...fixture.machine.db.entriesSync({})].map(({ value }) => Buffer.from(value));
+    expect(values.filter((value) => value.includes(text))).toHaveLength(1);
+  },
+);
 
-test("a session's own refusals keep their released text, since they are command results", async () => {
+test("session errors keep the messages of earlier releases, because they are replicated command results", async () => {
   await expect(write(id(1))).rejects.toThrow(
     "the session was closed, or not used for too long: this write was not done; earlier ones of it may have been",
   );

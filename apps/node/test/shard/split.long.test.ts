@@ -128,7 +128,7 @@ async function filled(index: "memory" | "disk" = "memory", ttlMs = 0): Promise<R
 }
 
 describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
-  test("each half shows only its own keys at once, and trims the rest without visible changes", async () => {
+  test("after a split, each shard immediately shows only its own keys, and removes the rest without events", async () => {
     const parent = await filled(index, 5_000);
     await parent.run(take(KEYS.length, 2_000));
     const sealedAt = parent.machine.revision + 1;
@@ -149,7 +149,7 @@ describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
     }
   });
 
-  test("a shard that is still untrimmed splits again", async () => {
+  test("a shard can split again before the leftover keys of its last split are removed", async () => {
     const parent = await filled(index);
     const child = await parent.split();
     const upper = { start: END / 2n, middle: (3n * END) / 4n };
@@ -161,7 +161,7 @@ describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
   });
 });
 
-test("before the trim, commands that walk keys affect only the shard's own", async () => {
+test("range commands affect only the shard's own keys while a split's leftover keys are still stored", async () => {
   const commands = [
     ["expire", { type: "expire" }, 9_000],
     ["delete", { type: "drop-keyspace", keyspace: 1 }, 0],
@@ -178,7 +178,7 @@ test("before the trim, commands that walk keys affect only the shard's own", asy
   }
 });
 
-test("usage counts only the shard's own keys, before and after the trim", async () => {
+test("usage counts only the shard's own keys, before and after a split's leftover keys are removed", async () => {
   const parent = await filled();
   const keysOf = () => {
     while (parent.machine.usage?.countSlice());
@@ -192,7 +192,7 @@ test("usage counts only the shard's own keys, before and after the trim", async 
   expect(keysOf()).toBe(LOWER.length);
 });
 
-test("a sealed shard and an old generation refuse a write, and leave its ID unused", async () => {
+test("a write is refused without using up its ID if the shard is sealed for a split or has split since", async () => {
   const parent = await filled();
   const write = (generation: number) =>
     parent.run(put(LOWER[0] as string), { writeId: writeId(1), generation });
@@ -216,7 +216,7 @@ test("a cancelled split leaves the shard as it was", async () => {
   expect([parent.keys, await parent.trim()]).toEqual([KEYS, 0]);
 });
 
-test("a prepared transaction prevents the seal", async () => {
+test("a shard cannot be sealed for a split while a transaction is prepared", async () => {
   const parent = await filled();
   const part = { keyspace: 1, responseBytes: 100, compares: [], otherwise: [], ranges: [] };
   const head = { id: SESSION, home: 9, mayWait: false, skipIfFalse: false, patienceMs: 100 };
@@ -225,7 +225,7 @@ test("a prepared transaction prevents the seal", async () => {
   expect(parent.machine.isSealed).toBe(false);
 });
 
-test("the child repeats its parent's answers, and keeps acknowledgements across a restart", async () => {
+test("a new shard returns its parent's results for retried writes, and keeps acknowledgements on restart", async () => {
   const parent = await filled();
   const write = put(UPPER[0] as string);
   const first = await parent.run(write, { writeId: writeId(1) });
@@ -237,7 +237,7 @@ test("the child repeats its parent's answers, and keeps acknowledgements across 
   await expect(again).rejects.toMatchObject({ code: "ALREADY_ANSWERED" });
 });
 
-test("clones that are taken at different indexes of a seal give the same child", async () => {
+test("cloning a sealed shard at different log indexes gives the same new shard", async () => {
   const recordsOfChild = async (refused: number): Promise<string[]> => {
     const parent = await filled();
     parent.canClone = false;
@@ -252,13 +252,13 @@ test("clones that are taken at different indexes of a seal give the same child",
   expect(await recordsOfChild(3)).toEqual(await recordsOfChild(0));
 });
 
-test("a child without its clone counts as lost instead of replaying its log", async () => {
+test("a new shard whose cloned store is missing counts as lost instead of replaying its log", async () => {
   const child = await Replica.open("memory", new MemoryFileSystem(), 1);
   await child.runAll([{ body: put("x") }]);
   expect(child.machine.loss).toMatchObject({ code: "CORRUPT" });
 });
 
-test("an audit does not keep the files of trimmed keys", async () => {
+test("a replica audit does not retain the data files of keys that were removed after a split", async () => {
   const parent = await Replica.open("memory");
   const keys = Array.from({ length: 600 }, (_, at) => `${at}`.padEnd(8_000, "k"));
   await parent.runAll(keys.map((key) => ({ body: put(key) })));
@@ -271,7 +271,7 @@ test("an audit does not keep the files of trimmed keys", async () => {
   await expect.poll(() => parent.hasFirstFile).toBe(false);
 });
 
-test("a trim is bounded, whether or not it finds foreign keys", async () => {
+test("each cleanup command after a split does bounded work, whether or not it finds leftover keys", async () => {
   const parent = await Replica.open("memory");
   const keys = Array.from({ length: 4_200 }, (_, at) => `{${UPPER[0]}}${at}`);
   await parent.runAll(keys.map((key) => ({ body: put(key) })));
@@ -280,24 +280,27 @@ test("a trim is bounded, whether or not it finds foreign keys", async () => {
   expect([parent.storedKeys, child.storedKeys]).toEqual([0, keys.length]);
 });
 
-test.each([false, true])("a walk seeks past a foreign hash tag (reverse: %s)", async (reverse) => {
-  const parent = await Replica.open("memory");
-  const own = ["a", "q", "r"].map((prefix) => `${prefix}{${LOWER[0]}}`);
-  const foreign = Array.from({ length: 500 }, (_, at) => `q0{${UPPER[0]}}${at}`);
-  await parent.runAll([...own, ...foreign].map((key) => ({ body: put(key) })));
-  await parent.split();
-  let examined = 0;
-  const owns = (key: Uint8Array) =>
-    ++examined > 0 && filterOf(parent.machine.layout)?.(key) === true;
-  const rows = ownedRows(owns, storeRange({ ...ALL, reverse }), (part) =>
-    parent.machine.state.allKeys(part),
-  );
-  const found = Array.from(rows, (key) => Buffer.from(key.subarray(2)).toString());
-  expect(found).toEqual(reverse ? own.toReversed() : own);
-  expect(examined).toBeLessThan(40);
-});
+test.each([false, true])(
+  "a scan seeks past a hash tag that belongs to another shard (reverse: %s)",
+  async (reverse) => {
+    const parent = await Replica.open("memory");
+    const own = ["a", "q", "r"].map((prefix) => `${prefix}{${LOWER[0]}}`);
+    const foreign = Array.from({ length: 500 }, (_, at) => `q0{${UPPER[0]}}${at}`);
+    await parent.runAll([...own, ...foreign].map((key) => ({ body: put(key) })));
+    await parent.split();
+    let examined = 0;
+    const owns = (key: Uint8Array) =>
+      ++examined > 0 && filterOf(parent.machine.layout)?.(key) === true;
+    const rows = ownedRows(owns, storeRange({ ...ALL, reverse }), (part) =>
+      parent.machine.state.allKeys(part),
+    );
+    const found = Array.from(rows, (key) => Buffer.from(key.subarray(2)).toString());
+    expect(found).toEqual(reverse ? own.toReversed() : own);
+    expect(examined).toBeLessThan(40);
+  },
+);
 
-test("a generation of 0 adds no byte to a command", () => {
+test("a split generation of 0 adds no bytes to an encoded command", () => {
   const command = { body: put("x"), atMs: 1, writeId: writeId(1) };
   expect(encodeCommand({ ...command, generation: 0 })).toEqual(encodeCommand(command));
   expect(decodeCommand(encodeCommand({ ...command, generation: 300 }))).toMatchObject({

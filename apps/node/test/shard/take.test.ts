@@ -41,7 +41,7 @@ async function filled(keys: readonly string[]): Promise<MachineFixture> {
   return fixture;
 }
 
-test("holds survive a restart and a snapshot, and end by the shard's clock", async () => {
+test("keys reserved by take() stay reserved after a restart and a snapshot, and expire by the shard's clock", async () => {
   const fixture = await filled(["a", "b"]);
   await fixture.run(take(1, 100), 1000);
   const { index, bytes } = await fixture.snapshot();
@@ -55,7 +55,7 @@ test("holds survive a restart and a snapshot, and end by the shard's clock", asy
   }
 });
 
-test("lapsed holds are removed in bounded steps, and leave no record and no change", async () => {
+test("expired take() reservations are removed in bounded batches, and leave no record or change event", async () => {
   const fixture = await filled(Array.from({ length: 1001 }, (_, at) => `k${at}`));
   const before = fixture.records();
   await fixture.runAll([command(take(1000, 10)), command(take(1000, 10))]);
@@ -65,7 +65,7 @@ test("lapsed holds are removed in bounded steps, and leave no record and no chan
   expect(fixture.machine).toMatchObject({ earliestDueMs: Infinity, latestChange: 1 });
 });
 
-test("a shard at its limit of holds refuses further ones, and still removes keys", async () => {
+test("a shard at its limit of take() reservations refuses new ones, but take() can still remove keys", async () => {
   const fixture = await filled(["a"]);
   using size = vi.spyOn(HoldTable.prototype, "size", "get");
   size.mockReturnValue(MAX_HOLDS);
@@ -73,7 +73,7 @@ test("a shard at its limit of holds refuses further ones, and still removes keys
   expect(keysOf(await fixture.run(take(1)))).toEqual(["a"]);
 });
 
-test("takes mixed with other writes in one batch match a simple model", async () => {
+test("take() commands mixed with other writes in one batch match a simple model", async () => {
   const step = fc.record({
     kind: fc.constantFrom("put", "delete", "take", "take", "expire"),
     key: fc.integer({ min: 100, max: 499 }).map(String),
@@ -160,7 +160,7 @@ test("takes and range deletions are admitted on a full disk, and none of them ad
   expect(encoded.some((bytes) => mayAddKeys(bytes, () => false))).toBe(false);
 });
 
-test("a range that lies within a cached run of held keys has nothing to take", async () => {
+test("take() returns nothing for a range within a cached span of reserved keys", async () => {
   const fixture = await filled(["a", "z", ...Array.from({ length: 40 }, (_, at) => `k${at}`)]);
   const within = (from: string, to: string, reverse = false): Body => ({
     ...take(99, 10),

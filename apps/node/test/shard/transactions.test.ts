@@ -53,13 +53,13 @@ async function crashed(before: MachineFixture): Promise<MachineFixture> {
   return MachineFixture.open(before.fileSystem.crash(), {}, before.log);
 }
 
-describe("a participant", () => {
+describe("a shard that participates in a transaction", () => {
   test.each([
     ["then", "yes"],
     ["otherwise", "no"],
     ["abort", undefined],
   ] as const)(
-    "applies the verdict %s once, after a crash and a snapshot",
+    "applies the decision %s exactly once, even after a crash and a snapshot",
     async (verdict, value) => {
       const vote = await fixture.run(prepare([put("é", "yes")], { otherwise: [put("é", "no")] }));
       const { index, bytes } = await (await crashed(fixture)).snapshot();
@@ -118,7 +118,7 @@ describe("a participant", () => {
     await fixture.run({ type: "delete-range", range: range("c", "j") });
   });
 
-  test("does not apply a prepare that arrives again after its finish", async () => {
+  test("ignores a duplicate prepare that arrives after the transaction has finished", async () => {
     const body = prepare([put("a", "1")]);
     const vote = await fixture.run(body);
     await fixture.run(finish(vote));
@@ -143,7 +143,7 @@ describe("a participant", () => {
     expect(events(fixture, 2)).toEqual(["expire other= @4", "put work=1 @7", "expire lease= @8"]);
   });
 
-  test("keeps no lock refusal in a session, and finishes whatever the session says", async () => {
+  test("does not cache a lock error in a session, and finishes a transaction whatever its session's state", async () => {
     await fixture.run(OPEN_SESSION);
     const vote = await fixture.run(prepare([put("a", "1")]));
     await expect(fixture.run(put("a", "2"), 0, writeId)).rejects.toMatchObject(LOCKED);
@@ -156,7 +156,7 @@ describe("a participant", () => {
     expect([valueOf("a"), valueOf("b"), fixture.machine.hasLocks]).toEqual(["2", "1", false]);
   });
 
-  test("stores a part that is larger than the largest value", async () => {
+  test("stores a prepared transaction that exceeds the maximum value size", async () => {
     fixture = await MachineFixture.open(undefined, { maxValueBytes: 800_000 });
     const value = "v".repeat(800_000);
     const vote = await fixture.run(prepare(["a", "b", "c", "d"].map((key) => put(key, value))));
@@ -166,7 +166,7 @@ describe("a participant", () => {
     expect((await crashed(fixture)).machine.hasLocks).toBe(false);
   });
 
-  test("bounds its parts, and locks nothing for an invalid or skipped one", async () => {
+  test("limits its prepared transactions, and takes no locks for an invalid or skipped one", async () => {
     await expect(fixture.run(prepare([put("", "1")]))).rejects.toMatchObject({ code: "KEY_EMPTY" });
     const failing = prepare([put("a", "1")], {
       compares: [hasRevision("a", 7)],
@@ -206,7 +206,7 @@ describe("a participant", () => {
     }
   });
 
-  test("prepares nothing behind a gate, until it lapses", async () => {
+  test("refuses to prepare transactions while a backup blocks them, until that block expires", async () => {
     const gate = { type: "gate", id: Buffer.from("backup"), closeMs: 100 } as const;
     const vote = await fixture.run(prepare([put("a", "1")]));
     expect(await fixture.run(gate)).toMatchObject({ prepared: 1, lastCommit: 0 });
@@ -221,13 +221,13 @@ describe("a participant", () => {
   });
 });
 
-describe("a transaction's home shard", () => {
+describe("the shard that decides a transaction", () => {
   const deciding = (ticket: number, finishedThrough = 0) =>
     decide([put("a", String(ticket))], { participants: [{ shard: 3, ticket, finishedThrough }] });
   const resolve = (...tickets: number[]) =>
     fixture.run({ type: "resolve", parts: tickets.map((ticket) => ({ shard: 3, ticket })) });
 
-  test("gives each part one verdict, also to a late duplicate", async () => {
+  test("gives each participant a single decision, even for a late duplicate request", async () => {
     await fixture.run(deciding(5));
     expect(await resolve(7, 5, 6)).toMatchObject({ verdicts: ["abort", "then", "abort"] });
     fixture = await crashed(fixture);
@@ -241,7 +241,7 @@ describe("a transaction's home shard", () => {
     expect(valueOf("a")).toBe("9");
   });
 
-  test("commits one attempt of a write id", async () => {
+  test("commits only one of several attempts with the same write ID", async () => {
     await fixture.run(OPEN_SESSION);
     await resolve(1);
     expect(await fixture.run(deciding(1), 0, writeId)).toMatchObject({ status: "aborted" });

@@ -21,7 +21,7 @@ async function buffered(count: number) {
   return { clock, store, [Symbol.asyncDispose]: () => db.close() };
 }
 
-test("a buffer that makes scans costly is written early", async () => {
+test("the write buffer is flushed early when it makes scans expensive", async () => {
   await using shard = await buffered(600);
   const [first] = shard.store.keysSync({});
   expect(first).toEqual(keyOf(0));
@@ -29,7 +29,7 @@ test("a buffer that makes scans costly is written early", async () => {
   await expect.poll(() => shard.store.bytes).toBe(0);
 });
 
-test("a read that sees the end of a hold does not end it for an earlier command", async () => {
+test("a read that sees a take() reservation as expired does not expire it for a command with an earlier time", async () => {
   await using shard = await buffered(3);
   const holds = new HoldTable(shard.store, { putRecord: vi.fn(), removeRecord: vi.fn() });
   for (const at of [0, 1, 2]) holds.hold(keyOf(at), at === 1 ? 10 : 99);
@@ -37,7 +37,7 @@ test("a read that sees the end of a hold does not end it for an earlier command"
   expect(free).toEqual([[], [keyOf(1)], [], [keyOf(1)]]);
 });
 
-test("many ranges give the same keys once the buffer is sorted, and after it changes", async () => {
+test("range queries return the same keys after the write buffer is sorted, and after it changes", async () => {
   await using shard = await buffered(40);
   const { store } = shard;
   const keysIn = (at: number) => [...store.keysSync({ gt: keyOf(at), lt: keyOf(at + 3) })];

@@ -46,7 +46,7 @@ describe("when each shard is on one of three nodes", () => {
     await cluster.shutdown();
   });
 
-  test("keys and ranges stay as they were, with every range option", async () => {
+  test("a snapshot's keys and ranges are unaffected by later writes, with every range option", async () => {
     const keys = names("a/", 300);
     await fill(client, keys);
     await using snapshot = await client.snapshot();
@@ -114,7 +114,7 @@ describe("when each shard is on one of three nodes", () => {
     expect(scanned.map(({ length }) => length)).toEqual(lengths);
   });
 
-  test("a key that expires later stays, with the time that it had left", async () => {
+  test("a key that expires after the snapshot remains visible, with the TTL that it had left", async () => {
     await client.put("ttl", "1", { ttlMs: 600_000 });
     await using snapshot = await client.snapshot();
     const before = await snapshot.getEntry("ttl");
@@ -143,7 +143,7 @@ describe("when each shard is on one of three nodes", () => {
     await expect(users.get("ada")).rejects.toThrow("created after the snapshot");
   });
 
-  test("a client's excess snapshots are refused, others' are not, and closing releases all", async () => {
+  test("snapshots beyond a client's limit are refused for that client only, and closing it releases them all", async () => {
     await cluster.until("all are released", () => leaseCounts(cluster).every((n) => n === 0));
     const greedy = connect(cluster, ["n1"]);
     const held = [];
@@ -162,7 +162,7 @@ describe("when each shard is on one of three nodes", () => {
     await cluster.until("all are released", () => leaseCounts(cluster).every((n) => n === 0));
   });
 
-  test("read-only transactions run once and see the bank's total during transfers", async () => {
+  test("read-only transactions run once, and see a constant total balance during concurrent transfers", async () => {
     const accounts = names("bank/", 8);
     await fill(client, accounts, "100");
     const done = new AbortController();

@@ -53,7 +53,7 @@ test("counts are right during splits and transactions across shards, with a disk
   await check();
 });
 
-test("nodes count, a tag marks one shard, and an older peer's keys are listed", async () => {
+test("keys are counted on the nodes, a hash tag involves one shard, and an older peer's keys are scanned", async () => {
   const { rig, db, spread, tagged } = await start("memory");
   const send = Reflect.get(PeerNetwork.prototype, "call");
   const calls = vi.spyOn(PeerNetwork.prototype, "call");

@@ -22,7 +22,7 @@ class SkippingClock extends SystemClock {
   }
 }
 
-test("old versions make no write fail, and end a backup only when the process is out of memory", () => {
+test("old key versions never fail a write, and abort a backup only when the process is out of memory", () => {
   const clock = new SkippingClock();
   let residentBytes = 0;
   return withNode(

@@ -8,7 +8,7 @@ const MIB = 1024 * 1024;
 /** Each key takes about a hundredth of the limit. */
 const PREFIX = "k".repeat(10_400);
 
-test("new keys have the same room before the trim as without the split", {
+test("a split's leftover keys do not reduce the key memory that is available for new keys", {
   timeout: 300_000,
 }, async () => {
   const trims = vi.spyOn(ReplicaSplit.prototype, "trimDueMs", "get").mockReturnValue(Infinity);

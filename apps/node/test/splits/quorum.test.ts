@@ -59,7 +59,7 @@ describe("after splits", () => {
     expect(found.size).toBe(7);
   });
 
-  it("the fallbacks that hold hints keep their order", async () => {
+  it("the fallback nodes for hinted writes keep their order", async () => {
     const world = await QuorumNodes.start({ sloppy: true });
     const { placement } = world.node(1).quorum;
     const before = placement.fallbacks(placement.ofShard(0));

@@ -37,8 +37,8 @@ const sequel = (call: WriteCall): WriteCall => ({
   writeId: { ...call.writeId!, sequence: call.writeId!.sequence + 1 },
 });
 
-describe("a router with an old map", () => {
-  it("reads at every level and writes", async () => {
+describe("a router whose cluster map predates a split", () => {
+  it("serves writes, and reads at every consistency level", async () => {
     const rig = await RoutingRig.start();
     const [key] = (await fill(rig, 1)) as [Uint8Array];
     const levels = [LINEARIZABLE, STALE, { ...STALE, maxStalenessMs: 60_000 }];
@@ -52,7 +52,7 @@ describe("a router with an old map", () => {
     }
   });
 
-  it("learns of a shard that a client names, or refuses for now", async () => {
+  it("learns of a new shard that a client names, or refuses the call temporarily", async () => {
     const rig = await RoutingRig.start();
     const { limits: scope } = rig.call();
     const router = rig.remote();
@@ -184,7 +184,7 @@ describe("a count", () => {
 });
 
 describe("a repeated write id", () => {
-  it("gets the first answer from the child", async () => {
+  it("gets its original result from the shard that the split created", async () => {
     const rig = await RoutingRig.start();
     const key = rig.keyIn(7);
     const call = await rig.callWithId();
@@ -268,23 +268,26 @@ describe("a repeated write id", () => {
 });
 
 describe("a transaction", () => {
-  it.each(["prepare", "decide"])("commits although its home splits before the %s", async (step) => {
-    const rig = await RoutingRig.start({ shards: 2 });
-    const keys = await fill(rig, 6);
-    const reads = await Promise.all(keys.map((key) => rig.read(key)));
-    const router = rig.before(step, () => rig.split(1));
-    const commit = {
-      reads,
-      ranges: [{ ...ALL, entries: reads }],
-      operations: keys.map((key) => put(key, "a")),
-    };
-    expect(await router.commit(commit, rig.call())).toMatchObject({ committed: true });
-    expect(await rig.values(keys)).toEqual(keys.map(() => "a"));
-    expect(router.transactionStats).toMatchObject({ committed: 1, failed: 0 });
-    await rig.unlocked();
-  });
+  it.each(["prepare", "decide"])(
+    "commits even if its deciding shard splits before the %s",
+    async (step) => {
+      const rig = await RoutingRig.start({ shards: 2 });
+      const keys = await fill(rig, 6);
+      const reads = await Promise.all(keys.map((key) => rig.read(key)));
+      const router = rig.before(step, () => rig.split(1));
+      const commit = {
+        reads,
+        ranges: [{ ...ALL, entries: reads }],
+        operations: keys.map((key) => put(key, "a")),
+      };
+      expect(await router.commit(commit, rig.call())).toMatchObject({ committed: true });
+      expect(await rig.values(keys)).toEqual(keys.map(() => "a"));
+      expect(router.transactionStats).toMatchObject({ committed: 1, failed: 0 });
+      await rig.unlocked();
+    },
+  );
 
-  it("is completed when its home splits between a lost decision and the retry", async () => {
+  it("is completed if its deciding shard splits between a lost decision and the retry", async () => {
     const rig = await RoutingRig.start({ shards: 2 });
     const keys = await fill(rig, 6);
     rig.setRecovery(false);
@@ -335,24 +338,27 @@ describe("a transaction", () => {
   });
 });
 
-describe.each([0, 600_000])("a take that holds for %i ms", (holdMs) => {
+describe.each([0, 600_000])("a take() that reserves keys for %i ms", (holdMs) => {
   const take = async (router: Router, limit: number, call: WriteCall) =>
     namesOf(await router.take({ ...ALL, reverse: false, limit, holdMs }, call));
 
-  it.each([1, 2])("repeats its entries after splits of %i shards", async (shards) => {
-    const rig = await RoutingRig.start({ shards });
-    const names = (await fill(rig, 18)).map(text);
-    const call = await rig.callWithId();
-    expect(await take(rig.router, 6, call)).toEqual(names.slice(0, 6));
-    await rig.split(0);
-    expect(await take(rig.router, 6, sequel(call))).toEqual(names.slice(6, 12));
-    await rig.split(1, 0);
-    expect(await take(rig.router, 6, call)).toEqual(names.slice(0, 6));
-    expect(await take(rig.router, 6, sequel(call))).toEqual(names.slice(6, 12));
-    expect(await take(rig.router, 99, rig.call())).toEqual(names.slice(12));
-  });
+  it.each([1, 2])(
+    "returns the same entries when retried after %i shards have split",
+    async (shards) => {
+      const rig = await RoutingRig.start({ shards });
+      const names = (await fill(rig, 18)).map(text);
+      const call = await rig.callWithId();
+      expect(await take(rig.router, 6, call)).toEqual(names.slice(0, 6));
+      await rig.split(0);
+      expect(await take(rig.router, 6, sequel(call))).toEqual(names.slice(6, 12));
+      await rig.split(1, 0);
+      expect(await take(rig.router, 6, call)).toEqual(names.slice(0, 6));
+      expect(await take(rig.router, 6, sequel(call))).toEqual(names.slice(6, 12));
+      expect(await take(rig.router, 99, rig.call())).toEqual(names.slice(12));
+    },
+  );
 
-  it("returns what one half of a planned shard gave when the other refuses", async () => {
+  it("returns the entries from one half of a shard that has just split if the other half refuses", async () => {
     const rig = await RoutingRig.start({ shards: 2 });
     const keys = await fill(rig, 6);
     let split: Promise<void> | undefined;
@@ -368,7 +374,7 @@ describe.each([0, 600_000])("a take that holds for %i ms", (holdMs) => {
   });
 
   it.each([true, false])(
-    "keeps the order if a planned shard splits (write id: %s)",
+    "keeps entries in order if a shard splits during the call (write ID: %s)",
     async (hasId) => {
       const rig = await RoutingRig.start({ shards: 2 });
       const names = (await fill(rig, 18)).map(text);

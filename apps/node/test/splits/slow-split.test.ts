@@ -120,7 +120,7 @@ test("the delay after a cancelled split begins when the shard resumes", () => {
   expect(backoffAt(12_000)).toBeUndefined();
 });
 
-test("a sealed shard refuses a write long before its deadline", async () => {
+test("a shard that is sealed for a split refuses a write long before the write's deadline", async () => {
   const world = new ShardWorld();
   onTestFinished(() => world.close());
   await world.found(1);

@@ -173,7 +173,7 @@ test("the replicas of both halves have equal checksums", async () => {
   }
 });
 
-test("a position from before a split outlives a crash of every replica", async () => {
+test("a watch position from before a split stays valid after every replica has crashed", async () => {
   await using cluster = await start(1);
   const client = connect(cluster);
   await using watch = client.watch({ prefix: "key/" });

@@ -6,7 +6,7 @@ import { Sites } from "./sites.js";
 
 vi.setConfig({ testTimeout: 240_000 });
 
-test("the follower and the restorer continue after the bucket has answered 403", async () => {
+test("the continuous backup and the standby's restore both continue after the bucket has answered 403", async () => {
   const mock = await MockS3.start();
   await using sites = await Sites.start();
   const stopping = new AbortController();

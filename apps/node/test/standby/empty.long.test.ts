@@ -29,7 +29,7 @@ test.concurrent("an empty standby refuses reads and backups, and is promoted as 
   expect(await to.get("a")).toBeUndefined();
 });
 
-test.concurrent("a load refuses the delayed writes of its own term before it lists the keys", async ({
+test.concurrent("a standby's full load blocks delayed writes from its own term before it lists the existing keys", async ({
   onTestFinished,
 }) => {
   await using sites = await Sites.start({ shards: 1 });
@@ -54,7 +54,7 @@ test.concurrent("a load refuses the delayed writes of its own term before it lis
   expect(outcomes[0]).toMatch(/taken over/);
 });
 
-test.concurrent("a standby with --sync never keeps what it has loaded through a power failure", async () => {
+test.concurrent("loaded data survives a power failure on a standby that runs with `--sync never`", async () => {
   await using sites = await Sites.start({ shards: 2, sync: "never" });
   const { from, to, standby } = sites;
   await from.put("a", "1");

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { contents, Sites } from "./sites.js";
 
-test.concurrent("a promotion finds a running primary whose follower has stopped", async () => {
+test.concurrent("a promotion detects that the primary is still running, even if its continuous backup has stopped", async () => {
   await using sites = await Sites.start();
   const { primary, standby, storage } = sites;
   await sites.from.access.createUser("owner", { roles: ["admin"] });
@@ -32,7 +32,7 @@ test.concurrent("a promotion finds a running primary whose follower has stopped"
   await to.put("a", "1");
 });
 
-test.concurrent("the lowest limit of any node stops a restorer before a delta", async () => {
+test.concurrent("a standby's restore stops before a delta that exceeds the lowest limit of any node", async () => {
   await using sites = await Sites.start({ nodes: 2, shards: 1 });
   const { from, standby } = sites;
   await standby.stop("n2");
@@ -49,7 +49,7 @@ test.concurrent("the lowest limit of any node stops a restorer before a delta", 
   expect(String(ended)).toMatch(/2000 bytes.*--max-value-bytes from 1000/);
 });
 
-test.concurrent("a restorer that outlives a rollback of the standby repeats what was lost", async ({
+test.concurrent("a running restore reapplies the changes that the standby lost in a rollback", async ({
   onTestFinished,
 }) => {
   await using sites = await Sites.start({ storage: "temporary", shards: 1 });
@@ -89,7 +89,7 @@ test.concurrent("a backup of some keyspaces is reported, and a forgotten --follo
   expect((await promote(to, storage, { force: true })).warnings).toContainEqual(omission);
 });
 
-test.concurrent("a restorer moves on to a backup that was started again in the same place", async () => {
+test.concurrent("a standby's restore switches to a new backup that was started in the same location", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, objects } = sites;
   const follower = sites.follow();
@@ -110,7 +110,7 @@ test.concurrent("a restorer moves on to a backup that was started again in the s
   expect(await contents(to)).toEqual({ new: "1" });
 });
 
-test.concurrent("a standby reloads when its backup is rolled back and repeats its cuts' numbers", async () => {
+test.concurrent("a standby reloads fully when its backup is rolled back and reuses sequence numbers", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, objects } = sites;
   const cuts = () => [...objects.keys()].filter((name) => name.startsWith("deltas/")).length;

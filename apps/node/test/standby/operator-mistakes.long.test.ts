@@ -38,7 +38,7 @@ async function withLateWrite(sites: Sites) {
   return { old, feed };
 }
 
-test("a promotion with an earlier backup applies the one that was followed", async () => {
+test("a promotion that is given an earlier backup applies the backup that the standby was following", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { old, feed } = await withLateWrite(sites);
   const { warnings } = await promote(sites.to, old);
@@ -47,7 +47,7 @@ test("a promotion with an earlier backup applies the one that was followed", asy
 });
 
 test.each(["omitted", "lost", "forced"])(
-  "a promotion keeps the standby's moment, and names the backup that it has not read: %s",
+  "a promotion keeps the standby's point in time, and names the backup that it has not read: %s",
   async (kind) => {
     await using sites = await Sites.start({ shards: 1 });
     const { old, feed } = await withLateWrite(sites);
@@ -61,7 +61,7 @@ test.each(["omitted", "lost", "forced"])(
   },
 );
 
-test("a restorer that starts during outages of the standby and the storage waits", async () => {
+test("a standby's restore waits if it starts while the standby and the backup storage are down", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { standby, warnings } = sites;
   await sites.from.put("k", "v");
@@ -87,7 +87,7 @@ test("a restorer that starts during outages of the standby and the storage waits
   expect(await contents(sites.to)).toEqual({ k: "v" });
 });
 
-test("a moment at which the primary was half restored comes with a warning", async () => {
+test("a restore point at which the primary was itself only partly restored causes a warning", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, storage } = sites;
   const progress = `titan-restore-${"0".repeat(16)}`;

@@ -2,7 +2,7 @@ import { promote } from "@titan/client/backup";
 import { expect, test } from "vitest";
 import { Sites } from "./sites.js";
 
-test("a planned switch with a long interval has the last writes, or is refused", async () => {
+test("a planned switchover includes the last writes despite a long backup interval, or is refused", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, objects, storage } = sites;
   await from.admin.createKeyspace("carts", { quorum: {} });
@@ -32,7 +32,7 @@ test("a planned switch with a long interval has the last writes, or is refused",
   ]);
 }, 180_000);
 
-test("a planned switch is refused without the base that a quorum keyspace needs", async () => {
+test("a planned switchover is refused if a quorum keyspace still needs a full backup", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, objects, storage } = sites;
   const first = sites.follow();

@@ -3,7 +3,7 @@ import { promote } from "@titan/client/backup";
 import { expect, test } from "vitest";
 import { contents, Sites } from "./sites.js";
 
-test.concurrent("keys that the primary protects later never reach an open standby", async () => {
+test.concurrent("keys that the primary later puts under access control never reach a standby without access control", async () => {
   await using sites = await Sites.start();
   const { primary, standby, to, storage } = sites;
   await sites.from.access.createUser("shipper", { roles: ["admin"] });

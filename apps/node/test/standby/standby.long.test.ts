@@ -59,7 +59,7 @@ async function crashWithinDelta(sites: Sites): Promise<void> {
   expect(await stateOf(sites.to)).toBe("applying");
 }
 
-test("consistent reads keep the bank's total while restorers replace each other", async () => {
+test("consistent reads on a standby see a constant total balance while restore processes replace each other", async () => {
   await using sites = await Sites.start({ nodes: 3 });
   const { from, to } = sites;
   await openAccounts(from);
@@ -152,7 +152,7 @@ test.concurrent("a standby refuses every write of a client, and can still be ope
   expect(await contents(to)).toEqual({ a: "1", w: "seen" });
 });
 
-test.concurrent("after a crash within a delta, only plain reads work until a restorer resumes", async () => {
+test.concurrent("after a crash partway through a delta, a standby serves only plain reads until the restore resumes", async () => {
   await using sites = await Sites.start();
   const { to } = sites;
   await crashWithinDelta(sites);
@@ -175,7 +175,7 @@ test.concurrent("after a crash within a delta, only plain reads work until a res
   ]);
 });
 
-test.concurrent("without the backup, a promotion within a delta needs consent and is recorded", async () => {
+test.concurrent("without the backup, promoting a standby with a half-applied delta needs consent, and is recorded", async () => {
   await using sites = await Sites.start();
   const { to } = sites;
   await crashWithinDelta(sites);
@@ -187,7 +187,7 @@ test.concurrent("without the backup, a promotion within a delta needs consent an
   await to.put("a", "3");
 });
 
-test.concurrent("a promotion that dies after any call is completed by the next", async () => {
+test.concurrent("a promotion that crashes after any of its calls is completed by the next attempt", async () => {
   await using sites = await Sites.start();
   const { from, to, standby, storage } = sites;
   await from.admin.createKeyspace("carts", { quorum: {} });
@@ -234,7 +234,7 @@ test.concurrent("a promotion that dies after any call is completed by the next",
   await expect(promote(from, storage)).rejects.toThrow(/not a standby/);
 });
 
-test.concurrent("a key whose expiry was extended outlives the lag, and expires after the promotion", async () => {
+test.concurrent("a key whose TTL was extended does not expire on a lagging standby, but does expire after promotion", async () => {
   await using sites = await Sites.start();
   const { from, to, primary, standby } = sites;
   const follower = sites.follow();
@@ -265,7 +265,7 @@ test.concurrent("a key whose expiry was extended outlives the lag, and expires a
   expect((await to.getEntry("new"))?.ttlMs).toBeGreaterThan(3_000_000);
 });
 
-test.concurrent("it follows keyspaces and quorum copies, and reloads when deltas are gone", async () => {
+test.concurrent("a standby replicates keyspaces and quorum data, and reloads fully when deltas are missing", async () => {
   await using sites = await Sites.start();
   const { from, to, standby, objects } = sites;
   const [shop, carts] = [from.view({ keyspace: "shop" }), from.view({ keyspace: "carts" })];
@@ -319,7 +319,7 @@ test.concurrent("it follows keyspaces and quorum copies, and reloads when deltas
   expect(await contents(to.view({ keyspace: "carts" }))).toEqual({ new: "1" });
 });
 
-test.concurrent("users arrive and leave, but the restorer's and the standby's own stay", async () => {
+test.concurrent("a standby replicates added and deleted users, but keeps its own users and the one that restores", async () => {
   await using sites = await Sites.start();
   const { primary, standby } = sites;
   const tokenOf = async (client: TitanClient, name: string, role: string) => {

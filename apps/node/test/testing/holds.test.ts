@@ -2,7 +2,7 @@ import { TitanClient } from "@titan/client";
 import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 
-test("take works in a new cluster with one initial member down, and holds survive a leader change", async () => {
+test("take() works in a new cluster with one member down, and its reservations survive a leader change", async () => {
   await using cluster = await TestCluster.start({ shards: 2 });
   const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
   await using client = new TitanClient({ endpoints, timeoutMs: 60_000, exactlyOnce: true });

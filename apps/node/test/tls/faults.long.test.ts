@@ -88,7 +88,7 @@ function dialRaft(target: RunningNode, shown?: TestClientFiles): Promise<string 
   });
 }
 
-describe("a node's files", () => {
+describe("a node's TLS files", () => {
   test.each([
     [/expired on .*renew/, wrong.expired],
     [/not valid before/, wrong.early],
@@ -104,7 +104,7 @@ describe("a node's files", () => {
     [/without --tls-ca-file/, { ...files, tlsCaFile: undefined }],
     [/needs both/, { tlsEnabled: true }],
     [/needs both --tls-cert-file/, { tlsCaFile: caFile }],
-  ])("stop its start with %s", async (message, settings) => {
+  ])("prevent startup when invalid, with the error %s", async (message, settings) => {
     await expect(rig.node({ ...settings, join: [node.address] })).rejects.toMatchObject({
       code: "NODE_CONFIG_INVALID",
       message: expect.stringMatching(message),
@@ -274,7 +274,7 @@ describe("handshakes", () => {
     await expect(once(socket, "secureConnect")).rejects.toThrow(/alert protocol version/);
   });
 
-  test("that thousands leave unfinished keep out neither clients nor nodes", async () => {
+  test("left unfinished by thousands of connections block neither clients nor nodes", async () => {
     const target = await rig.node(files);
     const port = portOf(target.address);
     const served = rig.client({
@@ -298,7 +298,7 @@ describe("handshakes", () => {
     expect(rig.log.join()).not.toContain("requests in flight were aborted");
   });
 
-  test("hold until the certificate expires; then the connection is drained and cut", async () => {
+  test("stay valid until the certificate expires, after which the connection is drained and closed", async () => {
     const timers = new Map<number, () => void>();
     const schedule = (delayMs: number, callback: () => void) => {
       timers.set(delayMs, callback);
@@ -336,7 +336,7 @@ describe("handshakes", () => {
     await until(() => bob!.closed);
   });
 
-  test("on the HTTP port end in time, unless a request follows", async () => {
+  test("on the HTTP port time out unless a request follows", async () => {
     const deadlines: (() => void)[] = [];
     const schedule = (delayMs: number, callback: () => void) => {
       if (delayMs === NEW_CONNECTION_MS) deadlines.push(callback);

@@ -68,12 +68,15 @@ test("a chain may be in any order, in one file with its key", async () => {
   expect(await status(own, tls)).toMatchObject({ nodeId: own.nodeId });
 });
 
-test.each(["\\n", " ", "\n    "])("line breaks may have become %j", async (separator) => {
-  const [ca, cert, key] = [caFile, files.tlsCertFile, files.tlsKeyFile].map((path) =>
-    read(path).replaceAll("\n", separator),
-  );
-  expect(await status(node, { ca, cert, key })).toMatchObject({ nodeId: node.nodeId });
-});
+test.each(["\\n", " ", "\n    "])(
+  "PEM text is accepted when its line breaks have been replaced by %j",
+  async (separator) => {
+    const [ca, cert, key] = [caFile, files.tlsCertFile, files.tlsKeyFile].map((path) =>
+      read(path).replaceAll("\n", separator),
+    );
+    expect(await status(node, { ca, cert, key })).toMatchObject({ nodeId: node.nodeId });
+  },
+);
 
 test.each([
   [/is empty/, ""],

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import recorded from "../../src/planted/seeds.json" with { type: "json" };
 import { sim } from "../sim-command.js";
 
-test("fresh seeds pass", async () => {
+test("the simulation passes for new seeds", async () => {
   const { code, output } = await sim("--minutes 0.3 --jobs 1");
   expect(code, output).toBe(0);
 });
@@ -13,13 +13,15 @@ test("fresh seeds pass", async () => {
 const commit = spawnSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).stdout;
 const SHARE = `${1 + ((Number.parseInt(commit, 16) || Date.now()) % 6)}/6`;
 
-test(`share ${SHARE} of the planted bugs is found`, { timeout: 3_600_000 }, async () => {
+test(`the simulator finds the planted bugs in partition ${SHARE} of the list`, {
+  timeout: 3_600_000,
+}, async () => {
   const { code, output } = await sim(`--planted --share ${SHARE} --jobs 1`);
   expect(code, output).toBe(0);
   expect(output).toMatch(/^(\d\d+) of \1 found/m);
 });
 
-test("a failure prints its history and a smaller schedule, whose command fails too", async () => {
+test("a failed simulation prints its history, and a command that reproduces it with a smaller schedule", async () => {
   const bug = "log-is-not-synced";
   const { code, output } = await sim(`--plant ${bug} --seed ${recorded[bug]}`);
   expect(code).toBe(1);

@@ -57,7 +57,7 @@ function append(count = 1): void {
   }
 }
 
-test("writes without a pause share one check per 5 ms, and a pause causes one", () => {
+test("back-to-back writes share one check of the file per 5 ms, and a write after a pause triggers its own", () => {
   append(1000);
   const reads = vi.spyOn(file, "readSync");
   append(50 / GAP_MS);
@@ -71,7 +71,7 @@ test("writes without a pause share one check per 5 ms, and a pause causes one", 
   expect(reads).toHaveBeenCalledTimes(10);
 });
 
-test("a change is found after a pause that is much shorter than a millisecond", () => {
+test("an external change to a file is detected after a write pause of far less than a millisecond", () => {
   append(1000);
   fs.unlinkSync(path);
   nowMs += 2 * GAP_MS;
@@ -99,7 +99,7 @@ test("a preallocated file must keep its size and its latest write", async () => 
   expect(fs.readFileSync(path)).toEqual(older);
 });
 
-test("a sync fails if its file goes while it waits for the disk", async () => {
+test("a sync fails if its file is deleted while the sync is in progress", async () => {
   append();
   const syncing = file.sync();
   fs.unlinkSync(path);
@@ -107,7 +107,7 @@ test("a sync fails if its file goes while it waits for the disk", async () => {
   await expect(syncing).rejects.toThrow("was removed");
 });
 
-test("harmless changes, and those of this process, stop nothing", async () => {
+test("harmless external changes, and changes by this process, cause no failure", async () => {
   append(2);
   fs.linkSync(path, join(folder, "link"));
   fs.chmodSync(path, 0o640);
@@ -141,7 +141,7 @@ test.each([2, 50])("of %i required files, only this process may remove one", asy
   expect(append).toThrow(`${old(1)} was removed or renamed while it was open`);
 });
 
-test("required files are checked for truncation in turn, and all at a rotation", async () => {
+test("required files are checked for truncation one at a time, and all together when a file is rotated", async () => {
   const old = (number: number): string => join(directory, `${number}.old`);
   for (let number = 10; number < 40; number++) fs.writeFileSync(old(number), "sealed");
   held.requireFiles(/\.old$/);
@@ -186,7 +186,7 @@ describe.skipIf(process.platform === "win32")("a directory", () => {
     await expect(held.fileSystem.open(path, "read")).rejects.toThrow(reason);
   });
 
-  test("inside a held one notices when a copy takes the place of both", async () => {
+  test("inside a locked directory detects that both were replaced by a copy", async () => {
     const inner = join(directory, "log");
     fs.mkdirSync(inner);
     fs.writeFileSync(join(inner, "id"), "log 1");
@@ -201,7 +201,7 @@ describe.skipIf(process.platform === "win32")("a directory", () => {
     expect(append).toThrow(`${inner} was replaced by a copy while it was open`);
   });
 
-  test("inside a held one may move with it, but not out of it", async () => {
+  test("inside a locked directory may be moved with it, but not out of it", async () => {
     const inner = join(directory, "log");
     fs.mkdirSync(inner);
     const nested = new HeldDirectory(held.fileSystem, inner);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { availableBytes } from "./disk-limits.js";
 
-test("free space is counted in fragments, which FUSE mounts have smaller than their blocks", () => {
+test("free space is computed from the fragment size, which is below the block size on FUSE mounts", () => {
   const [ext4, fuse] = [0xef53, 0x65735546];
   const bavail = 1000;
   expect(availableBytes({ type: ext4, bavail, bsize: 4096 })).toBe(4_096_000);

@@ -5,7 +5,7 @@ import { AddressPool } from "./free-addresses.js";
 
 const portOf = (address: string) => Number(address.split(":")[1]);
 
-test("pools share no address, and give none that the system might choose", async () => {
+test("address pools never overlap, and avoid the system's ephemeral ports", async () => {
   const pools = Array.from({ length: 40 }, () => new AddressPool());
   const addresses = (await Promise.all(pools.map((pool) => pool.take(70)))).flat();
   await Promise.all(pools.map((pool) => pool.close()));
@@ -24,7 +24,7 @@ test("a port on which something listens is left out", async () => {
   expect(ports).not.toContain(next);
 });
 
-test("closed pools leave their blocks to others, so there can be more pools than blocks", async () => {
+test("a closed pool releases its block of ports, so that later pools can reuse it", async () => {
   for (let round = 0; round < 400; round += 1) {
     const pool = new AddressPool();
     expect(await pool.take(1)).toHaveLength(1);

@@ -7,7 +7,7 @@ test.each([
   ["0::/app.slice/titan.service", "app.slice/titan.service/memory.high"],
   ["0::/", "memory.max"],
   ["5:cpu:/other\n4:memory:/pods/one", "memory/pods/memory.limit_in_bytes"],
-])("a process in %j is bound by %s", (groups, file) => {
+])("the memory limit of a process in the cgroup %j is %s", (groups, file) => {
   const files = { "/proc/self/cgroup": `${groups}\n`, [`/sys/fs/cgroup/${file}`]: "4096\n" };
   expect(memoryLimit((path) => files[path] ?? "max\n")).toBe(4096);
 });
@@ -16,8 +16,11 @@ test.each([
   [0, totalmem()],
   [2 ** 64, totalmem()],
   [4096, 4096],
-])("without control groups, Node's limit of %d gives the right one", (constrained, expected) => {
-  using limit = vi.spyOn(process, "constrainedMemory");
-  limit.mockReturnValue(constrained);
-  expect(memoryLimit(() => "")).toBe(expected);
-});
+])(
+  "without cgroups, the memory limit is derived correctly when Node.js reports %d",
+  (constrained, expected) => {
+    using limit = vi.spyOn(process, "constrainedMemory");
+    limit.mockReturnValue(constrained);
+    expect(memoryLimit(() => "")).toBe(expected);
+  },
+);

@@ -10,7 +10,7 @@ test("with nothing unsynced, a crash has only one possible result", () => {
   expect([...crashChoices([], new SeededRandom(1))]).toEqual([[]]);
 });
 
-test("few decisions are tried in every combination, each once", () => {
+test("a crash with few choices is tried once in every combination", () => {
   const choices = [...crashChoices(decisions(2, 3, 2), new SeededRandom(1))];
 
   expect(choices).toHaveLength(12);
@@ -21,7 +21,7 @@ test("few decisions are tried in every combination, each once", () => {
   }
 });
 
-test("many decisions are tried at the extremes and at random within their options", () => {
+test("a crash with many choices is tried with the extreme combinations and with random valid ones", () => {
   const many = decisions(...Array.from({ length: 20 }, () => 3));
   const choices = [...crashChoices(many, new SeededRandom(1), { samples: 10, extremes: 60 })];
 

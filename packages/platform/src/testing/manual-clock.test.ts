@@ -31,7 +31,7 @@ test("a timer that another schedules fires within the same advance if it is due"
   expect(clock.timerCount).toBe(1);
 });
 
-test("the wall clock jumps either way without touching durations", () => {
+test("a wall clock jump in either direction does not affect measured durations", () => {
   const clock = new ManualClock(1000);
   clock.advance(5);
   clock.jumpWall(-500);

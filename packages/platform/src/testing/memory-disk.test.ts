@@ -38,7 +38,7 @@ function diskWith(text: string): MemoryDisk {
   return disk;
 }
 
-describe("what a power cut leaves of bytes", () => {
+describe("file contents after a power cut", () => {
   test("synced bytes under a synced name always survive", () => {
     const disk = diskWith("safe");
 
@@ -78,7 +78,7 @@ describe("what a power cut leaves of bytes", () => {
     );
   });
 
-  test("a growing file may stop at any sector boundary on its way", () => {
+  test("a growing file may end at any sector boundary between its old and new size", () => {
     const disk = diskWith("");
     disk.file("/file").write(new Uint8Array(1300).fill(65), 0);
 
@@ -116,8 +116,8 @@ describe("what a power cut leaves of bytes", () => {
   });
 });
 
-describe("what a failed sync leaves", () => {
-  test("dropped pages: reads see the old bytes again, and so does the next boot", () => {
+describe("file contents after a failed sync", () => {
+  test("if dirty pages were dropped, reads return the old bytes, before and after a reboot", () => {
     const disk = diskWith("old");
     disk.file("/file").write(encoder.encode("new"), 0);
     disk.file("/file").failSync("dropped");
@@ -126,7 +126,7 @@ describe("what a failed sync leaves", () => {
     expect(outcomes(disk)).toEqual(["/file=old"]);
   });
 
-  test("pages marked clean: reads see the new bytes, a later sync succeeds, the bytes are lost", () => {
+  test("if pages were marked clean, reads see the new bytes and a later sync succeeds, but they are not durable", () => {
     const disk = diskWith("old");
     disk.file("/file").write(encoder.encode("new"), 0);
     disk.file("/file").failSync("marked-clean");
@@ -136,7 +136,7 @@ describe("what a failed sync leaves", () => {
     expect(outcomes(disk)).toEqual(["/file=old"]);
   });
 
-  test("written pages: only the answer was lost", () => {
+  test("if pages were written, the data is durable although the sync reported an error", () => {
     const disk = diskWith("old");
     disk.file("/file").write(encoder.encode("new"), 0);
     disk.file("/file").failSync("written");
@@ -145,8 +145,8 @@ describe("what a failed sync leaves", () => {
   });
 });
 
-describe("what a power cut leaves of names", () => {
-  test("a new name needs its directory's sync, however often the file was synced", () => {
+describe("directory entries after a power cut", () => {
+  test("a new file's name is durable only after its directory is synced, however often the file was synced", () => {
     const disk = new MemoryDisk();
     disk.create("/file").sync();
 
@@ -197,7 +197,7 @@ describe("what a power cut leaves of names", () => {
     expect(outcomes(disk)).toEqual(["/alias=x /file=x"]);
   });
 
-  test("a file in a directory whose own name is lost is lost", () => {
+  test("a file is lost if the entry of its parent directory is lost", () => {
     const disk = new MemoryDisk();
     disk.makeDirectory("/a/b");
     disk.create("/a/b/file").sync();
@@ -221,7 +221,7 @@ describe("what a power cut leaves of names", () => {
 });
 
 describe("the disk after a power cut", () => {
-  test("losing nothing gives what programs saw", () => {
+  test("matches what programs had read if no unsynced change is lost", () => {
     const disk = diskWith("one");
     disk.file("/file").write(encoder.encode("three"), 0);
     disk.rename("/file", "/moved");

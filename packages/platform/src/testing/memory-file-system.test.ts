@@ -14,8 +14,8 @@ function textOf(fileSystem: MemoryFileSystem, path = "/file"): string {
   return new TextDecoder().decode(fileSystem.contents(path));
 }
 
-describe("power", () => {
-  test("after a crash the old file system and its handles are dead, the new one holds survivors", async () => {
+describe("power failures", () => {
+  test("after a crash, the old file system and its handles fail, and the new one has the surviving data", async () => {
     const before = new MemoryFileSystem();
     const handle = await newFile(before);
     await handle.write(BYTES, 0);
@@ -30,7 +30,7 @@ describe("power", () => {
     expect(textOf(after)).toBe("0123456789");
   });
 
-  test("power cut by an observer stops the very operation it saw", async () => {
+  test("a power cut triggered by an observer stops the operation that it was observing", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await newFile(fileSystem);
     fileSystem.onOperation = (operation) => {
@@ -41,7 +41,7 @@ describe("power", () => {
     expect(fileSystem.snapshot().file("/file").size).toBe(0);
   });
 
-  test("a call that waits when the power goes never takes effect", async () => {
+  test("a call that is pending during a power cut never takes effect", async () => {
     let release = (): void => undefined;
     const gate = new Promise<void>((resolve) => {
       release = resolve;
@@ -92,7 +92,7 @@ describe("operations", () => {
   });
 });
 
-describe("planted faults", () => {
+describe("injected faults", () => {
   test("the nth matching operation fails with the given code, once, and does nothing", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await newFile(fileSystem);
@@ -105,7 +105,7 @@ describe("planted faults", () => {
     expect(await handle.size()).toBe(20);
   });
 
-  test("a rule may name an operation's number or its path, and may be taken back", async () => {
+  test("a fault rule can match an operation by number or path, and can be removed", async () => {
     const fileSystem = new MemoryFileSystem();
     const fault = { type: "error", code: "EACCES" } as const;
     fileSystem.faults.add({ number: 2, fault });
@@ -187,7 +187,7 @@ describe("planted faults", () => {
     expect(() => fileSystem.flipBit("/file", 10, 0)).toThrow("EINVAL");
   });
 
-  test("a slow call waits for the clock, a blocking one moves it, a hanging one never returns", async () => {
+  test("a slow call waits for the clock, a blocking call advances it, and a hanging call never returns", async () => {
     const clock = new ManualClock();
     const fileSystem = new MemoryFileSystem({ clock });
     const handle = await newFile(fileSystem);

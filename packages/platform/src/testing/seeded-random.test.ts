@@ -17,7 +17,7 @@ test("a fork does not affect its parent's sequence", () => {
   expect(draw(quiet)).toEqual(draw(busy));
 });
 
-test("TITAN_SEED decides when it is set, and must be an integer", () => {
+test("TITAN_SEED sets the seed, and must be an integer", () => {
   expect(seedFrom({}, 7)).toBe(7);
   expect(seedFrom({ TITAN_SEED: "12" }, 7)).toBe(12);
   expect(() => seedFrom({ TITAN_SEED: "twelve" }, 7)).toThrow(RangeError);

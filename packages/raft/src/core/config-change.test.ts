@@ -114,7 +114,7 @@ describe("the transition of a change", () => {
     changes: parseMemberChanges(text),
   });
 
-  test("one change goes directly unless asked otherwise, several go through a joint one", () => {
+  test("a single change is applied directly by default, and several use a joint configuration", () => {
     expect(entersJoint(change("v1"))).toBe(false);
     expect(entersJoint(change("v1", "explicit"))).toBe(true);
     expect(entersJoint(change("v1 v2"))).toBe(true);

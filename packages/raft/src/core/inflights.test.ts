@@ -13,7 +13,7 @@ function filled(
 }
 
 describe("the window of inflight messages", () => {
-  test("is full at its number of messages, and refuses one more", () => {
+  test("is full at its message limit, and refuses another message", () => {
     const window = filled([1, 2, 3], 3);
     expect(window.isFull).toBe(true);
     expect(() => window.add(toLogIndex(4), 0)).toThrow(
@@ -21,7 +21,7 @@ describe("the window of inflight messages", () => {
     );
   });
 
-  test("is full at its bytes, which the last message may go over", () => {
+  test("is full at its byte limit, which the last message may exceed", () => {
     const window = filled([1, 2], 10, 250);
     expect(window.isFull).toBe(false);
     window.add(toLogIndex(3), 900);

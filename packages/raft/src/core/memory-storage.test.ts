@@ -64,7 +64,7 @@ describe("storage in memory", () => {
     expect(all.map(({ term }) => term)).toEqual(after);
   });
 
-  test("refuses to leave a hole", () => {
+  test("refuses an append that would leave a gap in the log", () => {
     expect(() => storage().append(entries(8, 8))).toThrow(
       expect.objectContaining({ code: "RAFT_INVARIANT" }),
     );
@@ -94,7 +94,7 @@ describe("storage in memory", () => {
     );
   });
 
-  test("a snapshot of its own is offered and leaves the log alone", () => {
+  test("returns a locally created snapshot without changing the log", () => {
     const memory = storage();
     memory.saveSnapshot(snapshotAt(5, 5));
     memory.saveSnapshot(snapshotAt(4, 4));

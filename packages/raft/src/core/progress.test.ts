@@ -33,7 +33,7 @@ describe("progress", () => {
     expect(failed.next).toBe(2);
   });
 
-  test("a snapshot in flight pauses", () => {
+  test("replication is paused while a snapshot is in flight", () => {
     const one = progress({ match: 1, next: 5 });
     one.becomeSnapshot(toLogIndex(10));
     expect(one).toMatchObject({ state: "snapshot", pendingSnapshot: 10, next: 11, isPaused: true });
@@ -44,11 +44,14 @@ describe("progress", () => {
     { index: 3, isNew: false, match: 3, next: 5 },
     { index: 4, isNew: true, match: 4, next: 5 },
     { index: 6, isNew: true, match: 6, next: 7 },
-  ])("acknowledged up to $index: $isNew", ({ index, isNew, match, next }) => {
-    const one = progress({ match: 3, next: 5 });
-    expect(one.maybeUpdate(toLogIndex(index))).toBe(isNew);
-    expect(one).toMatchObject({ match, next });
-  });
+  ])(
+    "an acknowledgement of index $index advances the match index: $isNew",
+    ({ index, isNew, match, next }) => {
+      const one = progress({ match: 3, next: 5 });
+      expect(one.maybeUpdate(toLogIndex(index))).toBe(isNew);
+      expect(one).toMatchObject({ match, next });
+    },
+  );
 
   test.each([
     { state: "replicate", match: 5, next: 10, rejected: 5, hint: 5, decreased: false, to: 10 },
@@ -59,13 +62,16 @@ describe("progress", () => {
     { state: "probe", match: 0, next: 10, rejected: 9, hint: 2, decreased: true, to: 3 },
     { state: "probe", match: 0, next: 10, rejected: 9, hint: 0, decreased: true, to: 1 },
     { state: "probe", match: 4, next: 10, rejected: 9, hint: 2, decreased: true, to: 5 },
-  ] as const)("in $state, $rejected refused with hint $hint: next $to", (row) => {
-    const one = progress({ match: row.match, next: row.next, state: row.state });
-    one.isFlowPaused = true;
-    expect(one.maybeDecrease(toLogIndex(row.rejected), toLogIndex(row.hint))).toBe(row.decreased);
-    expect(one.next).toBe(row.to);
-    if (row.decreased && row.state === "probe") expect(one.isPaused).toBe(false);
-  });
+  ] as const)(
+    "in state $state, a rejection of index $rejected with hint $hint leaves the next index at $to",
+    (row) => {
+      const one = progress({ match: row.match, next: row.next, state: row.state });
+      one.isFlowPaused = true;
+      expect(one.maybeDecrease(toLogIndex(row.rejected), toLogIndex(row.hint))).toBe(row.decreased);
+      expect(one.next).toBe(row.to);
+      if (row.decreased && row.state === "probe") expect(one.isPaused).toBe(false);
+    },
+  );
 
   test("a commit index is sent to a follower once, and again if messages in flight are lost", () => {
     const one = progress({ match: 3, next: 6, state: "replicate" });

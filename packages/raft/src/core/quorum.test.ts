@@ -43,7 +43,7 @@ describe("a majority", () => {
     );
   });
 
-  test("of both halves decides, in whatever order they come", () => {
+  test("is needed in both halves of a joint configuration, in either order", () => {
     fc.assert(
       fc.property(voterSet, voterSet, acks, votes, (a, b, given, cast) => {
         const acked = (id: NodeId): number | undefined => given[String(id)];

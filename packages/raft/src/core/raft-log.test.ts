@@ -72,12 +72,12 @@ describe("the log", () => {
     { low: 3, bytes: SIZE, got: [3] },
     { low: 4, bytes: 0, got: [4] },
     { low: 4, bytes: 2 * SIZE - 1, got: [4] },
-  ])("from $low, cut after $bytes bytes: $got", ({ low, bytes, got }) => {
+  ])("reading from index $low with a limit of $bytes bytes returns $got", ({ low, bytes, got }) => {
     const { log } = logOf({ stable: [1, 1, 1], unstable: [1, 1] });
     expect(indexes(log.entriesFrom(toLogIndex(low), bytes))).toEqual(got);
   });
 
-  test("what is compacted reads as undefined; the term before it is still known", () => {
+  test("compacted entries read as undefined, but the term at the compaction point is still known", () => {
     const { log, storage } = logOf({ stable: [1, 1, 2], unstable: [3] });
     storage.compact(toLogIndex(2));
     expect(log.firstIndex()).toBe(3);
@@ -94,13 +94,16 @@ describe("the log", () => {
     { previous: position(1, 1), news: [], commit: 9, last: 1, committed: 1 },
     { previous: position(1, 3), news: [4], commit: 9, last: undefined, committed: 1 },
     { previous: position(3, 9), news: [4], commit: 9, last: undefined, committed: 1 },
-  ])("append after $previous of $news: last $last, commit $committed", (row) => {
-    const { log } = logOf({ stable: [1, 1], unstable: [2] });
-    log.commitTo(toLogIndex(1));
-    const news = entries(row.previous.index + 1, ...row.news);
-    expect(log.maybeAppend(row.previous, news, toLogIndex(row.commit))).toBe(row.last);
-    expect(log.committed).toBe(row.committed);
-  });
+  ])(
+    "after $previous, appending $news gives last index $last and commit index $committed",
+    (row) => {
+      const { log } = logOf({ stable: [1, 1], unstable: [2] });
+      log.commitTo(toLogIndex(1));
+      const news = entries(row.previous.index + 1, ...row.news);
+      expect(log.maybeAppend(row.previous, news, toLogIndex(row.commit))).toBe(row.last);
+      expect(log.committed).toBe(row.committed);
+    },
+  );
 
   test("a committed entry is never replaced", () => {
     const { log } = logOf({ stable: [1, 1] });
@@ -124,7 +127,7 @@ describe("the log", () => {
     { at: position(1, 4), guess: { index: 2, term: 1 } },
     { at: position(0, 4), guess: { index: 0, term: 0 } },
     { at: position(2, 9), guess: { index: 9, term: undefined } },
-  ])("may match another log with $at at $guess", ({ at, guess }) => {
+  ])("estimates that another log with the entry $at matches at $guess", ({ at, guess }) => {
     const { log } = logOf({ stable: [1, 1, 2], unstable: [4, 4] });
     const expected = guess.index === 0 ? { index: 0, term: undefined } : guess;
     expect(log.guessMatch(at)).toEqual(expected);
@@ -138,7 +141,7 @@ describe("the log", () => {
     expect(log.maybeCommit(toLogIndex(2), toTerm(2))).toBe(false);
   });
 
-  test("hands out committed entries once, within the limit, and pauses at it", () => {
+  test("returns each committed entry once, and pauses at the size limit", () => {
     const { log } = logOf({ stable: [1, 1, 1, 1, 1], limit: 2 * SIZE });
     log.commitTo(toLogIndex(5));
     const first = log.nextCommitted(false);
@@ -169,7 +172,7 @@ describe("the log", () => {
     expect(log.snapshot()?.meta.index).toBe(7);
   });
 
-  test("applied stays between what was applied and what is committed", () => {
+  test("the applied index can neither decrease nor exceed the commit index", () => {
     const { log } = logOf({ stable: [1, 1, 1] });
     log.commitTo(toLogIndex(2));
     log.appliedTo(toLogIndex(1), 0);

@@ -33,7 +33,7 @@ const terms = (unstable: UnstableLog): number[] =>
   unstable.slice(unstable.offset, unstable.end).map(({ term }) => term);
 
 describe("the unstable log", () => {
-  test("knows no last index nor term without entries or snapshot", () => {
+  test("has no last index or term when it has neither entries nor a snapshot", () => {
     const unstable = log();
     expect(unstable.lastIndex()).toBeUndefined();
     expect(unstable.term(toLogIndex(4))).toBeUndefined();
@@ -71,14 +71,17 @@ describe("the unstable log", () => {
     { stable: position(2, 5), offset: 5, left: 2 },
     { stable: position(1, 4), offset: 5, left: 2 },
     { stable: position(1, 9), offset: 5, left: 2 },
-  ])("entries stable up to $stable leave $left", ({ stable, offset, left }) => {
-    const unstable = log(1, 1);
-    unstable.acceptInProgress();
-    unstable.stableTo(stable);
-    expect(unstable.offset).toBe(offset);
-    expect(terms(unstable)).toHaveLength(left);
-    expect(unstable.hasNextEntries).toBe(false);
-  });
+  ])(
+    "marking entries stable up to $stable leaves $left unstable entries",
+    ({ stable, offset, left }) => {
+      const unstable = log(1, 1);
+      unstable.acceptInProgress();
+      unstable.stableTo(stable);
+      expect(unstable.offset).toBe(offset);
+      expect(terms(unstable)).toHaveLength(left);
+      expect(unstable.hasNextEntries).toBe(false);
+    },
+  );
 
   test("marking a snapshot's index stable does not affect entries", () => {
     const unstable = log();
@@ -118,7 +121,7 @@ describe("the unstable log", () => {
     expect(unstable.nextEntries()[0]?.index).toBe(row.next);
   });
 
-  test("refuses a hole, and reads beyond its ends", () => {
+  test("rejects an append that leaves a gap, and a read outside its bounds", () => {
     const unstable = log(1, 1);
     const broken = expect.objectContaining({ code: "RAFT_INVARIANT" });
     expect(() => unstable.truncateAndAppend(entries(8, 1))).toThrow(broken);

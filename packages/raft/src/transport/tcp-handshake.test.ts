@@ -24,7 +24,7 @@ const anyWelcome: fc.Arbitrary<Welcome> = fc.record({
   to: anyId,
 });
 
-test("hello and welcome are read as they were written, and not before they are whole", () => {
+test("hello and welcome messages round-trip, and are not decoded until they are complete", () => {
   fc.assert(
     fc.property(anyHello, anyWelcome, fc.uint8Array({ maxLength: 9 }), (hello, welcome, rest) => {
       const helloBytes = encodeHello(hello);

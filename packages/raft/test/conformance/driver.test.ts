@@ -38,7 +38,7 @@ describe("the script format", () => {
     ]);
   });
 
-  test("a directive without output section is an error, not silence", () => {
+  test("a directive without an output section causes an error", () => {
     expect(() => parseScript("campaign 1\n")).toThrow("line 1");
   });
 
@@ -135,7 +135,7 @@ test("recipients are served in the order in which they are named", () => {
   expect(printed).toMatch(/^dropped: 1->3 MsgVote .*\n1->2 MsgVote /);
 });
 
-test("ticks are those that the node was made with", () => {
+test("tick commands use the timeouts with which the node was created", () => {
   const options = "voters=(1,2) index=2 election-tick=8 heartbeat-tick=4";
   const setup = `log-level none\nadd-nodes 2 ${options}\ncampaign 1\nstabilize\n----\n\n`;
   const beat = "log-level debug\ntick-heartbeat 1\nprocess-ready 1\n----\n\n";
@@ -146,13 +146,13 @@ test("ticks are those that the node was made with", () => {
 });
 
 describe("finding scripts", () => {
-  test("plays each by its first command, whatever its folder is called", () => {
+  test("chooses each script's driver by its first command, regardless of its folder", () => {
     const kinds = ["vote cfg=(1) votes=(y)", "simple\nv1", "add-nodes 1 voters=(1) index=2"];
     const printed = kinds.map((one) => [...playScript(`${one}\n----\n`, 1)][0]?.printed);
     expect(printed).toEqual(["VoteWon\n", "voters=(1)\n1: StateProbe match=0 next=1", "ok"]);
   });
 
-  test("takes every text with an output section, however deep, and nothing else", () => {
+  test("finds exactly the text files that have an output section, at any depth", () => {
     const files = fileURLToPath(new URL("../scripts/", import.meta.url));
     expect(findScripts(files)).toContain("paging.txt");
     const golden = fileURLToPath(new URL("../wal/", import.meta.url));

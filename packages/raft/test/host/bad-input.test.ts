@@ -81,15 +81,18 @@ const absurd: readonly [string, PeerMessage][] = [
   ["an answer", { type: "append-response", ...ENDS, term: toTerm(ABSURD), index: LAST.index }],
 ];
 
-test.each(absurd)("%s of an absurd term raises nobody's term", async (_, message) => {
-  const leader = await three();
-  const { term } = leader.status();
-  await receive(encodeFrame([{ group: 1, message }]));
-  expect(drops).toEqual([`refused: ${message.type}: RAFT_BAD_MESSAGE`]);
-  await expectUnharmed(leader, term);
-});
+test.each(absurd)(
+  "%s with an implausibly high term does not raise any member's term",
+  async (_, message) => {
+    const leader = await three();
+    const { term } = leader.status();
+    await receive(encodeFrame([{ group: 1, message }]));
+    expect(drops).toEqual([`refused: ${message.type}: RAFT_BAD_MESSAGE`]);
+    await expectUnharmed(leader, term);
+  },
+);
 
-test("an acknowledgement of what the leader does not have is refused", async () => {
+test("an acknowledgement of entries beyond the leader's log is refused", async () => {
   const leader = await three();
   const { term, id } = leader.status();
   const from = toNodeId(id === 1 ? 2 : 1);
@@ -148,7 +151,7 @@ test.each([
   ["without voters", NOBODY],
   ["with a voter that is a learner", { ...NOBODY, voters: [toNodeId(4)] }],
   ["of a later entry", { ...NOBODY, voters: [toNodeId(1)], changedAt: toLogIndex(9) }],
-])("a snapshot with a configuration %s stops no joiner", async (_, config) => {
+])("a snapshot with a configuration %s does not stop a joining member", async (_, config) => {
   await three();
   await world.start(4);
   const joiner = await world.open(4, new JournalMachine());
@@ -173,7 +176,7 @@ test("types of a newer release are skipped, and entries of an unknown type drop 
   await expectUnharmed(leader, term);
 });
 
-test("a command over the limit is refused, alone, and is in nobody's log", async () => {
+test("an oversized command is refused without affecting others, and enters no log", async () => {
   const leader = await three();
   const { term, lastIndex } = leader.status();
   const tooLarge = leader.propose(new Uint8Array(3 * 1024 * 1024));

@@ -42,7 +42,7 @@ test("a write takes one frame to each follower and one back", async () => {
   await world.until(() => machine.lines.length === 3, DELAY_MS);
 });
 
-test("a linearizable read at a follower does not wait for the delay", async () => {
+test("a linearizable read at a follower does not wait for the commit notification delay", async () => {
   const { put, follower, machine } = await start();
   await put("a");
   const beganMs = world.clock.monotonicMs();
@@ -51,7 +51,7 @@ test("a linearizable read at a follower does not wait for the delay", async () =
   expect(world.clock.monotonicMs() - beganMs).toBeLessThan(PROMPT_MS);
 });
 
-test("a follower hears of commits at once for as long as it expects them", async () => {
+test("a follower is notified of commits immediately while it has declared that it expects them", async () => {
   const { put, follower, machine } = await start();
   await put("held");
   follower.expectCommits(3_000);
@@ -65,7 +65,7 @@ test("a follower hears of commits at once for as long as it expects them", async
   expect(machine.lines).toHaveLength(2);
 });
 
-test("expecting commits does not keep a group awake, and outlasts its sleep", async () => {
+test("expecting commits does not keep a group from quiescing, and still applies when it wakes", async () => {
   const { put, follower, machine } = await start();
   follower.expectCommits(60_000);
   await world.until(() => [1, 2, 3].every((id) => world.host(id).status().sleepingGroups === 1));
@@ -81,13 +81,16 @@ test("a change of members is announced at once", async () => {
   await world.until(() => follower.commitIndex >= index, PROMPT_MS);
 });
 
-test("a leader that closes its group sends what it holds", async () => {
+test("a leader sends its delayed commit notifications when it closes its group", async () => {
   const { put, leader, machine } = await start();
   await put("a");
   await world.settled(world.host(leader.status().id).closeGroup(leader.id));
   await world.until(() => machine.lines.length === 1, PROMPT_MS);
 });
 
-test.each([-1, 0.5, Number.NaN])("a delay of %d is refused", async (delayMs) => {
-  await expect(start(delayMs)).rejects.toThrow(/commitNoticeDelayMs/);
-});
+test.each([-1, 0.5, Number.NaN])(
+  "a commit notification delay of %d is refused",
+  async (delayMs) => {
+    await expect(start(delayMs)).rejects.toThrow(/commitNoticeDelayMs/);
+  },
+);

@@ -60,7 +60,7 @@ async function openCompaction() {
 
 const FOUNDED = foundingConfig({ voters: [1, 2, 3] });
 
-test("a state whose configuration is known is kept", async () => {
+test("compaction saves a snapshot if the configuration at its index is known", async () => {
   const { consider, written } = await openCompaction();
   const config = { ...FOUNDED, changedAt: toLogIndex(11) };
   await consider(config);
@@ -68,7 +68,7 @@ test("a state whose configuration is known is kept", async () => {
 });
 
 // A snapshot from the leader is on its way to the state machine, and the core has its configuration already.
-test("a state is not kept together with the configuration of a later point", async () => {
+test("compaction saves no snapshot if the configuration changed after the snapshot's index", async () => {
   const { consider, written } = await openCompaction();
   await consider({ ...FOUNDED, changedAt: toLogIndex(14) });
   expect(written).toEqual([]);

@@ -44,7 +44,7 @@ test.each([
   [4, 2],
   [5, 2],
 ])(
-  "of %i members, %i get each write, and the others one frame for all",
+  "in a group of %i, %i followers get each write at once, and the others get all writes in one frame",
   async (members, needed) => {
     const { put, sent, fast, slow, linesAt } = await start(members);
     expect(fast).toHaveLength(needed);
@@ -63,13 +63,13 @@ test("a fast member that stalls delays one write, and not the next ones", async 
   for (const line of ["b", "c", "d"]) expect(await put(line)).toBeLessThan(PROMPT_MS);
 });
 
-test("a linearizable read at the deferred member does not wait", async () => {
+test("a linearizable read is not delayed at a follower whose appends are deferred", async () => {
   const { follower, slow, linesAt } = await start(3, 16);
   expect(await timeOf(follower.readIndex())).toBeLessThan(PROMPT_MS);
   expect(linesAt(slow)).toEqual(["first", "second"]);
 });
 
-test("a member that expects commits gets them at once", async () => {
+test("a member that expects commits receives them without delay", async () => {
   const { follower, put, slow, linesAt } = await start(3, 16);
   follower.expectCommits(1_000);
   await world.until(() => linesAt(slow).length === 2, PROMPT_MS);
@@ -77,7 +77,7 @@ test("a member that expects commits gets them at once", async () => {
   await world.until(() => linesAt(slow).length === 3, PROMPT_MS);
 });
 
-test("a transfer to the deferred member does not wait", async () => {
+test("a leadership transfer is not delayed if the target's appends are deferred", async () => {
   const { leader, follower, slow } = await start();
   leader.transferLeadership(slow);
   await world.until(() => follower.role === "leader", PROMPT_MS);

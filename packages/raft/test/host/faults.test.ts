@@ -71,7 +71,7 @@ describe("power cuts", () => {
     expect(machine.lines).toEqual(["before", "while away"]);
   });
 
-  test("a state machine on disk that lost its last commands is given those again, and no others", async () => {
+  test("an on-disk state machine that lost its last commands has exactly those replayed", async () => {
     world = new HostWorld();
     const disks: JournalDisk[] = VOTERS.map(() => ({ lines: [], index: 0 }));
     const machines = disks.map((disk) => new DiskJournalMachine(disk));
@@ -103,7 +103,7 @@ describe("power cuts", () => {
     });
   });
 
-  test("a member that comes back without its disk stops rather than lie", async () => {
+  test("a member that restarts with an empty disk stops with RAFT_HOST_STATE_LOST", async () => {
     const failures: [number, string][] = [];
     world = new HostWorld({
       host: {
@@ -192,7 +192,7 @@ describe("partitions", () => {
     });
   });
 
-  test("reads of one pass are counted individually, and each keeps its own timeout", async () => {
+  test("reads that are batched together are counted individually, and each keeps its own timeout", async () => {
     world = new HostWorld();
     await threeJournals();
     const leader = await world.leader();

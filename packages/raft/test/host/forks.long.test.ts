@@ -83,7 +83,7 @@ test.each(
     ),
   ),
 )(
-  "the third member stops at every return, and keeps its state: %o",
+  "after two members are rolled back, the third stops whenever it returns, and keeps its state: %o",
   async ({ lostTerms, later, compacts }) => {
     const rollBack = await prepare(lostTerms, compacts ? COMPACTING : {});
     const disk = await stop(3);
@@ -109,7 +109,7 @@ test.each([0, 1, 2])(
   },
 );
 
-test("nothing is lost or reported if the third member wins the election", async () => {
+test("nothing is lost or reported if the member that was not rolled back wins the election", async () => {
   const rollBack = await prepare(1);
   world.network.loses = (from, to) => from !== 3 && to !== 3;
   await rollBack();
@@ -117,7 +117,7 @@ test("nothing is lost or reported if the third member wins the election", async 
   expect([1, 2, 3].map(textOf)).toEqual(["abcde", "abcde", "abcde"]);
 });
 
-test("a fork is found after more terms than a member remembers", async () => {
+test("diverged logs are detected even after more terms than a member remembers", async () => {
   const rollBack = await prepare(1, COMPACTING);
   const disk = await stop(3);
   await rollBack();
@@ -129,7 +129,7 @@ test("a fork is found after more terms than a member remembers", async () => {
   await expectFork();
 });
 
-test("a member that was away for as many terms rejoins without an alarm", async () => {
+test("a member that was away for more terms than are remembered rejoins without a false divergence report", async () => {
   await prepare(2, COMPACTING);
   const disk = await stop(3);
   await changeLeader(MAX_TERMS + 5);

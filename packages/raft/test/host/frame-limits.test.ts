@@ -46,7 +46,7 @@ describe("a group whose messages would not fit a frame", () => {
   });
 });
 
-test("the largest entries and the fullest appends arrive, whatever else is in their frames", async () => {
+test("maximum-size entries and appends are delivered, whatever else shares their frames", async () => {
   const sizes: number[] = [];
   world = new HostWorld({
     host: { maxFrameBytes: 8 * KIB, observer: { onFrameSent: (_, size) => sizes.push(size) } },

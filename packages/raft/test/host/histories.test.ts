@@ -88,19 +88,22 @@ async function expectStop({ group, failures }: Member): Promise<void> {
 test.each([
   ["its log", {}],
   ["a snapshot", COMPACTING],
-])("a member that returns with %s after the others were emptied stops", async (_, options) => {
-  await write(await found([1, 2, 3], [1, 2, 3], options), "a", "b", "c");
-  const disk = await world.kill(3);
-  for (const id of [1, 2]) await world.kill(id);
-  const fresh = await found([1, 2, 3], [1, 2], options);
-  await write(fresh, "v", "w", "x", "y");
-  const old = await start(3, [1, 2, 3], { disk, options });
-  await expectStop(old);
-  await write(fresh, "z");
-  expect(old.journal.lines.join("")).toMatch(/^abc?$/);
-  expect(fresh.map(({ failures }) => failures)).toEqual([[], []]);
-  expect(fresh.map(({ refused }) => [...refused])).toEqual([[3], [3]]);
-});
+])(
+  "a member stops if it returns with %s after the other members' disks were wiped",
+  async (_, options) => {
+    await write(await found([1, 2, 3], [1, 2, 3], options), "a", "b", "c");
+    const disk = await world.kill(3);
+    for (const id of [1, 2]) await world.kill(id);
+    const fresh = await found([1, 2, 3], [1, 2], options);
+    await write(fresh, "v", "w", "x", "y");
+    const old = await start(3, [1, 2, 3], { disk, options });
+    await expectStop(old);
+    await write(fresh, "z");
+    expect(old.journal.lines.join("")).toMatch(/^abc?$/);
+    expect(fresh.map(({ failures }) => failures)).toEqual([[], []]);
+    expect(fresh.map(({ refused }) => [...refused])).toEqual([[3], [3]]);
+  },
+);
 
 test("a member that joined by a snapshot knows its history after a restart", async () => {
   const first = await found([1], [1], COMPACTING);
@@ -119,7 +122,7 @@ test("a member that joined by a snapshot knows its history after a restart", asy
   expect(old.journal.lines).not.toContain("u");
 });
 
-test("a sole voter that another group adds stops, and can join once it has removed its group", async () => {
+test("a sole voter stops when a separately bootstrapped group adds it, and can join after removing its own", async () => {
   const one = await found([1]);
   const two = await start(2, [2]);
   await write([two], "two's");
@@ -142,7 +145,7 @@ test("a sole voter stops although it cannot answer the leader that has added it"
   await expectStop(two);
 });
 
-test("a member that continues warns once if nobody observes what it drops", async () => {
+test("without an observer, a member warns once when it drops messages from a separately bootstrapped group", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   await start(2, [2]);
   await world.start(1);
@@ -157,7 +160,7 @@ test("a member that continues warns once if nobody observes what it drops", asyn
   expect(warnings).toEqual([expect.stringContaining("group 1 refuses node 2")]);
 });
 
-test("a group that needs a foreign voter for its quorum stops, and the foreign one continues", async () => {
+test("a group stops if its quorum needs a separately bootstrapped voter, and that voter keeps running", async () => {
   const one = await start(1, [1]);
   const two = await start(2, [2]);
   await add([one], "add-voter", 2);
@@ -166,7 +169,7 @@ test("a group that needs a foreign voter for its quorum stops, and the foreign o
   expect(two.journal.lines).toEqual(["two's"]);
 });
 
-test("a smaller group stops a member only when that has long been without a leader", async () => {
+test("a smaller, separately bootstrapped group stops a member only if that member has long had no leader", async () => {
   const three = await found([1, 2, 3]);
   await write(three, "a");
   await add(await found([4]), "add-learner", 3);
@@ -178,7 +181,7 @@ test("a smaller group stops a member only when that has long been without a lead
   await expectStop(three[2] as Member);
 });
 
-test("a founder with another list of founders stops", async () => {
+test("an initial member stops if its list of initial members differs from the others'", async () => {
   const others = await found([1, 2, 3], [1, 2]);
   await write(others, "a");
   const odd = await start(3, [2, 3]);
@@ -187,13 +190,13 @@ test("a founder with another list of founders stops", async () => {
   await write(others, "b");
 });
 
-test("founders whose lists differ do not wait for each other in silence", async () => {
+test("initial members with different member lists report the mismatch instead of waiting silently", async () => {
   const one = await start(1, [1, 2]);
   await start(2, [1, 2, 3]);
   await expectStop(one);
 });
 
-test("a new member that lists itself among the founders gets the group's members", async () => {
+test("a new member that wrongly lists itself as an initial member adopts the group's real membership", async () => {
   const members = await found([1, 2]);
   const late = await start(3, [1, 2, 3, 4]);
   await write(members, "a");
@@ -205,7 +208,7 @@ test("a new member that lists itself among the founders gets the group's members
   expect(late.failures).toEqual([]);
 });
 
-test("a first leader whose entry was never committed rejoins without an alarm", async () => {
+test("a first leader whose entry was never committed rejoins without a false divergence report", async () => {
   const members = await found([1, 2, 3]);
   world.network.loses = (from) => members[from - 1]?.group.role === "leader";
   const first = await leaderOf(members);

@@ -58,7 +58,7 @@ test.each([
   expect(() => group.transferLeadership(2)).toThrow("Use waitForLeader()");
 });
 
-test("closing ends a wait without a time limit", async () => {
+test("closing a group ends a wait for a leader that has no timeout", async () => {
   world = new HostWorld();
   await world.start(1);
   const waiting = (await world.open(1, journal())).waitForLeader({ timeoutMs: Infinity });

@@ -149,7 +149,7 @@ describe("a leader's lease", () => {
     expect(leader!.status().hasLease).toBe(true);
   });
 
-  test("ends for the term when a successor is invited, however late the invitation", async () => {
+  test("ends for the rest of the term once a transfer begins, however late the target receives the request", async () => {
     const [leader, second] = await leased();
     world.network.cutOneWay(1, 2);
     leader!.transferLeadership(2);
@@ -204,7 +204,7 @@ describe("a leader's lease", () => {
     expect(leader!.status()).toMatchObject({ role: "leader", hasLease: false });
   });
 
-  test("is not believed when the wall clock says that the machine slept", async () => {
+  test("is not trusted when the wall clock shows that the machine was suspended", async () => {
     const [leader] = await leased();
     isolate(1);
     world.clock.jumpWall(5000);
@@ -232,12 +232,12 @@ describe("a leader's lease", () => {
   });
 });
 
-describe("leases under clocks of different rates, cuts and restarts", () => {
+describe("leases under clock drift, partitions and restarts", () => {
   const seeds = Number(process.env["TITAN_RUNS"] ?? 4);
   const first = Number(process.env["TITAN_SEED"] ?? 1);
 
   test.each(Array.from({ length: seeds }, (_, at) => first + at))(
-    "nobody leads beside a holder (TITAN_SEED=%i)",
+    "no other member leads while a leader holds a lease (TITAN_SEED=%i)",
     async (seed) => {
       const random = new SeededRandom(seed);
       await leased({

@@ -27,7 +27,7 @@ async function join(id: number): Promise<JournalMachine> {
   return machine;
 }
 
-test("members that start late are added at the same time, and again without effect", async () => {
+test("members that start late can be added concurrently, and adding them again has no effect", async () => {
   const leader = await groupOf(1);
   const added = Promise.all([2, 3].map((id) => leader.addMember(id)));
   await world.run(200);
@@ -64,7 +64,7 @@ test("a learner that had caught up and then died is not promoted", async () => {
   await world.settled(leader.propose(bytes("d")));
 });
 
-test("a follower names the leader, and a leader removes itself", async () => {
+test("a follower redirects a membership change to the leader, and a leader can remove itself", async () => {
   const leader = await groupOf(3);
   const { id } = leader.status();
   const follower = world.host((id % 3) + 1).group(1)!;
@@ -91,7 +91,7 @@ test("a voter that the majority needs is not removed", async () => {
   });
 });
 
-test("an addition continues at the next leader, and a removed member can return", async () => {
+test("adding a member continues under the next leader, and a removed member can be added again", async () => {
   const first = await groupOf(3);
   const { id } = first.status();
   const next = (id % 3) + 1;

@@ -73,7 +73,7 @@ describe("members", () => {
     expect(back.status().config.voters).toEqual([1, 2, 3, 4]);
   });
 
-  test("a change that contradicts what the caller saw is refused", async () => {
+  test("a change is refused if the configuration is not the one that the caller expected", async () => {
     await start();
     const leader = await world.leader();
     const { changedAt } = leader.status().config;
@@ -138,7 +138,7 @@ describe("members", () => {
     await world.until(() => world.host(target).group(1)!.role === "leader", 500);
   });
 
-  test("a host that resigns while it is cut off leads no more after two election timeouts", async () => {
+  test("a host that resigns while partitioned stops leading within two election timeouts", async () => {
     world = new HostWorld();
     const machines = new Map([1, 2, 3].map((id) => [id, new JournalMachine()]));
     await world.startGroup(3, (id) => machines.get(id)!);
@@ -153,7 +153,7 @@ describe("members", () => {
     expect(await world.settled(resigned)).toBe(true);
   });
 
-  test("a host that resigns hands all groups over and takes none back", async () => {
+  test("a host that resigns transfers leadership of all its groups, and does not regain it", async () => {
     await start();
     const leader = await world.leader();
     const host = world.host(leader.status().id);

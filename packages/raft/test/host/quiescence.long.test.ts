@@ -46,7 +46,7 @@ describe("an idle group", () => {
     await world.until(() => sleepers() === 3);
   });
 
-  test("sleeps again whichever tick of the election timeout it fell idle in", async () => {
+  test("quiesces again regardless of the tick of the election timeout at which it became idle", async () => {
     const { leader } = await asleep();
     for (let round = 0; round < 10; round++) {
       await world.settled(leader.propose(bytes("again")));
@@ -60,7 +60,7 @@ describe("an idle group", () => {
     await world.settled(follower.readIndex());
   });
 
-  test("whose leader dies elects another when the transport says so", async () => {
+  test("elects a new leader when the transport reports that its leader is down", async () => {
     const { leader } = await asleep();
     const { id } = leader.status();
     await world.kill(id);

@@ -272,7 +272,7 @@ class Chaos {
   }
 }
 
-describe("whatever happens, what is acknowledged is applied once, in one order", () => {
+describe("under random faults, acknowledged commands are applied once and in the same order everywhere", () => {
   test.each(Array.from({ length: RUNS }, (_, run) => FIRST_SEED + run))(
     "TITAN_SEED=%i",
     async (seed) => {

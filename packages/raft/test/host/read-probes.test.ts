@@ -34,14 +34,14 @@ test.each([
   [3, 1],
   [4, 2],
   [5, 2],
-])("of %i members, a read asks %i", async (members, needed) => {
+])("in a group of %i, the leader confirms a read with %i followers", async (members, needed) => {
   const { read, asked } = await start(members);
   await read();
   await world.run(2 * DELAY_MS);
   expect(asked).toHaveLength(needed);
 });
 
-test("a member that falls silent costs one read the delay, and the next one nothing", async () => {
+test("an unresponsive follower delays one read, but not the next", async () => {
   const { read, asked } = await start(3);
   await read();
   const [silent] = asked;
@@ -50,7 +50,7 @@ test("a member that falls silent costs one read the delay, and the next one noth
   expect(await read()).toBeLessThan(10);
 });
 
-test("a member that is never asked still gets its heartbeats", async () => {
+test("a follower that is never asked to confirm reads still receives heartbeats", async () => {
   const { read, id } = await start(3);
   const endMs = world.clock.monotonicMs() + 2_500;
   while (world.clock.monotonicMs() < endMs) {

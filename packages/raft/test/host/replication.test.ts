@@ -9,7 +9,7 @@ afterEach(async () => {
 });
 
 describe("three hosts", () => {
-  test("replicate a command, and answer with what the state machine said", async () => {
+  test("replicate a command, and return the state machine's result", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new JournalMachine());
     await world.startGroup(3, (id) => machines[id - 1]!);

@@ -136,7 +136,7 @@ describe("a session", () => {
     });
   });
 
-  test("keeps no more answers than its limit, and has room again when they are confirmed", async () => {
+  test("stores a limited number of results, and frees space when they are acknowledged", async () => {
     const { leader, client } = await alone();
     const propose = (request: number, answeredThrough = 0) =>
       leader.propose(bytes("x"), { session: { client, request, answeredThrough } });

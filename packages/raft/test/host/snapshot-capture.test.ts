@@ -92,22 +92,25 @@ const STYLES: Record<string, object> = {
   },
 };
 
-test.each(Object.entries(STYLES))("%s gives the state at its index", async (_, members) => {
-  const { group, failures, compactedAt } = await start(members);
-  const calls: Promise<unknown>[] = [];
-  const lines: string[] = [];
-  while (compactedAt.length === 0 && lines.length < 100) {
-    lines.push(`line ${lines.length}`);
-    calls.push(group.propose(bytes(lines.at(-1)!)));
-    await world.run(1);
-  }
-  await world.settled(Promise.all(calls));
-  await world.settled(world.host(1).closeGroup(1));
-  const again = new JournalMachine();
-  await world.settled((await world.open(1, again)).readIndex());
-  expect({ lines: again.lines, restores: again.restores }).toEqual({ lines, restores: 1 });
-  expect(failures).toEqual([]);
-});
+test.each(Object.entries(STYLES))(
+  "a snapshot from %s contains the state at the snapshot's index",
+  async (_, members) => {
+    const { group, failures, compactedAt } = await start(members);
+    const calls: Promise<unknown>[] = [];
+    const lines: string[] = [];
+    while (compactedAt.length === 0 && lines.length < 100) {
+      lines.push(`line ${lines.length}`);
+      calls.push(group.propose(bytes(lines.at(-1)!)));
+      await world.run(1);
+    }
+    await world.settled(Promise.all(calls));
+    await world.settled(world.host(1).closeGroup(1));
+    const again = new JournalMachine();
+    await world.settled((await world.open(1, again)).readIndex());
+    expect({ lines: again.lines, restores: again.restores }).toEqual({ lines, restores: 1 });
+    expect(failures).toEqual([]);
+  },
+);
 
 test("a state machine on disk may read its live state for a new member", async () => {
   world = new HostWorld({ host: { tickMs: 10 } });

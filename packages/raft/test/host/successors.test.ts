@@ -23,19 +23,19 @@ beforeEach(async () => {
 
 afterEach(() => world.close());
 
-test("all groups of a failed host elect its first successor at once", async () => {
+test("when a host fails, all groups that it led immediately elect its preferred successor", async () => {
   await world.kill(1);
   await world.run(FIRST_TURN_MS);
   expect(leaders()).toEqual([3, 3, 3, 3]);
 });
 
-test("a host that resigns hands all groups to its first successor", async () => {
+test("a host that resigns transfers all its groups to its preferred successor", async () => {
   await world.settled(world.host(1).resign());
   await world.run(10);
   expect(leaders()).toEqual([3, 3, 3, 3]);
 });
 
-test("the next successor does not wait for its turn if the first has the shorter log", async () => {
+test("the second-choice successor campaigns without delay if the first choice has a shorter log", async () => {
   await world.settled(world.host(3).closeGroup(1));
   await world.settled((await world.leader()).propose(bytes("x")));
   await world.kill(1);

@@ -85,8 +85,8 @@ afterEach(async () => {
   rig = new Rig();
 });
 
-describe("a pass of the host", () => {
-  test("writes what a hundred groups have to write in one batch", async () => {
+describe("one iteration of the host's loop", () => {
+  test("combines the log writes of a hundred groups into one batch", async () => {
     await rig.start(100);
     await rig.lead();
     const log = rig.logs.get(1)!;
@@ -116,7 +116,7 @@ describe("a pass of the host", () => {
     await Promise.all(proposals);
   });
 
-  test("of a leader sends its appends before its own write is done", async () => {
+  test("sends a leader's appends before its own log write has finished", async () => {
     await rig.start(1);
     await rig.lead();
     const log = rig.logs.get(1)!;
@@ -140,7 +140,7 @@ describe("a pass of the host", () => {
     await proposal;
   });
 
-  test("of a follower acknowledges nothing before it is durable", async () => {
+  test("sends a follower's acknowledgement only after the entries are durable", async () => {
     await rig.start(1);
     await rig.lead();
     for (const id of [2, 3]) rig.logs.get(id)!.isOpen = false;
@@ -156,7 +156,7 @@ describe("a pass of the host", () => {
     expect(isApplied).toBe(true);
   });
 
-  test("gives no vote before it is durable", async () => {
+  test("sends a vote only after it is durable", async () => {
     await rig.start(1);
     for (const id of [2, 3]) rig.logs.get(id)!.isOpen = false;
     rig.group(1).campaign();
@@ -167,7 +167,7 @@ describe("a pass of the host", () => {
     expect(rig.group(1).role).toBe("leader");
   });
 
-  test("writes nothing for the sake of a commit index alone", async () => {
+  test("does not write to the log if only the commit index has changed", async () => {
     await rig.start(1);
     await rig.lead();
     await rig.run(500);
@@ -235,7 +235,7 @@ describe("limits", () => {
   });
 });
 
-describe("what goes wrong", () => {
+describe("failures", () => {
   test("malformed frames are dropped and counted, and harm nothing", async () => {
     const drops: string[] = [];
     await rig.start(1, { observer: { onDropped: (_, reason) => drops.push(reason) } });
@@ -311,7 +311,7 @@ describe("what goes wrong", () => {
     for (const id of VOTERS) expect(rig.machines.get(`${id}/1`)!.lines).toEqual(["first"]);
   });
 
-  test("a log without file descriptors is not called full, and continues when it has one", async () => {
+  test("a log that runs out of file descriptors is not reported as full, and continues when one is free", async () => {
     const reported: string[] = [];
     const onSpace = (isShort: boolean) => reported.push(`space ${isShort}`);
     const onDescriptors = (isShort: boolean) => reported.push(`descriptors ${isShort}`);
@@ -334,7 +334,7 @@ describe("what goes wrong", () => {
     await first;
   });
 
-  test("a host that is low on space hands over, and takes only what frees space", async () => {
+  test("a host that is low on disk space transfers leadership, and accepts only commands that free space", async () => {
     await rig.start(1);
     await rig.lead();
     rig.freeBytes = 2 ** 26;
@@ -369,7 +369,7 @@ describe("what goes wrong", () => {
     expect(rig.group(2).status().state).toBe("running");
   });
 
-  test("a leader whose disk hangs hands over, and leads no more while it does", async () => {
+  test("a leader whose disk hangs transfers leadership, and does not lead again until the disk recovers", async () => {
     const stalls: boolean[] = [];
     await rig.start(1, { observer: { onDiskStall: (isStalled) => stalls.push(isStalled) } });
     await rig.lead();

@@ -25,24 +25,27 @@ const hunted = MUTANTS.filter(({ id }) => isThorough || A_FEW.has(id));
 const findings = readFindings();
 const HUNT_MS = 600_000;
 
-describe("the catalogue", () => {
-  test("holds at least 40 bugs, each by a name of its own", () => {
+describe("the catalogue of planted bugs", () => {
+  test("has at least 40 bugs with unique names", () => {
     expect(MUTANTS.length).toBeGreaterThanOrEqual(40);
     expect(new Set(MUTANTS.map(({ id }) => id)).size).toBe(MUTANTS.length);
   });
 
-  test.each(Object.keys(PITFALLS))("makes mistake %s in two ways at least", (number) => {
+  test.each(Object.keys(PITFALLS))("has at least two bugs for Raft pitfall %s", (number) => {
     const bugs = MUTANTS.filter(({ pitfall }) => pitfall === Number(number));
     expect(bugs.length).toBeGreaterThanOrEqual(2);
   });
 
-  test.each(MUTANTS)("$id fits one place, and changes it", (mutant) => {
-    expect(existsSync(sourceFile(mutant)), mutant.file).toBe(true);
-    const source = readFileSync(sourceFile(mutant), "utf8");
-    expect(plant(mutant.id, mutant, source)).not.toBe(source);
-  });
+  test.each(MUTANTS)(
+    "the patch $id matches exactly one place in the source, and changes it",
+    (mutant) => {
+      expect(existsSync(sourceFile(mutant)), mutant.file).toBe(true);
+      const source = readFileSync(sourceFile(mutant), "utf8");
+      expect(plant(mutant.id, mutant, source)).not.toBe(source);
+    },
+  );
 
-  test("a change that fits nowhere, or in two places, fails", () => {
+  test("a patch that matches no place, or two places, is rejected", () => {
     const mutant = { id: "x", before: "a", after: "b" };
     expect(() => plant(mutant.id, mutant, "c")).toThrow("0 times");
     expect(() => plant(mutant.id, mutant, "a a")).toThrow("2 times");
@@ -51,22 +54,25 @@ describe("the catalogue", () => {
   test.each([
     ["that crashes", 'throw new Error("broken");', "crash: broken"],
     ["that leaves a rejection unhandled", 'void Promise.reject(new Error("stray"));', "stray"],
-  ])("a run %s is no finding, unless that is the bug", async (_, statement, what) => {
-    const before = "declare const brand: unique symbol;";
-    const broken: Mutant = {
-      id: "x",
-      pitfall: 1,
-      rig: "core",
-      file: "core/ids.ts",
-      before,
-      after: `${before}\n${statement}`,
-      bug: "The module breaks when it is loaded.",
-    };
-    await expect(find(broken, undefined, 1)).rejects.toThrow(what);
-    const breaks = what === "stray" ? "unhandled" : "crash";
-    const finding = await find({ ...broken, breaks }, undefined, 1);
-    expect(finding?.violation).toContain(what);
-  });
+  ])(
+    "a run %s does not count as detecting a bug, unless that is the bug's expected symptom",
+    async (_, statement, what) => {
+      const before = "declare const brand: unique symbol;";
+      const broken: Mutant = {
+        id: "x",
+        pitfall: 1,
+        rig: "core",
+        file: "core/ids.ts",
+        before,
+        after: `${before}\n${statement}`,
+        bug: "The module breaks when it is loaded.",
+      };
+      await expect(find(broken, undefined, 1)).rejects.toThrow(what);
+      const breaks = what === "stray" ? "unhandled" : "crash";
+      const finding = await find({ ...broken, breaks }, undefined, 1);
+      expect(finding?.violation).toContain(what);
+    },
+  );
 
   test("every bug has a recorded seed, and the table shows it", () => {
     expect(Object.keys(findings).sort()).toEqual(MUTANTS.map(({ id }) => id).sort());
@@ -87,9 +93,9 @@ describe.concurrent(`the simulators see ${isThorough ? "every bug" : "a few bugs
   );
 });
 
-describe.concurrent("the source as it is", () => {
+describe.concurrent("the unmodified source", () => {
   test.each(RIGS.filter((rig) => hunted.some((mutant) => mutant.rig === rig)))(
-    "shows nothing to those seeds: %s",
+    "passes the seeds that expose the planted bugs: %s",
     async (rig) => {
       const bugs = hunted.filter((mutant) => mutant.rig === rig);
       const seeds = new Set(bugs.map(({ id }) => findings[id]?.seed ?? 1));

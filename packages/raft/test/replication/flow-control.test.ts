@@ -26,7 +26,7 @@ const follower = (node: TestNode): ReturnType<typeof node.core.status>["members"
 };
 
 describe("flow control", () => {
-  test("a window full of messages stops further entries", () => {
+  test("the leader stops sending entries when the in-flight window is full", () => {
     const node = leader({ maxInflightMessages: 3 });
     for (const text of ["a", "b", "c"]) expect(appends(node.propose(text))).toHaveLength(1);
     expect(follower(node)).toMatchObject({
@@ -37,7 +37,7 @@ describe("flow control", () => {
     expect(appends(node.propose("d"))).toEqual([]);
   });
 
-  test("an acknowledgement frees all it covers, and the freed room is used at once", () => {
+  test("an acknowledgement frees all in-flight messages that it covers, and more are sent at once", () => {
     const node = leader({ maxInflightMessages: 3, maxAppendBytes: 0 });
     for (const text of ["a", "b", "c", "d", "e"]) node.propose(text);
     const sent = node.step(appendResponse({ from: 2, to: 1, term: 1, index: 3 }));
@@ -53,7 +53,7 @@ describe("flow control", () => {
     expect(follower(node)).toMatchObject({ inflightCount: 2, isInflightFull: true });
   });
 
-  test("a heartbeat's answer lets one empty append through a full window, which may be lost", () => {
+  test("a heartbeat response allows one empty append despite a full window, whose messages may have been lost", () => {
     const node = leader({ maxInflightMessages: 2 });
     node.propose("a");
     node.propose("b");
@@ -64,7 +64,7 @@ describe("flow control", () => {
     }
   });
 
-  test("when the whole window was lost, the refusal of that append restarts sending", () => {
+  test("if all in-flight messages were lost, the rejection of an empty append restarts replication", () => {
     const node = leader({ maxInflightMessages: 2 });
     node.propose("a");
     node.propose("b");
@@ -83,7 +83,7 @@ describe("flow control", () => {
     expect(appends(sent)).toContain("2+1");
   });
 
-  test("appends are cut to size, but an entry over the size still travels", () => {
+  test("appends are split at the size limit, but a single larger entry is still sent", () => {
     const node = new TestNode({
       id: 1,
       voters: [1, 2],
@@ -97,7 +97,7 @@ describe("flow control", () => {
     expect(groups).toEqual(["1+2", "3+2", "5+2", "7+1"]);
   });
 
-  test("a probed follower gets one append per heartbeat's answer", () => {
+  test("a follower in the probe state gets one append per heartbeat response", () => {
     const node = leader({});
     node.core.reportUnreachable(2);
     expect(follower(node).state).toBe("probe");
@@ -108,26 +108,26 @@ describe("flow control", () => {
     expect(appends(node.propose("c"))).toEqual([]);
   });
 
-  test("an answer that confirms what is known ends a probe, which would otherwise never end", () => {
+  test("a response that only confirms the known match index still ends the probe state", () => {
     const node = leader({});
     node.core.reportUnreachable(2);
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
     expect(follower(node).state).toBe("replicate");
   });
 
-  test("a probed follower that is up to date is still probed, so that it may continue", () => {
+  test("an up-to-date follower in the probe state still gets an append, so that it can leave that state", () => {
     const node = leader({});
     node.core.reportUnreachable(2);
     const sent = node.step(heartbeatResponse({ from: 2, to: 1, term: 1 }));
     expect(appends(sent)).toEqual(["1+0"]);
   });
 
-  test("a follower that is up to date and replicates is left alone", () => {
+  test("an up-to-date follower in the replicate state gets no extra append", () => {
     const node = leader({});
     expect(appends(node.step(heartbeatResponse({ from: 2, to: 1, term: 1 })))).toEqual([]);
   });
 
-  test("a refused leader skips all its entries of terms later than the hint's", () => {
+  test("after a rejection, the leader skips all its entries whose term is above the hinted term", () => {
     const log = [1, 3, 3, 3, 5, 5, 5, 5, 5];
     const node = new TestNode({ id: 1, voters: [1, 2], term: 5, log, options: PAPER });
     node.becomeLeader();
@@ -145,7 +145,7 @@ describe("flow control", () => {
     expect(appends(sent)).toEqual(["2+2"]);
   });
 
-  test("a stale refusal changes nothing", () => {
+  test("an outdated rejection does not change the follower's progress", () => {
     const node = leader({});
     node.propose("a");
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 2 }));
@@ -211,21 +211,21 @@ describe("uncommitted entries", () => {
     );
   });
 
-  test("empty entries are never refused, or no leader could begin its term", () => {
+  test("empty entries are never refused, because a new leader needs one to begin its term", () => {
     const node = leader({ maxUncommittedBytes: 8 });
     node.propose("x".repeat(100));
     node.core.propose(new Uint8Array(0));
     expect(node.core.status().lastIndex).toBe(3);
   });
 
-  test("the count starts again with each term of leadership", () => {
+  test("the size of uncommitted entries is reset with each term of leadership", () => {
     const node = leader({ maxUncommittedBytes: LIMIT });
     proposals(node, 4);
     node.step(appendResponse({ from: 2, to: 1, term: 9, index: 0 }));
     expect(node.core.status().uncommittedBytes).toBe(0);
   });
 
-  test("an entry above its own limit is refused, and nothing of its batch is kept", () => {
+  test("an entry above the entry size limit is refused together with its whole batch", () => {
     const node = leader({ maxEntryBytes: 4 });
     expect(() => node.core.proposeBatch([bytes("ok"), bytes("too long")])).toThrow(
       expect.objectContaining({ code: "RAFT_ENTRY_TOO_LARGE" }),

@@ -10,14 +10,14 @@ function forgetful(): TestNode {
   return new TestNode({ id: 3, config: EMPTY_CONFIG_STATE, term: 4, forgotten: [4, 20] });
 }
 
-describe("messages for its earlier membership", () => {
-  test("a heartbeat commits nothing of its empty log", () => {
+describe("a removed member that receives messages meant for its earlier membership", () => {
+  test("commits nothing in its empty log on a heartbeat", () => {
     const node = forgetful();
     expect(() => node.step(heartbeat({ from: 1, to: 3, term: 4, commit: 20 }))).not.toThrow();
     expect(node.core.status()).toMatchObject({ commitIndex: 0, lastIndex: 0, term: 4 });
   });
 
-  test("appended entries match nothing in its empty log", () => {
+  test("finds no match in its empty log for appended entries", () => {
     const node = forgetful();
     const entries = entriesOf([4], 21);
     const late = appendRequest({
@@ -39,7 +39,7 @@ describe("messages for its earlier membership", () => {
  * Who has missed its own removal still counts the old voters. With the vote of one that has forgotten
  * its log it would lead without what they had committed together.
  */
-describe("its vote", () => {
+describe("the vote of a member that was removed and has discarded its log", () => {
   const request = voteRequest({ from: 2, to: 3, term: 5, last: at(1, 1) });
   const { to } = request;
 
@@ -61,16 +61,13 @@ describe("its vote", () => {
     return answer?.type === "vote-response" && answer.granted;
   }
 
-  test.each([false, true])(
-    "is refused, as it has forgotten its log (pre-vote: %s)",
-    (isPreVote) => {
-      const node = forgetful();
-      const sent = node.step({ ...request, type: isPreVote ? "pre-vote-request" : "vote-request" });
-      expect(sent).toMatchObject([{ granted: false }]);
-    },
-  );
+  test.each([false, true])("is refused (pre-vote: %s)", (isPreVote) => {
+    const node = forgetful();
+    const sent = node.step({ ...request, type: isPreVote ? "pre-vote-request" : "vote-request" });
+    expect(sent).toMatchObject([{ granted: false }]);
+  });
 
-  test("is refused as long as its log is worse than the one that it has forgotten, also after a restart", () => {
+  test("is refused while its log is behind the discarded one, even after a restart", () => {
     const node = forgetful();
     tell(node, 5, at(1, 1));
     expect(node.core.status().config.voters).toEqual([1, 2, 3]);
@@ -81,19 +78,19 @@ describe("its vote", () => {
     expect(vote(node, 8, at(4, 20))).toBe(false);
   });
 
-  test("is given again once its log is as good", () => {
+  test("is granted again once its log has caught up with the discarded one", () => {
     const node = forgetful();
     tell(node, 5, at(4, 20));
     expect(vote(node, 6, at(4, 20))).toBe(true);
   });
 
-  test("is given again where a later leader had a shorter log", () => {
+  test("is granted again if a later leader's log was shorter than the discarded one", () => {
     const node = forgetful();
     tell(node, 5, at(5, 12));
     expect(vote(node, 6, at(5, 12))).toBe(true);
   });
 
-  test("is not given to itself either", () => {
+  test("is not cast for itself, so it does not campaign until it has caught up", () => {
     const node = forgetful();
     tell(node, 5, at(1, 1));
     node.tick(1000);
@@ -103,7 +100,7 @@ describe("its vote", () => {
     expect(node.core.status().role).not.toBe("follower");
   });
 
-  test("is given by one that was never a member: it may be a voter without knowing it", () => {
+  test("differs from that of a new node, which votes because it may be a voter without knowing it", () => {
     const node = new TestNode({ id: 3, voters: [], term: 4, config: EMPTY_CONFIG_STATE });
     expect(node.step(request)).toMatchObject([{ granted: true }]);
   });

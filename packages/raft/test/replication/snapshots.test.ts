@@ -35,7 +35,7 @@ function refuseAll(node: TestNode): ReturnType<TestNode["step"]> {
 }
 
 describe("sending snapshots", () => {
-  test("a follower that needs compacted entries gets a snapshot, and then nothing", () => {
+  test("a follower that needs compacted entries gets a snapshot, and no appends while that is pending", () => {
     const node = compactedLeader();
     const sent = ofType(refuseAll(node), "snapshot-request");
     expect(sent).toHaveLength(1);
@@ -50,7 +50,7 @@ describe("sending snapshots", () => {
     expect(answer).toEqual([]);
   });
 
-  test("none is sent to one that was not heard from since the last check of the quorum", () => {
+  test("no snapshot is sent to a follower that has not responded since the last quorum check", () => {
     const node = compactedLeader({ checkQuorum: true, electionTicks: 10 });
     const snapshot = node.storage.snapshot();
     node.storage.snapshot = () => undefined;
@@ -64,7 +64,7 @@ describe("sending snapshots", () => {
     expect(ofType(sent, "snapshot-request")).toHaveLength(1);
   });
 
-  test("one from before the member joined is not sent: it would be ignored", () => {
+  test("a snapshot from before the member joined is not sent, because the member would ignore it", () => {
     const node = compactedLeader();
     const changes = parseMemberChanges("v4");
     node.core.proposeConfigChange({ transition: "auto", changes });
@@ -78,7 +78,7 @@ describe("sending snapshots", () => {
     expect(ofType(sent, "snapshot-request")[0]?.snapshot.meta.config.voters).toContain(4);
   });
 
-  test("while the storage has none ready, the follower waits", () => {
+  test("the follower waits while the storage has no snapshot ready", () => {
     const node = compactedLeader();
     node.storage.snapshot = () => undefined;
     expect(ofType(refuseAll(node), "snapshot-request")).toEqual([]);
@@ -96,7 +96,7 @@ describe("sending snapshots", () => {
     });
   });
 
-  test("failed: probing resumes where it was, at the next heartbeat", () => {
+  test("after a failed transfer, probing resumes from its previous index at the next heartbeat", () => {
     const node = compactedLeader();
     refuseAll(node);
     node.core.reportSnapshot(3, false);
@@ -110,7 +110,7 @@ describe("sending snapshots", () => {
     expect(ofType(sent, "snapshot-request")).toHaveLength(1);
   });
 
-  test("an acknowledgement that reaches the log ends it, whatever snapshot arrived", () => {
+  test("an acknowledgement within the leader's log ends the transfer, whichever snapshot arrived", () => {
     const node = compactedLeader();
     node.propose("d");
     refuseAll(node);
@@ -206,7 +206,7 @@ describe("receiving snapshots", () => {
     expect(node.core.ready().apply).toBeUndefined();
   });
 
-  test("a node that is installing one does not campaign, since its voters may change", () => {
+  test("a node that is installing a snapshot does not campaign, since its voters may change", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(snapshotRequest({ from: 1, to: 2, term: 2, at: at(2, 9) }));
     node.core.ready();
@@ -215,14 +215,14 @@ describe("receiving snapshots", () => {
     expect(node.core.status().role).toBe("follower");
   });
 
-  test("one that is older than the commit index is answered with that index", () => {
+  test("a snapshot that is older than the commit index is answered with the commit index", () => {
     const node = new TestNode({ id: 2, term: 1, log: [1, 1, 1], commit: 3, options: PAPER });
     const sent = node.step(snapshotRequest({ from: 1, to: 2, term: 1, at: at(1, 2) }));
     expect(sent).toEqual([appendResponse({ from: 2, to: 1, term: 1, index: 3 })]);
     expect(node.restored).toEqual([]);
   });
 
-  test("one that the log already covers moves the commit index and keeps the log", () => {
+  test("a snapshot that the log already covers advances the commit index and leaves the log intact", () => {
     const node = new TestNode({ id: 2, term: 1, log: [1, 1, 1], commit: 1, options: PAPER });
     const sent = node.step(snapshotRequest({ from: 1, to: 2, term: 1, at: at(1, 2) }));
     expect(sent).toEqual([appendResponse({ from: 2, to: 1, term: 1, index: 2 })]);
@@ -230,14 +230,14 @@ describe("receiving snapshots", () => {
     expect(node.restored).toEqual([]);
   });
 
-  test("one whose configuration lacks this node is ignored, since it is meant for another", () => {
+  test("a snapshot whose configuration does not include this node is ignored", () => {
     const node = new TestNode({ id: 2, term: 1, options: PAPER });
     const config = foundingConfig({ voters: [1, 3] });
     node.step(snapshotRequest({ from: 1, to: 2, term: 1, at: at(1, 5), config }));
     expect(node.core.status()).toMatchObject({ commitIndex: 0, lastIndex: 0 });
   });
 
-  test("a joint configuration survives it", () => {
+  test("a joint configuration is restored from a snapshot", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     const config = {
       ...foundingConfig({ voters: [2, 3, 4], learners: [6] }),

@@ -10,7 +10,7 @@ function leader(): TestNode {
   return node;
 }
 
-test("a running leader keeps to a window that was resized", () => {
+test("a running leader respects a resized flow-control window", () => {
   const node = leader();
   const sends = () =>
     ofType(node.propose("x".repeat(100)), "append-request").flatMap(({ entries }) => entries)
@@ -22,6 +22,6 @@ test("a running leader keeps to a window that was resized", () => {
   expect(node.core.appliedIndex).toBe(3);
 });
 
-test("a window that is too small is refused", () => {
+test("a flow-control window that is too small is refused", () => {
   expect(() => leader().core.setWindows({ maxInflightBytes: 0 })).toThrow(/maxInflightBytes/);
 });

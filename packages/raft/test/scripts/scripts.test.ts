@@ -14,8 +14,8 @@ import { testSeed } from "../support/seeded-random.js";
 const FOLDER = fileURLToPath(new URL(".", import.meta.url));
 const SCRIPTS = readdirSync(FOLDER).filter((name) => name.endsWith(".txt"));
 
-describe("scripts of our own", () => {
-  test("are there", () => expect(SCRIPTS.length).toBeGreaterThan(5));
+describe("Titan's own interaction scripts", () => {
+  test("more than five scripts are found", () => expect(SCRIPTS.length).toBeGreaterThan(5));
 
   for (const name of SCRIPTS) {
     test(name, () => {

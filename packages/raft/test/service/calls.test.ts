@@ -21,7 +21,7 @@ describe("apply", () => {
     return BEHAVIOURS[name as string]?.(state);
   };
 
-  test("gives the leader and a forwarder the same results and errors, and failures change nothing", async () => {
+  test("gives the same results and errors on the leader and through a follower, and a failure changes nothing", async () => {
     const cluster = new Cluster({ apply });
     const [leader, follower] = await cluster.found(3);
     for (const id of [leader, follower]) {
@@ -85,7 +85,7 @@ test("invalid arguments are refused at once", async () => {
   expect(await cluster.execute(1, "x".repeat(1022))).toBe(1);
 });
 
-test("codecs carry other values through results, rollbacks and snapshots", async () => {
+test("custom codecs preserve non-JSON values in results, rollbacks and snapshots", async () => {
   const v8 = { name: "v8", encode: serialize, decode: deserialize };
   const cluster = new Cluster({
     codecs: { state: v8, command: v8, result: v8 },

@@ -31,7 +31,7 @@ function objectsOf(value: unknown): unknown[] {
   return [value, ...Object.values(value).flatMap(objectsOf)];
 }
 
-test("a commit equals the same changes to a plain object, and a rollback changes nothing", () => {
+test("committing a draft has the same effect as changing a plain object, and a rollback changes nothing", () => {
   const step = fc.tuple(fc.constantFrom(...STEPS), fc.constantFrom("a", "b", "c", "1"), fc.nat(3));
   const commands = fc.array(fc.tuple(fc.array(step, { maxLength: 6 }), fc.boolean()));
   fc.assert(
@@ -62,7 +62,7 @@ test.each<[string, (state: State) => unknown]>([
   ["undefined at index 0", ({ list }) => Reflect.deleteProperty(list, 0)],
   ["the field -1", ({ list }) => (list[-1] = 1)],
   ["preventExtensions", ({ map }) => Object.freeze(map)],
-])("refuses what a snapshot would not restore: %s", (message, change) => {
+])("a draft rejects a value that a snapshot could not restore: %s", (message, change) => {
   const state: State = { list: [1], map: {} };
   const draft = new Draft(state);
   expect(() => {
@@ -73,7 +73,7 @@ test.each<[string, (state: State) => unknown]>([
   expect(state).toStrictEqual({ list: [1], map: {} });
 });
 
-test("values become what a snapshot restores, and __proto__ is an ordinary key", () => {
+test("a draft normalizes values as a snapshot would, and treats __proto__ as an ordinary key", () => {
   const state: Record<string, unknown> = { gone: 1 };
   const draft = new Draft(state);
   Object.assign(draft.state, { at: new Date(0), gone: undefined });

@@ -8,7 +8,7 @@ function membersOf(cluster: Cluster, id: number): string[] {
   return members.map(({ address, role }) => `${address} ${role}`);
 }
 
-test("a joiner gets the founders' initial state from a snapshot, and all restart as they started", async () => {
+test("a joining member gets the initial state from a snapshot, and all restart with their original options", async () => {
   const cluster = new Cluster({ compaction: { everyEntries: 2, keepEntries: 0 } });
   await cluster.found(1);
   await cluster.execute(1, "a");
@@ -21,7 +21,7 @@ test("a joiner gets the founders' initial state from a snapshot, and all restart
   expect(await cluster.execute(2, "b")).toBe(2);
 });
 
-test("a changed initial does not alter the replay of the log", async () => {
+test("changing the `initial` option does not affect the replay of the log", async () => {
   const cluster = new Cluster();
   await cluster.found(1);
   await cluster.execute(1, "a");
@@ -74,7 +74,7 @@ test("an ID cannot be used again with an empty directory", async () => {
   await expect(rejoin("/another")).rejects.toThrow("join with a new nodeId");
 });
 
-test("a founder that has lost its directory stops, and says what to do", async () => {
+test("an initial member that has lost its directory stops, with recovery instructions", async () => {
   const cluster = new Cluster();
   const [leader, wiped] = await cluster.found(3);
   await cluster.execute(wiped, "a");
@@ -84,7 +84,7 @@ test("a founder that has lost its directory stops, and says what to do", async (
   expect(await cluster.execute(leader, "b")).toBe(2);
 });
 
-test("a sole founder that has lost its directory stops when its former members reach it", async () => {
+test("the only initial member stops when former peers reach it after it has lost its directory", async () => {
   const cluster = new Cluster();
   await cluster.found(1);
   for (const id of [2, 3]) await cluster.open(id);
@@ -124,7 +124,7 @@ test("a new member that lists itself in peers is told to join", async () => {
   expect(await cluster.execute(1, "a")).toBe(1);
 });
 
-test("leaders leave down to the last member, which cannot", async () => {
+test("successive leaders can leave the group, but the last member cannot", async () => {
   const cluster = new Cluster();
   let [leader, , last] = await cluster.found(3);
   for (const count of [1, 2]) {

@@ -42,7 +42,7 @@ test.each<[object, string]>([
   expect(() => resolveOptions({ ...VALID, ...change })).toThrow(message);
 });
 
-test("types follow from initial and apply", () => {
+test("the service's types are inferred from the `initial` and `apply` options", () => {
   const open = () =>
     openService({
       ...VALID,

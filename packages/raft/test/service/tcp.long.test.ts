@@ -60,7 +60,7 @@ test("a member joins over TLS, and wrong settings are explained", async () => {
   expect(await (await open(2, { tls })).execute("a")).toBe(1);
 }, 200_000);
 
-test("a founder without the TLS of the others learns the likely cause", async () => {
+test("an initial member without TLS is told the likely cause when its peers use TLS", async () => {
   const { first, second, open } = await setUp();
   const peers = { 1: first, 2: second };
   await open(1, { peers, tls: tlsOf("node1") });

@@ -8,7 +8,7 @@ const FIRST_SEED = testSeed();
 const LIMIT = { timeout: 300_000 + RUNS * 1_000 };
 
 test(
-  `separate foundings stay apart: ${RUNS} seeds from TITAN_SEED=${FIRST_SEED}`,
+  `separately bootstrapped groups never merge: ${RUNS} seeds from TITAN_SEED=${FIRST_SEED}`,
   LIMIT,
   async () => {
     const scenarios = new Set<string>();

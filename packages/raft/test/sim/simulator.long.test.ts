@@ -22,7 +22,7 @@ describe("a cluster keeps its guarantees when nodes, network and disks fail", ()
   });
 });
 
-describe("a run", () => {
+describe("a simulation run", () => {
   test("is the same when its seed is the same", async () => {
     const first = await runSeed(FIRST_SEED);
     const second = await runSeed(FIRST_SEED);

@@ -94,7 +94,7 @@ describe("asynchronous storage", () => {
     expect(node.core.ready().apply?.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 
-  test("a host that applies after each write may have them in the same Ready", () => {
+  test("a host that applies only after writing may get entries to store and to apply in the same Ready", () => {
     const node = new TestNode({ id: 2, options: { ...PAPER, applyBeforeStable: true } });
     const entries = entriesOf([1, 1]);
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries, commit: 2 }));
@@ -149,7 +149,7 @@ describe("asynchronous storage", () => {
     expect(node.core.ready().apply?.entries).toHaveLength(1);
   });
 
-  test("a snapshot is in place whatever term its write ends in", () => {
+  test("a snapshot counts as stored even if the term changes before its write completes", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(snapshotRequest({ from: 1, to: 2, term: 1, at: at(1, 5) }));
     const task = nextAppend(node);

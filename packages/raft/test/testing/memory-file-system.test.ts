@@ -24,7 +24,7 @@ async function sectors(fileSystem: MemoryFileSystem, path: string): Promise<numb
 }
 
 describe("a power cut", () => {
-  test("takes back names and bytes that were not synced", async () => {
+  test("discards directory entries and bytes that were not synced", async () => {
     const fileSystem = new MemoryFileSystem();
     await create(fileSystem, "/named", filled(1));
     await fileSystem.syncDirectory("/");
@@ -34,7 +34,7 @@ describe("a power cut", () => {
     expect(await sectors(fileSystem, "/named")).toEqual([]);
   });
 
-  test("leaves what was synced, whatever becomes of the rest", async () => {
+  test("preserves synced data, whatever happens to unsynced data", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await create(fileSystem, "/file", filled(1, 3 * SECTOR));
     await handle.sync();
@@ -44,7 +44,7 @@ describe("a power cut", () => {
     expect(await sectors(fileSystem, "/file")).toEqual([1, 1, 1]);
   });
 
-  test("leaves each sector with any content that it has had since, but never half of one", async () => {
+  test("leaves each sector with one of its versions since the last sync, never a mixture", async () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed += 1) {
       const random = new SeededRandom(seed);
@@ -60,7 +60,7 @@ describe("a power cut", () => {
     expect([...seen].sort()).toEqual(["1 1", "1 2", "1 3", "2 1", "2 2", "2 3"]);
   });
 
-  test("leaves any size on the way to the new one", async () => {
+  test("may leave a growing file at any size between the old and the new one", async () => {
     const seen = new Set<number>();
     for (let seed = 0; seed < 60; seed += 1) {
       const random = new SeededRandom(seed);
@@ -152,7 +152,7 @@ describe("a sync in progress", () => {
 });
 
 describe("a full disk", () => {
-  test("takes what fits, and then fails with ENOSPC; what is there can be overwritten", async () => {
+  test("accepts writes until it is full, then fails with ENOSPC, but still allows overwrites", async () => {
     const fileSystem = new MemoryFileSystem();
     fileSystem.capacityBytes = 700;
     const handle = await fileSystem.open("/file", "create-exclusive");

@@ -47,7 +47,7 @@ describe("the virtual clock", () => {
   };
   clockConformance({ test, open });
 
-  test("runs what falls due on the way at its time, in order", () => {
+  test("runs timers in order and at their due times as it advances", () => {
     const clock = new VirtualClock();
     const calls: string[] = [];
     const note = (name: string) => () => calls.push(`${name} at ${clock.monotonicMs()}`);
@@ -58,7 +58,7 @@ describe("the virtual clock", () => {
     expect(calls).toEqual(["early at 10", "child at 15", "late at 30"]);
   });
 
-  test("jumps in wall time only", () => {
+  test("changes only wall time when it jumps", () => {
     const clock = new VirtualClock();
     const before = clock.wallMs();
     clock.jumpWall(-5000);
@@ -73,7 +73,7 @@ describe("the system's random generator", () => {
 describe("seeded random generators", () => {
   randomConformance({ test, open: () => new SeededRandom(42) });
 
-  test("give the same numbers for the same seed, others for another or another stream", () => {
+  test("give the same numbers for the same seed, and different ones for another seed or stream", () => {
     const draw = (seed: number, stream?: number): number[] => {
       const random = new SeededRandom(seed, stream);
       return Array.from({ length: 4 }, () => random.nextInt(2 ** 32));

@@ -33,7 +33,7 @@ async function openPair(seed: number, faults: NetworkFaults) {
   return { a, b, atA, atB, clock, send };
 }
 
-test("frames are lost, repeated and overtaken in about the shares asked for", async () => {
+test("frames are dropped, duplicated and reordered at about the configured rates", async () => {
   const seed = testSeed();
   const { atB, clock, send } = await openPair(seed, { loss: 0.2, repeat: 0.1, maxDelayMs: 20 });
   for (let number = 0; number < 5000; number += 1) {
@@ -49,7 +49,7 @@ test("frames are lost, repeated and overtaken in about the shares asked for", as
   expect(atB.some((number, at) => number < (atB[at - 1] ?? 0))).toBe(true);
 });
 
-test("one seed gives one run", async () => {
+test("the same seed produces the same faults", async () => {
   const run = async (seed: number): Promise<number[]> => {
     const { atB, clock, send } = await openPair(seed, { loss: 0.3, repeat: 0.3, maxDelayMs: 9 });
     for (let number = 0; number < 300; number += 1) send(number);
@@ -76,7 +76,7 @@ test("a partition is one-way and silent, drops delayed frames, and ends on heali
   expect(atB).toEqual([2]);
 });
 
-test("shares and delays out of range are refused", async () => {
+test("fault rates and delays that are out of range are refused", async () => {
   const { a } = await openPair(1, {});
   expect(() => a.setFaults({ loss: 1.5 })).toThrow(RangeError);
   expect(() => a.setFaults({ maxDelayMs: -1 })).toThrow(RangeError);

@@ -39,14 +39,14 @@ function verdictOf(peer: RawPeer): string | undefined {
   return decoded !== undefined && "message" in decoded ? decoded.message.verdict : undefined;
 }
 
-describe("handshakes that are refused, named and counted", () => {
+describe("invalid handshakes are refused, reported and counted", () => {
   const wrongs = [
     ["wrong-cluster", { cluster: bytes("another") }],
     ["wrong-node", { to: 3 }],
     ["unknown-peer", { from: 1 }],
   ] as const;
   for (const [fault, hello] of wrongs) {
-    test(`${fault}: the other end is told, and nothing that it sends is heard`, async () => {
+    test(`${fault}: the peer is told the reason, and nothing that it sends is delivered`, async () => {
       const node = await startNode();
       const peer = await RawPeer.greet(node.address, hello);
       expect(verdictOf(peer)).toBe(fault);
@@ -111,7 +111,7 @@ describe("handshakes that are refused, named and counted", () => {
     expect(node.faults).toEqual(["handshake-timeout"]);
   });
 
-  test("a flood of connections holds a bounded number of them, and shuts nobody out", async () => {
+  test("during a connection flood, the number of open connections is bounded and peers can still connect", async () => {
     const node = await startNode({ maxHandshakes: 8 });
     const flood: RawPeer[] = [];
     for (let count = 0; count < 60; count += 1) flood.push(await RawPeer.dial(node.address));
@@ -135,7 +135,7 @@ describe("handshakes that are refused, named and counted", () => {
   });
 });
 
-describe("records that end their connection, named and counted", () => {
+describe("invalid records close their connection, and are reported and counted", () => {
   async function expectFault(fault: string, damage: (peer: RawPeer) => void, purpose = "frames") {
     const node = await startNode({ maxFrameBytes: 1000 });
     const hello = { purpose: purpose as "frames" | "stream" };
@@ -153,26 +153,26 @@ describe("records that end their connection, named and counted", () => {
     return header;
   };
 
-  test("a length above the limit, long before that much has come", async () => {
+  test("a declared length above the limit is rejected before the body arrives", async () => {
     await expectFault("too-large", (peer) => peer.say(head(RECORD_KIND.frame, 1001)));
     await expectFault("too-large", (peer) => peer.say(head(RECORD_KIND.frame, 2 ** 28 - 1)));
     await expectFault("too-large", (peer) => peer.say(head(RECORD_KIND.beat, 1)));
   });
 
-  test("unknown or misplaced record kinds", async () => {
+  test("a record of an unknown or misplaced kind is rejected", async () => {
     for (const kind of [0, RECORD_KIND.streamChunk, RECORD_KIND.streamAnswer, 7, 15]) {
       await expectFault("unexpected-record", (peer) => peer.say(head(kind, 0)));
     }
   });
 
-  test("a chunk before the header of its stream, and a frame in one", async () => {
+  test("a chunk before its stream's header, or a frame inside a stream, is rejected", async () => {
     const chunk = (peer: RawPeer): void => peer.record(RECORD_KIND.streamChunk, bytes("x"));
     await expectFault("unexpected-record", chunk, "stream");
     const frame = (peer: RawPeer): void => peer.record(RECORD_KIND.frame, bytes("x"));
     await expectFault("unexpected-record", frame, "stream");
   });
 
-  test("an end within a record", async () => {
+  test("a connection that ends in the middle of a record is reported", async () => {
     await expectFault("cut-short", (peer) => {
       const [record = new Uint8Array(0)] = encodeRecords([
         { kind: RECORD_KIND.frame, body: bytes("never whole") },
@@ -204,7 +204,7 @@ describe("records that end their connection, named and counted", () => {
     await expectAlive(node);
   });
 
-  test("a stream without a header runs out of time", async () => {
+  test("a stream that sends no header times out", async () => {
     const node = await startNode({ handshakeTimeoutMs: 1000 });
     await RawPeer.greet(node.address, { purpose: "stream" });
     node.clock.advance(1001);
@@ -254,7 +254,7 @@ describe("misbehaving peers, seen from the dialling side", () => {
   const welcome = (from: number, to = 1): Buffer =>
     encodeWelcome({ version: 1, verdict: "welcome", from, to });
 
-  test("one that accepts and never answers is given up, and dialled again", async () => {
+  test("a peer that accepts but never answers is disconnected and dialled again", async () => {
     const { server, node } = await dialled({ handshakeTimeoutMs: 1000, minRedialMs: 50 });
     expect(node.transport.send(PEER, bytes("x"))).toBe(false);
     node.clock.advance(1001);
@@ -266,7 +266,7 @@ describe("misbehaving peers, seen from the dialling side", () => {
     });
   });
 
-  test("one that responds as another node, to another node, or in another protocol", async () => {
+  test("a peer that answers with the wrong node ID, cluster or protocol is rejected", async () => {
     const answers = [
       [welcome(3), "wrong-node"],
       [welcome(2, 9), "bad-handshake"],
@@ -281,7 +281,7 @@ describe("misbehaving peers, seen from the dialling side", () => {
     }
   });
 
-  test("one that falls silent is marked down, and keep-alives alone keep it up", async () => {
+  test("a peer that goes silent is marked down, but keep-alives are enough to keep it up", async () => {
     const { server, node } = await dialled({ keepAliveMs: 100, maxSilentKeepAlives: 3 });
     const peer = server.peers[0]!;
     peer.say(welcome(2));
@@ -308,7 +308,7 @@ describe("misbehaving peers, seen from the dialling side", () => {
     expect([node.states, node.faults]).toEqual([["2:up"], []]);
   });
 
-  test("one that sends on a one-way connection", async () => {
+  test("a peer that sends a frame in the wrong direction of a one-way connection is disconnected", async () => {
     const { server, node } = await dialled();
     server.peers[0]?.say(welcome(2));
     server.peers[0]?.record(RECORD_KIND.frame, bytes("x"));
@@ -316,7 +316,7 @@ describe("misbehaving peers, seen from the dialling side", () => {
     expect([node.faults, node.frames]).toEqual([["unexpected-record"], []]);
   });
 
-  test("one that does not read fills the queue, which then refuses", async () => {
+  test("sends to a peer that does not read are refused once its queue is full", async () => {
     const { server, node } = await dialled({ maxQueuedBytes: 1024 * 1024 });
     const peer = server.peers[0]!;
     peer.say(welcome(2));

@@ -37,7 +37,7 @@ async function restingPair() {
   return { a, b, policy };
 }
 
-test("a resting connection sends no keep-alives, and rests again afterwards", async () => {
+test("an idle connection pauses its keep-alives, and renews the pause when it ends", async () => {
   const { a, b } = await restingPair();
   const [fromA, fromB] = [sent(a), sent(b)];
   for (const node of [a, b]) await beat(node, REST_BEATS);
@@ -47,14 +47,14 @@ test("a resting connection sends no keep-alives, and rests again afterwards", as
   expect([a.states, a.faults, b.faults]).toEqual([["2:up"], [], []]);
 });
 
-test("both ends give up a peer that stays silent after the rest", async () => {
+test("both ends disconnect a peer that stays silent after a keep-alive pause", async () => {
   const { a, b } = await restingPair();
   await beat(b, REST_BEATS + 2 + 5);
   expect(b.faults).toEqual(["peer-silent"]);
   await until(() => a.states.includes("2:down"));
 });
 
-test("a frame ends the rest at both ends", async () => {
+test("sending a frame ends the keep-alive pause at both ends", async () => {
   const { a, b } = await restingPair();
   a.transport.send(B, Buffer.from("x"));
   await until(() => b.frames.length === 1);
@@ -63,14 +63,14 @@ test("a frame ends the rest at both ends", async () => {
   expect(sent(b)).toBe(before + BYTES.beat);
 });
 
-test("a resting peer that becomes monitored gets the normal timeout", async () => {
+test("a peer whose keep-alives are paused gets the normal timeout once it is monitored", async () => {
   const { a, policy } = await restingPair();
   policy.restMs = 0;
   await beat(a, 5);
   expect(a.faults).toEqual(["peer-silent"]);
 });
 
-test("a peer that connects again ends the rest, since it may have rebooted", async () => {
+test("a peer that reconnects ends the keep-alive pause, since it may have rebooted", async () => {
   const { a, b } = await restingPair();
   b.transport.setPeer(toNodeId(1), a.address);
   await until(() => b.states.length === 1);

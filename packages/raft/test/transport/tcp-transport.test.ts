@@ -110,7 +110,7 @@ describe("dialling again", () => {
 });
 
 describe("streams", () => {
-  test("a receiver that vanishes cuts them, and one that is silent as well", async () => {
+  test("are aborted when the receiver disappears or goes silent", async () => {
     const { a, b } = await startPair({ keepAliveMs: 100, maxSilentKeepAlives: 2 });
     let failure: unknown;
     let received = 0;
@@ -131,7 +131,7 @@ describe("streams", () => {
     await expect(stream.end()).rejects.toMatchObject({ code: "RAFT_TRANSPORT_STREAM_CUT" });
   });
 
-  test("one that waits for a busy receiver is not mistaken for dead", async () => {
+  test("are not mistaken for dead while they wait for a busy receiver", async () => {
     const { a, b } = await startPair({ keepAliveMs: 100, maxSilentKeepAlives: 2 });
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => {
@@ -174,7 +174,7 @@ describe("streams", () => {
     await (await a.transport.openStream(B, bytes("3"))).end();
   });
 
-  test("a node that does not listen is unreachable; one that is removed meanwhile, too", async () => {
+  test("fail as unreachable if the node is not listening or is removed meanwhile", async () => {
     const node = await startNode({ peers: { 2: await freeAddress() } });
     const opening = node.transport.openStream(B, bytes("x"));
     await expect(opening).rejects.toMatchObject({ code: "RAFT_TRANSPORT_UNREACHABLE" });

@@ -37,7 +37,7 @@ describe("a batch", () => {
     await wal.close();
   });
 
-  test("is there after a crash, whole; one without a sync may be lost until the next", async () => {
+  test("survives a crash intact if it was synced, and may otherwise be lost until the next sync", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     await wal.append([{ group: 1, entries: entryRange(1, 3) }]);
@@ -139,7 +139,7 @@ describe("a batch", () => {
   });
 });
 
-describe("a view", () => {
+describe("a group's view of the log", () => {
   test("limits reads to maxBytes but returns at least one entry, from cache and disk alike", async () => {
     const limits = [0, 1_000_000, 800].map((cacheBytes) => ({ cacheBytes }));
     for (const limit of [...limits, { cacheBytes: 1_000_000, cacheEntries: 9 }]) {

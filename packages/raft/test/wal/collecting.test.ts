@@ -36,7 +36,7 @@ describe("garbage collection", () => {
     expect(describeWal(await reopened(world))).toBe(before);
   });
 
-  test("keeps the terms of a history, which are written only when they change", async () => {
+  test("preserves a group's term history, which is written only when it changes", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     const start = { index: toLogIndex(2), term: toTerm(2) };
@@ -52,7 +52,7 @@ describe("garbage collection", () => {
     expect((await reopened(world)).storage(9).initialState().hardState).toEqual(hardState);
   });
 
-  test("reports who pins a segment that is too full to copy", async () => {
+  test("reports which groups pin a segment that has too much live data to copy", async () => {
     const wal = await openWal(createWorld());
     await wal.append([{ group: 5, entries: entryRange(1, 20, 1, 80) }]);
     await wal.append([{ group: 6, hardState: vote }]);

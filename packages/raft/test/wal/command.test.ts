@@ -41,7 +41,7 @@ async function run(...args: string[]) {
 }
 
 describe("titan-raft-wal", () => {
-  test("verify says what is there and exits with 0", async () => {
+  test("verify summarizes an intact log and exits with 0", async () => {
     const { code, out } = await run("verify", join(directory, "a", "b"));
     expect(code).toBe(0);
     expect(JSON.parse(out)).toMatchObject({ isIntact: true, groups: 2, entries: 3, records: 2 });

@@ -83,7 +83,7 @@ describe("bit rot", () => {
     expect(report.damage.regions).toEqual(error?.damage?.regions);
   });
 
-  test("a log without its files is lost, not new", async () => {
+  test("a log whose files are missing is reported as lost instead of being treated as new", async () => {
     const { world } = await writtenWorld(true);
     for (const path of world.fileSystem.paths()) {
       if (path.endsWith(".wal")) await world.fileSystem.unlink(path);
@@ -91,23 +91,26 @@ describe("bit rot", () => {
     expect((await openError(world))?.code).toBe("RAFT_WAL_DAMAGED");
   });
 
-  test.each([1, 2])("a missing segment %i is refused by name", async (number) => {
-    const world = createWorld();
-    const wal = await openWal(world);
-    for (let from = 1; from < 80; from += 4) {
-      await wal.append([{ group: 1, entries: entryRange(from, from + 3, 1, 60) }]);
-    }
-    await wal.close();
-    await world.fileSystem.unlink(`${DIRECTORY}/raft-000000000${number}.wal`);
-    const error = await openError(world);
-    expect(error?.damage?.regions[0]).toMatchObject({
-      segment: number,
-      reason: "the file is missing",
-    });
-    expect(error?.damage?.lost[0]?.group).toBe(1);
-  });
+  test.each([1, 2])(
+    "opening fails with an error that names the missing segment %i",
+    async (number) => {
+      const world = createWorld();
+      const wal = await openWal(world);
+      for (let from = 1; from < 80; from += 4) {
+        await wal.append([{ group: 1, entries: entryRange(from, from + 3, 1, 60) }]);
+      }
+      await wal.close();
+      await world.fileSystem.unlink(`${DIRECTORY}/raft-000000000${number}.wal`);
+      const error = await openError(world);
+      expect(error?.damage?.regions[0]).toMatchObject({
+        segment: number,
+        reason: "the file is missing",
+      });
+      expect(error?.damage?.lost[0]?.group).toBe(1);
+    },
+  );
 
-  test("a segment of another log, a cut one and one of a newer format are refused", async () => {
+  test("a segment that belongs to another log, is truncated or has a newer format is refused", async () => {
     const other = createWorld(undefined, 77);
     await (await openWal(other)).close();
     const { world } = await writtenWorld(true);

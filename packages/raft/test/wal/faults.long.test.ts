@@ -26,7 +26,7 @@ async function work(wal: RaftWal, acknowledged: { count: number }): Promise<void
 }
 
 describe("a failed write or sync", () => {
-  test("at any operation loses nothing acknowledged, and poisons unless nothing was written", async () => {
+  test("at any point loses no acknowledged data, and disables the log unless nothing was written", async () => {
     const rehearsal = createWorld();
     const wal = await openWal(rehearsal);
     const first = rehearsal.fileSystem.operationCount;
@@ -81,7 +81,7 @@ describe("a failed write or sync", () => {
     return wal.stats().isPoisoned ? 1 : 0;
   }
 
-  test("tells an unknown outcome once and calls the observer once", async () => {
+  test("reports an unknown outcome once, and notifies the observer once", async () => {
     const onPoisoned = vi.fn();
     const world = createWorld();
     const wal = await openWal(world, { observer: { onPoisoned } });

@@ -21,7 +21,7 @@ afterEach(() => rm(folder, { recursive: true, force: true }));
 
 // Windows cannot move or delete a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "one whose directory is renamed goes on there, and leaves another at the old path alone",
+  "an open log keeps working in its renamed directory, and does not touch a new log at the old path",
   async () => {
     const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
     await rename(directory, join(folder, "moved"));
@@ -38,7 +38,7 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
-test("a copy of an open one opens, and the original continues", async () => {
+test("a copy of an open log can be opened, and the original keeps working", async () => {
   const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
   await log.append(vote(1));
   await cp(directory, join(folder, "copy"), { recursive: true });
@@ -52,7 +52,7 @@ test("a copy of an open one opens, and the original continues", async () => {
 
 // Windows cannot move or delete a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "one whose directory is deleted says so, and leaves a new one at its path alone",
+  "an open log reports that its directory was deleted, and does not touch a new log at the same path",
   async () => {
     const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
     await rm(directory, { recursive: true });

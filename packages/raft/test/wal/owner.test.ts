@@ -4,7 +4,7 @@ import { crash, createWorld, DIRECTORY, openWal, reopened } from "./support/wal-
 
 const FILE = `${DIRECTORY}/raft-wal.node`;
 
-test("a log stays with its first node, even after a power cut", async () => {
+test("a log stays bound to the first node ID that used it, even after a power cut", async () => {
   const world = createWorld();
   await (await openWal(world)).bindTo(1);
   const wal = await reopened(world);
@@ -28,7 +28,7 @@ test("a damaged owner file is refused, and made again once it is removed", async
   await expect(wal.bindTo(2)).rejects.toMatchObject({ code: "RAFT_WAL_WRONG_NODE" });
 });
 
-test("a full disk only postpones the binding", async () => {
+test("a log that cannot record its node ID on a full disk records it at the next start", async () => {
   const world = createWorld();
   const wal = await openWal(world);
   world.fileSystem.faults.add({ kind: "write", fault: { type: "error", code: "ENOSPC" } });
@@ -40,7 +40,7 @@ test("a full disk only postpones the binding", async () => {
 });
 
 test.each([undefined, { index: toLogIndex(9), term: toTerm(2) }])(
-  "a history is stored beside a forgotten log's end of %o",
+  "the hard state keeps its history across a reopen when its `forgotten` field is %o",
   async (forgotten) => {
     const world = createWorld();
     const start = { index: toLogIndex(2), term: toTerm(3) };

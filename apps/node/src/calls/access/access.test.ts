@@ -136,7 +136,7 @@ test("a partitioned node trusts its access rules for exactly the configured time
   });
 });
 
-test("a quiet watch ends when its token expires", async () => {
+test("an idle watch ends when its token expires", async () => {
   const { addUser, caller } = await rig();
   addUser("brief", "app", 5_000);
   const ends: string[] = [];
@@ -149,7 +149,7 @@ test("a quiet watch ends when its token expires", async () => {
   expect(ends).toEqual([expect.stringContaining("expired at 1970-01-01T00:00:05")]);
 });
 
-test("a keyspace that is dropped and made again is closed to its former users", async () => {
+test("users of a dropped keyspace have no access to a new keyspace with the same name", async () => {
   const { addUser, apply, caller } = await rig();
   addUser("former", "app");
   const create = { type: "create-keyspace", name: "app", defaultTtlMs: 0 } as const;

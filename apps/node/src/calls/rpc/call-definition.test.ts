@@ -15,7 +15,7 @@ type RequiredBy<Maker extends "unary" | "pages" | "watch" | "read" | "write" | "
   RequiredIn<Parameters<Calls[Maker]>[0]>;
 type Rules = "access" | "onStandby";
 
-test("a definition cannot omit a rule or a size", () => {
+test("a call definition must have an access rule and a size", () => {
   expectTypeOf<RequiredBy<"unary">>().toEqualTypeOf<
     Rules | "kind" | "requestBytes" | "responseBytes" | "serve"
   >();
@@ -23,7 +23,7 @@ test("a definition cannot omit a rule or a size", () => {
   expectTypeOf<RequiredBy<"read" | "write" | "duplex">>().toEqualTypeOf<Rules>();
 });
 
-test("a rule or a size must fit the call's messages", () => {
+test("a call definition's access rule and size must match its message types", () => {
   expectTypeOf<typeof READ_RANGE>().not.toExtend<Put["access"]>();
   expectTypeOf<typeof ENTRIES>().not.toExtend<Put["responseBytes"]>();
 });

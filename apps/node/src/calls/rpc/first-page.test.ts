@@ -31,7 +31,7 @@ function rig() {
   return { admission, rules, run };
 }
 
-test("a page is not read without permission, and not sent if that ends meanwhile", async () => {
+test("a scan page is not read without permission, and not sent if permission is revoked during the read", async () => {
   const { admission, rules, run } = rig();
   const read = vi.fn<() => Promise<typeof PAGE>>(async () => {
     rules.allowScans = false;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RecentCalls } from "./recent-calls.js";
 
-test("rates and percentiles cover the last minute, and the total everything", () => {
+test("call rates and percentiles cover the last minute, while the total covers all calls", () => {
   let nowMs = 7_000;
   const calls = new RecentCalls({ monotonicMs: () => nowMs });
   for (let call = 0; call < 100; call += 1) {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { type Reply, ResentWrites } from "./resent-writes.js";
 
-test("only an identical request shares a result, until newer results displace it", async () => {
+test("a cached write result is returned only for an identical request, until newer results evict it", async () => {
   const writes = new ResentWrites();
   let runs = 0;
   const send = async (id: string, body: string, bytes = 0) =>
@@ -57,13 +57,13 @@ test.each([0, 1, 2, 3, 4])(
   },
 );
 
-test("a write runs although its witnesses are silent", async () => {
+test("a write still runs when the peers that check it for duplicates are down", async () => {
   const { send, down } = cluster(8);
   for (const node of [1, 2, 3, 4]) down.add(node);
   expect(await send(0)).toEqual([undefined, "done"]);
 });
 
-test("nothing is claimed below feature level 8", async () => {
+test("below feature level 8, a write that is resent to another node is not deduplicated", async () => {
   const { send, run } = cluster(7);
   await send(0);
   await send(1);

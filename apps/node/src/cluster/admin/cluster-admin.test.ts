@@ -22,7 +22,7 @@ function join({ node = founder(3), map = MAP, clusterId = "", hasLeader = false 
   return admitNode(cluster as never, dialer as never, node, clusterId, 0);
 }
 
-test("a founder that was restarted with --join gets the map without a leader", async () => {
+test("an initial member that restarts with --join gets the cluster map even without a leader", async () => {
   const { number, map } = await join();
   expect([number, decodeMap(map)]).toEqual([3, MAP]);
 });
@@ -37,6 +37,6 @@ test.each([
   ["a founder that has left", { map: { ...MAP, nodes: LEFT } }],
   ["a founder that has the map", { clusterId: MAP.clusterId }],
   ["a founder of a cluster that has a leader", { hasLeader: true }],
-])("the request is left to the leader for %s", async (_who, situation) => {
+])("a join request must be handled by the leader for %s", async (_who, situation) => {
   await expect(join(situation)).rejects.toThrow("left to the leader");
 });

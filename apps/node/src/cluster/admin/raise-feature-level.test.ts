@@ -26,7 +26,7 @@ test.each([
   [1, Infinity, "rejected", 3_000],
   [2, 1_500, "rejected", 0],
 ])(
-  "at epoch %i, with a peer that connects after %d ms, a call is %s after %d",
+  "at epoch %i, with a peer that connects after %d ms, requireFeatureLevel is %s after %d ms",
   async (epoch, connectsMs, status, waitedMs) => {
     let nowMs = 0;
     const schedule = (delayMs: number, callback: () => void) => {

@@ -42,7 +42,7 @@ test.each([
   [FEATURE_LEVEL, FEATURE_LEVEL, true],
   [9, undefined, false],
 ])(
-  "with a member of level %i, the first map has level %s and separates hosts: %s",
+  "with a member at feature level %i, the initial map has level %s and spreads replicas over hosts: %s",
   (lowest, level, isSpread) => {
     const [self, ...peers] = ["a1", "a2", "b1", "b2", "c1", "c2"].map((id) => ({
       ...nodeOf(id),

@@ -53,11 +53,14 @@ test.each([
   ["while its original is down", "old2 old3", {}],
   ["although other copies are running", "old2 new2 new3", {}],
   ["although DNS is slow", "old2 old3", { lookupMs: 15_000 }],
-])("a copy with its own --peers is refused %s", async (_when, running, options) => {
-  expect(await start("new1 new2 new3", running, options)).toMatch(
-    "--peers says that node n2 is at new2:7420, but it is running at old2:7420",
-  );
-});
+])(
+  "a copied data directory that is started with different --peers is refused %s",
+  async (_when, running, options) => {
+    expect(await start("new1 new2 new3", running, options)).toMatch(
+      "--peers says that node n2 is at new2:7420, but it is running at old2:7420",
+    );
+  },
+);
 
 test.each([
   ["it moves alone", "new1 old2 old3", "old2 old3"],
@@ -72,7 +75,7 @@ test.each([
   expect(await start(listed, running)).toBe("started");
 });
 
-test("force-start overrides the check", async () => {
+test("force-start skips the check for contradicting --peers", async () => {
   expect(await start("new1 new2 new3", "old2 old3", { marked: "force-start" })).toBe("started");
 });
 

@@ -8,7 +8,7 @@ function answerLookups(answer: () => Promise<never>) {
   return lookup;
 }
 
-test("calls share a lookup, whose failure names DNS and may be retried", async () => {
+test("concurrent calls share one DNS lookup, whose failure is retryable and mentions DNS", async () => {
   const lookup = answerLookups(() => Promise.reject(new Error("EAI_AGAIN")));
   const dialer = createDialer(undefined);
   const reached = dialer.reaches("gone.test:7421");

@@ -85,22 +85,28 @@ test.each([
   ["a further address in --join", JOIN, { join: "10.0.0.1:7420,10.0.0.9:7420" }],
   ["--join in place of --peers", LISTED, JOIN],
   ["--peers in place of --join", JOIN, LISTED],
-])("a node with %s waits for its last address", async (_what, before, after) => {
-  const machine = await rebooted(before);
-  expect(await machine.start(after)).toBe("waiting");
-  expect(machine.warn.mock.calls).toMatchObject([[{ address: PRIVATE }, expect.any(String)]]);
-  machine.addresses.push(PRIVATE);
-  expect(await machine.later()).toBe(PRIVATE);
-});
+])(
+  "a node with %s waits for its previous address to become available",
+  async (_what, before, after) => {
+    const machine = await rebooted(before);
+    expect(await machine.start(after)).toBe("waiting");
+    expect(machine.warn.mock.calls).toMatchObject([[{ address: PRIVATE }, expect.any(String)]]);
+    machine.addresses.push(PRIVATE);
+    expect(await machine.later()).toBe(PRIVATE);
+  },
+);
 
 test.each([
   ["now", "10.0.0.9", undefined],
   ["at the last start", undefined, "10.0.0.9"],
-])("a lookup that failed %s does not move the node", async (_when, before, after) => {
-  const machine = await rebooted(BY_NAME, { inDns: before });
-  machine.inDns = after;
-  expect(await machine.start(BY_NAME)).toBe("waiting");
-});
+])(
+  "a DNS lookup that failed %s does not change the node's address",
+  async (_when, before, after) => {
+    const machine = await rebooted(BY_NAME, { inDns: before });
+    machine.inDns = after;
+    expect(await machine.start(BY_NAME)).toBe("waiting");
+  },
+);
 
 test.each([
   ["10.0.0.9", "waiting"],
@@ -111,7 +117,7 @@ test.each([
   expect(await machine.start(BY_NAME)).toBe(state);
 });
 
-test("a node moves once a member of its own cluster responds, and records the move", async () => {
+test("a node switches to a new address once a member of its cluster responds, and saves that address", async () => {
   const machine = await rebooted();
   machine.hello.mockResolvedValue(memberOf("another"));
   expect(await machine.start()).toBe("waiting");
@@ -121,7 +127,7 @@ test("a node moves once a member of its own cluster responds, and records the mo
   expect(await machine.start()).toBe(OTHER);
 });
 
-test("a response that arrives because the last address is back does not move the node", async () => {
+test("a node keeps its previous address if a peer responds because that address is available again", async () => {
   const machine = await rebooted();
   machine.hello.mockImplementation(async () => {
     machine.addresses = [PRIVATE, OTHER];
@@ -130,7 +136,7 @@ test("a response that arrives because the last address is back does not move the
   expect(await machine.start()).toBe(PRIVATE);
 });
 
-test("a name that never resolves blocks neither a start nor a move", async () => {
+test("a host name that never resolves blocks neither startup nor an address change", async () => {
   const given = { join: "10.0.0.1:7420,slow:7420" };
   const machine = await rebooted(given);
   machine.hello.mockResolvedValue(memberOf("ours"));
@@ -145,12 +151,15 @@ test.each([
   ["--grpc-addr is set", { grpcAddr: `${OTHER}:7420` }, {}],
   ["its record is damaged", {}, { file: "{" }],
   ["it was never admitted", {}, { clusterId: undefined, addresses: [OTHER, PRIVATE] }],
-])("a node moves while all members are down if %s", async (_what, more, state) => {
-  const machine = Object.assign(await rebooted(BY_NAME), state);
-  expect(await machine.start({ ...BY_NAME, ...more })).toBe(OTHER);
-});
+])(
+  "a node changes its address while all other members are down if %s",
+  async (_what, more, state) => {
+    const machine = Object.assign(await rebooted(BY_NAME), state);
+    expect(await machine.start({ ...BY_NAME, ...more })).toBe(OTHER);
+  },
+);
 
-test("a node waits if its address shared an interface with the remaining one", async () => {
+test("a node waits for its missing address if it was on the same interface as the remaining address", async () => {
   const machine = await rebooted(JOIN, { interfaces: {} });
   machine.interfaces = { [OTHER]: "eth0" };
   expect(await machine.start()).toBe("waiting");
@@ -170,13 +179,13 @@ test("a node that is waiting can be stopped", async () => {
   expect(await machine.later()).toBe("NODE_STOPPED");
 });
 
-test("without any route the start fails", async () => {
+test("startup fails when the machine has no route to any peer", async () => {
   const machine = await rebooted();
   machine.addresses = [];
   expect(await machine.start()).toBe("NODE_ADDRESS");
 });
 
-test("the record lacks the field that release 0.5.0 needs to apply it", async () => {
+test("the saved address record omits the field without which release 0.5.0 ignores it", async () => {
   expect(JSON.parse((await rebooted()).file)).toEqual({
     ip: PRIVATE,
     interface: "wg0",

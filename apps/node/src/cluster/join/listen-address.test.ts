@@ -93,7 +93,7 @@ test("a node behind NAT follows its machine's address", async () => {
   expect(await machine.start("198.51.100.1")).toBe(`${PUBLIC}:7420`);
 });
 
-test("a node follows its name to a new address", async () => {
+test("a node switches address when its host name resolves to a new one", async () => {
   const machine = await rebooted("db1");
   machine.inDns = PUBLIC;
   expect(await machine.start("db1")).toBe(`${PUBLIC}:7420`);
@@ -103,7 +103,7 @@ test.each([
   ["--peers", PUBLIC, {}],
   ["--grpc-addr", PRIVATE, { grpcAddr: `${PUBLIC}:7420` }],
   ["--advertise-grpc-addr", PRIVATE, { advertiseGrpcAddr: `${PUBLIC}:7420` }],
-])("a change of %s moves the node", async (_flag, host, more) => {
+])("a change of %s changes the node's listen address", async (_flag, host, more) => {
   const machine = await rebooted();
   expect(await machine.start(host, host, more)).toBe(`${PUBLIC}:7420`);
 });

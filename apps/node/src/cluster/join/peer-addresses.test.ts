@@ -26,7 +26,7 @@ test("a peer's announced address is used until its address in the map changes", 
   expect(locateWith("a", "d")).toEqual(["a", "d"]);
 });
 
-test("a node gets a peer's address only after that peer has left it", () => {
+test("a node can take over a peer's address only after that peer has stopped using it", () => {
   const { addresses, locateWith } = nodeAt("b");
   expect(locateWith("a", "b")).toEqual(["a", "b"]);
   addresses.hear(2, at("a"));

@@ -50,16 +50,19 @@ function start(self: Node, saved: Node[], others: Node[] = [], markers = new Set
   return confirmSoleHolder(directory as never, genesisMap("c", SHAPE, saved), seeds, deps as never);
 }
 
-test("a moved node waits while its previous ports accept connections and stay silent", async () => {
+test("a relocated node waits while its previous ports accept connections without responding", async () => {
   await expect(start(nodeAt("n1", 3, 4), SAVED)).rejects.toMatchObject({ code: "NODE_STOPPED" });
 });
 
 test.each([
   ["itself", nodeAt("n1", 2, 1), []],
   ["another node", nodeAt("n1", 3, 4), [nodeAt("n2", 2, 1)]],
-])("a moved node does not take %s for its frozen predecessor", async (_who, self, others) => {
-  expect(await start(self, SAVED, others)).toMatchObject({ isRestart: true });
-});
+])(
+  "a relocated node does not mistake %s for a frozen earlier instance of itself",
+  async (_who, self, others) => {
+    expect(await start(self, SAVED, others)).toMatchObject({ isRestart: true });
+  },
+);
 
 test("a lone node remembers that it has left the address where it was created", async () => {
   const markers = new Set<string>();

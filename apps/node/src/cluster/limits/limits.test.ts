@@ -26,7 +26,7 @@ test("clients get equal shares, even if the noisiest one always asks first", () 
   expect(["noisy", "second", "third"].map((client) => share.heldBy(client))).toEqual([33, 32, 32]);
 });
 
-test("any number of clients exceed a limit by a quarter at most", () => {
+test("a limit is exceeded by at most 25%, however many clients there are", () => {
   const share = new FairShare(100);
   for (let at = 0; at < 1_000; at += 1) if (share.allows(`${at}`, 1)) share.add(`${at}`, 1);
   expect(share.total).toBe(125);
@@ -57,20 +57,23 @@ test("per-client limits refuse only that client, and only temporarily", () => {
 test.each([
   { demands: [500, 0, 0], shares: [90, 0, 0] },
   { demands: [500, 200, 10], shares: [40, 40, 10] },
-])("nodes that get $demands calls share a rate of 90 as $shares", ({ demands, shares }) => {
-  const nodes = demands.map((demand) => ({ demand, rate: new KeyspaceRate(), admitted: 0 }));
-  for (let second = 0; second < 13; second += 1) {
-    for (const node of nodes) {
-      for (let call = 0; call < node.demand; call += 1) {
-        const isAdmitted = node.rate.admit(90, 1_000 * (second + call / node.demand));
-        if (isAdmitted && second >= 3) node.admitted += 1;
+])(
+  "nodes that receive $demands calls divide a rate limit of 90 into $shares",
+  ({ demands, shares }) => {
+    const nodes = demands.map((demand) => ({ demand, rate: new KeyspaceRate(), admitted: 0 }));
+    for (let second = 0; second < 13; second += 1) {
+      for (const node of nodes) {
+        for (let call = 0; call < node.demand; call += 1) {
+          const isAdmitted = node.rate.admit(90, 1_000 * (second + call / node.demand));
+          if (isAdmitted && second >= 3) node.admitted += 1;
+        }
+        const others = nodes.filter((one) => one !== node).map(({ rate }) => rate.demand);
+        node.rate.endRound(1_000, others);
       }
-      const others = nodes.filter((one) => one !== node).map(({ rate }) => rate.demand);
-      node.rate.endRound(1_000, others);
     }
-  }
-  expect(nodes.map(({ admitted }) => Math.round(admitted / 10))).toEqual(shares);
-});
+    expect(nodes.map(({ admitted }) => Math.round(admitted / 10))).toEqual(shares);
+  },
+);
 
 test("usage is exact though keys change while they are being counted", () => {
   const random = new SeededRandom(1);

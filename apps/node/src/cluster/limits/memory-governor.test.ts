@@ -38,7 +38,7 @@ test("caches shrink before writers slow down, and both recover", () => {
   expect(resizeCaches.mock.calls.flat()).toEqual([0.5, 0.25, 0.5, 0.75, 1]);
 });
 
-test("memory that is never returned stops no writes and causes no collection storm", async () => {
+test("memory that is never released neither blocks writes nor triggers constant garbage collection", async () => {
   const { governor, runAt, collectGarbage, logger } = setUp();
   runAt(1200, 30_000);
   expect(collectGarbage).toHaveBeenCalledTimes(4);

@@ -27,11 +27,11 @@ function node() {
 
 const mebibytesOf = ({ size }: ChangeHistory): number => Math.round(size.bytes / MiB);
 
-test("a single shard keeps the whole watch history of its node", () => {
+test("a node's only shard gets the whole memory budget for watch history", () => {
   expect(mebibytesOf(node().open(30))).toBe(BUDGET_MIB);
 });
 
-test("an idle replica gives up history when its node gets more replicas", () => {
+test("an idle replica's watch history shrinks when its node gets more replicas", () => {
   const { open, usedMiB } = node();
   const histories = [open(30), open(14), open(14), open(1)];
   expect(histories.map(mebibytesOf)).toEqual([8, 8, 8, 1]);
@@ -48,7 +48,7 @@ test("the history of a replica that was removed or reloaded is counted correctly
   expect(mebibytesOf(fill(current, 30))).toBe(BUDGET_MIB);
 });
 
-test("the windows of open replicas follow the replication factor and the shard count", () => {
+test("the flow-control windows of open replicas adapt to the replication factor and the shard count", () => {
   const nodes = [1, 2, 3].map((number) => ({ number, state: "active" }));
   const mapOf = (epoch: number, replicationFactor: number, length: number) =>
     ({ epoch, nodes, replicationFactor, shards: Array.from({ length }) }) as unknown as ClusterMap;

@@ -149,26 +149,32 @@ test.each([
   expect(await ended).toMatchObject({ code });
 });
 
-test.each([0, 1])("a pipeline that stalls after %i whole frames", async (frames) => {
-  const { stream, send, timers, ended, base } = await open();
-  if (frames > 0) send(frame(Buffer.alloc(MIB)));
-  send(frame(Buffer.alloc(MIB)).subarray(0, 6));
-  for (let check = 0; check < 4; check += 1) timers.shift()?.();
-  await yieldToEventLoop();
-  expect(stream.close).toHaveBeenCalled();
-  expect(base).toHaveProperty("decoder.readPartialMessage", []);
-  if (frames > 0) expect(Reflect.get(stream, "respond")).not.toHaveBeenCalled();
-  else expect((await ended).details).toMatch(/OVERLOADED.*not-applied/s);
-});
+test.each([0, 1])(
+  "a pipeline that stalls mid-frame after %i complete frames is closed, and its buffer is freed",
+  async (frames) => {
+    const { stream, send, timers, ended, base } = await open();
+    if (frames > 0) send(frame(Buffer.alloc(MIB)));
+    send(frame(Buffer.alloc(MIB)).subarray(0, 6));
+    for (let check = 0; check < 4; check += 1) timers.shift()?.();
+    await yieldToEventLoop();
+    expect(stream.close).toHaveBeenCalled();
+    expect(base).toHaveProperty("decoder.readPartialMessage", []);
+    if (frames > 0) expect(Reflect.get(stream, "respond")).not.toHaveBeenCalled();
+    else expect((await ended).details).toMatch(/OVERLOADED.*not-applied/s);
+  },
+);
 
-test.each([0, 1])("a pipeline with an oversized frame after %i others", async (frames) => {
-  const { send, ended } = await open();
-  if (frames > 0) send(frame(Buffer.alloc(MIB)));
-  send(frame(Buffer.alloc(MIB + 1)));
-  const { details } = await ended;
-  expect(details).toContain("REQUEST_TOO_LARGE");
-  expect(/not.applied/.test(details)).toBe(frames === 0);
-});
+test.each([0, 1])(
+  "an oversized frame after %i valid frames fails a pipeline with REQUEST_TOO_LARGE",
+  async (frames) => {
+    const { send, ended } = await open();
+    if (frames > 0) send(frame(Buffer.alloc(MIB)));
+    send(frame(Buffer.alloc(MIB + 1)));
+    const { details } = await ended;
+    expect(details).toContain("REQUEST_TOO_LARGE");
+    expect(/not.applied/.test(details)).toBe(frames === 0);
+  },
+);
 
 test("a request that is too large once decompressed is refused with details", async () => {
   const { send, ended } = await open(async () => "served", { "grpc-encoding": "gzip" });

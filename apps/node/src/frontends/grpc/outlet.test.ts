@@ -40,6 +40,9 @@ test.each([
   ["closed window", "another client", true],
   ["idle link", "reader", true],
   ["frozen link", "reader", true],
-] as const)("an unread message on a %s, while %s waits: reset %s", (link, waiter, expected) => {
-  expect(isReset(link, waiter)).toBe(expected);
-});
+] as const)(
+  "a stream with an unread message on a %s, while %s is waiting, is reset: %s",
+  (link, waiter, expected) => {
+    expect(isReset(link, waiter)).toBe(expected);
+  },
+);

@@ -5,7 +5,7 @@ import { SurplusConnections } from "./surplus-connections.js";
 
 const GET = "/titan.v1.KvService/Get";
 
-test("a few connections beyond the limit are accepted, get the reason, and can take a free slot", async () => {
+test("a few connections beyond the limit are accepted to report the reason, and can take a freed slot", async () => {
   const clients = new ClientConnections(
     () => 2,
     () => 2,

@@ -144,7 +144,7 @@ test("a watch without flow-control credit is skipped, and continues in order onc
   expect(client.revisionsOf(1)).toEqual([1, 2, 3, 4]);
 });
 
-test("a watch with a backlog takes turns with the others", async () => {
+test("a watch with a backlog does not starve the other watches", async () => {
   const { connect, watches } = startServer();
   const client = connect();
   await client.send({ starts: [{ id: 1 }, { id: 2 }] });
@@ -155,7 +155,7 @@ test("a watch with a backlog takes turns with the others", async () => {
   expect(order).toEqual([1, 2, 1, 1]);
 });
 
-test("a watch without credit gives up its memory only when that is needed", async () => {
+test("a watch without flow-control credit releases its memory only when other calls need it", async () => {
   const { budget, checks, connect, watches } = startServer({ budgetBytes: 100_000 });
   const client = connect();
   await client.send({ starts: [{ id: 1, creditBytes: 1 }, { id: 2 }] });
@@ -172,7 +172,7 @@ test("a watch without credit gives up its memory only when that is needed", asyn
   expect(watches.map(({ isStopped }) => isStopped)).toEqual([true, false]);
 });
 
-test("each watch is admitted and fails by itself, and a cancel frees its place", async () => {
+test("watches on one stream are admitted and fail independently, and cancelling one frees its slot", async () => {
   const { authorize, connect } = startServer({ concurrentWatches: 1 });
   const client = connect();
   await settle();

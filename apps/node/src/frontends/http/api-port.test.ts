@@ -88,7 +88,7 @@ function put(length: number, more = ""): string {
   return `PUT / HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${length}\r\n${more}\r\n`;
 }
 
-test("a connection without whole headers is closed", async () => {
+test("a connection that never completes its request headers is closed", async () => {
   const { open, passUntil } = await openPort();
   for (const first of ["", "GET / HTTP/1.1\r\nhost: l"]) {
     const { socket } = open(first);
@@ -103,7 +103,7 @@ test("an idle connection is kept for longer than proxies keep theirs", async () 
   expect(await passUntil(() => client.socket.closed)).toBeGreaterThanOrEqual(IDLE_MS);
 });
 
-test("incomplete headers are bounded over all connections, also behind a request", async () => {
+test("memory for incomplete headers is limited across all connections, even after a complete request", async () => {
   const { open, clock, exchanges } = await openPort(async () => undefined);
   const sockets = Array.from({ length: 10 }, () => open(put(0)).socket);
   await until(() => exchanges.length === sockets.length);
@@ -165,7 +165,7 @@ test("a body that arrived in pieces while its request was queued is read complet
   expect(client.received).toMatch(/length 6$/);
 });
 
-test("a slow but steady body may take long", async () => {
+test("a slow but steady upload does not time out", async () => {
   const { open, clock, exchanges } = await openPort();
   const header = put(100 * KiB);
   const client = open(header);
@@ -250,13 +250,16 @@ test.each([
   [400, put(UNREADABLE.length, "no header\r\n")],
   [400, put(UNREADABLE.length).replace("host", "guest")],
   [431, put(UNREADABLE.length, `${"a:\r\n".repeat(2000)}if-match: "1"\r\n`)],
-])("a refusal with %i reaches a client that sends all before it reads", async (status, head) => {
-  const client = (await openPort()).open(head);
-  const error = await new Promise((resolve) => client.socket.pause().write(UNREADABLE, resolve));
-  expect(error).toBeFalsy();
-  await once(client.socket.resume(), "close");
-  expect(client.received).toMatch(new RegExp(`^HTTP/1.1 ${status} .*titan-reason.*}\n$`, "s"));
-});
+])(
+  "a %i error response reaches a client that sends its whole request before reading",
+  async (status, head) => {
+    const client = (await openPort()).open(head);
+    const error = await new Promise((resolve) => client.socket.pause().write(UNREADABLE, resolve));
+    expect(error).toBeFalsy();
+    await once(client.socket.resume(), "close");
+    expect(client.received).toMatch(new RegExp(`^HTTP/1.1 ${status} .*titan-reason.*}\n$`, "s"));
+  },
+);
 
 test("a refused body is drained while it keeps arriving, up to a limit", async () => {
   const { open, clock, exchanges } = await openPort();
@@ -389,7 +392,7 @@ describe("HTTP/2", () => {
     expect([call.status, uploads.heldBytes, session.closed]).toEqual([408, 0, false]);
   });
 
-  test("many cancellations retire a connection without failing its other requests", async () => {
+  test("a connection with many cancelled streams is closed gracefully, without failing its other requests", async () => {
     const { start, session, exchanges } = await openSession(async () => undefined);
     const kept = start({ ":method": "GET" });
     for (let round = 0; round < 60 && !session.closed && !session.destroyed; round += 1) {
@@ -411,7 +414,7 @@ describe("HTTP/2", () => {
     expect(calls.map(({ status }) => status)).toEqual([200, 200, 200, 429, 429]);
   });
 
-  test("headers are bounded over all streams, and incomplete requests make room", async () => {
+  test("header memory is limited across all streams, and incomplete requests are evicted to free it", async () => {
     const { start } = await openSession(async () => undefined);
     const calls = ["PUT", ...Array.from({ length: 9 }, () => "GET")].map((method) =>
       start({ ":method": method, ":path": `/${"k".repeat(30 * KiB)}` }),
@@ -425,7 +428,7 @@ describe("HTTP/2", () => {
   });
 
   test.each([false, true])(
-    "an unread response is reset; its memory is needed: %s",
+    "a stream whose response is not read is reset (other calls need its memory: %s)",
     async (isNeeded) => {
       const rig = await openSession(async (exchange) => {
         const memory = new Reservation(rig.uploads, exchange.peer);

@@ -15,9 +15,12 @@ test.each([
   ["VALUE_TOO_LARGE", "see --max-value-bytes", { limit: "1" }, ""],
   ["RESPONSE_TOO_LARGE", "a fixed limit", {}, ""],
   ["OVERLOADED", "no size limit", { limit: "1" }, ""],
-] as const)("%s with %j and %j gains %j", (code, message, metadata, suffix) => {
-  expect(messageWithSetting(new KvError({ code, message, metadata }))).toBe(message + suffix);
-});
+] as const)(
+  "the error %s with message %j and metadata %j gets the suffix %j",
+  (code, message, metadata, suffix) => {
+    expect(messageWithSetting(new KvError({ code, message, metadata }))).toBe(message + suffix);
+  },
+);
 
 test("the fixed limit on ranges says that the setting does not raise it", () => {
   expect(() => checkRangeCopies(2 ** 25)).toThrow(/is 16777216 .* whatever --max-batch-bytes is$/);

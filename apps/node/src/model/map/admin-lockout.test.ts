@@ -44,18 +44,21 @@ test.each<AccessChange>([
   { kind: "delete-role", name: "boss" },
   { kind: "change-role", name: "boss", grant: [], revoke: [grant] },
   { ...edit, removeRoles: ["boss"] },
-])("$kind needs another lasting token or a presented certificate", (change) => {
-  const users = (hours: number) => [
-    user,
-    { name: "bob", roles: ["admin"], certificateNames: ["ops"], tokens: [token("b", hours)] },
-  ];
-  expect(attempt(change, users(1), [])).toThrow("no administrator");
-  expect(attempt(change, users(1), ["other"])).toThrow("no administrator");
-  expect(attempt(change, users(1), ["ops"])).not.toThrow();
-  expect(attempt(change, users(25), [])).not.toThrow();
-  // Entries that earlier releases logged apply as they did.
-  expect(attempt(change, users(1))).not.toThrow();
-});
+])(
+  "$kind is refused unless an administrator has another long-lived token or presents a certificate",
+  (change) => {
+    const users = (hours: number) => [
+      user,
+      { name: "bob", roles: ["admin"], certificateNames: ["ops"], tokens: [token("b", hours)] },
+    ];
+    expect(attempt(change, users(1), [])).toThrow("no administrator");
+    expect(attempt(change, users(1), ["other"])).toThrow("no administrator");
+    expect(attempt(change, users(1), ["ops"])).not.toThrow();
+    expect(attempt(change, users(25), [])).not.toThrow();
+    // Entries that earlier releases logged apply as they did.
+    expect(attempt(change, users(1))).not.toThrow();
+  },
+);
 
 test("short-lived tokens can be rotated", () => {
   const users = [{ ...user, tokens: [token("a", 1), token("b", 2)] }];

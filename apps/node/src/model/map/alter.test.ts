@@ -35,7 +35,7 @@ function refusal(map: ClusterMap, command: MapCommand): string {
   return result.type === "refused" ? `${result.code}: ${result.message}` : "none";
 }
 
-test("the factor rises up to the active nodes, and falls only by force", () => {
+test("the replication factor can rise to the number of active nodes, and can be lowered only by force", () => {
   const raised = after(clusterOf(3), factor(5));
   expect(raised.replicationFactor).toBe(5);
   expect(after(raised, factor(5))).toBe(raised);
@@ -45,14 +45,14 @@ test("the factor rises up to the active nodes, and falls only by force", () => {
   expect(refusal(draining, factor(5, true))).toMatch(/needs 5 active nodes, and the cluster has 4/);
 });
 
-test("the factor respects each keyspace's R and W", () => {
+test("the replication factor must be compatible with each keyspace's R and W", () => {
   expect(refusal(clusterOf(5, 2, 4), factor(3, true))).toMatch(/carts has R=2 and W=4/);
   expect(refusal(clusterOf(3, 2), factor(4))).toMatch(/could miss acknowledged writes/);
   expect(after(clusterOf(3, 2), factor(4, true)).replicationFactor).toBe(4);
   expect(after(clusterOf(3, 1), factor(5)).replicationFactor).toBe(5);
 });
 
-test("while the factor changes, R and W must suit both the old and the new replicas", () => {
+test("while the replication factor changes, R and W must be valid for both the old and the new replica set", () => {
   const lowering = after(clusterOf(5), factor(3, true));
   for (const command of [create("other", 4, 1), alter({ r: 4 })])
     expect(refusal(lowering, command)).toMatch(/^FIELD_INVALID: r: .*factor \(3\)/);

@@ -192,7 +192,7 @@ describe("replicas", () => {
   });
 });
 
-test("the initial map is accepted once, and that of another cluster never", () => {
+test("the initial cluster map is accepted only once, and another cluster's map is never accepted", () => {
   const first = mapOf("ada");
   const early: MapCommand = { type: "pause-balancer", isPaused: true };
   expect(applyMapCommand(undefined, early)).toMatchObject({
@@ -318,7 +318,7 @@ describe("the feature level", () => {
   });
 });
 
-test("fields of later releases stay in the map, through changes and copies", () => {
+test("unknown fields from later releases are preserved when the cluster map is changed or copied", () => {
   const { nodes, ...rest } = mapOf("ada");
   const later = { ...rest, colour: "red", nodes: nodes.map((node) => ({ ...node, rack: 7 })) };
   const read = decodeMap(Buffer.from(JSON.stringify(later)));
@@ -326,7 +326,7 @@ test("fields of later releases stay in the map, through changes and copies", () 
   expect(decodeMap(encodeMap(changed))).toMatchObject({ colour: "red", nodes: [{ rack: 7 }] });
 });
 
-test("one restore's progress keyspace does not count towards the maximum", () => {
+test("the keyspace that tracks a restore's progress does not count towards the keyspace limit", () => {
   const create = (name: string): MapCommand => ({ type: "create-keyspace", name, defaultTtlMs: 0 });
   const keyspaces = Array.from({ length: 1_023 }, (_, at) => ({
     name: at === 0 ? "default" : `k${at}`,

@@ -16,7 +16,7 @@ test.each([
   ["gives a number to another keyspace", 5, { keyspaces: [{ number: 2, name: "b" }] }],
   ["lacks a split", 5, { shards: [{ shard: 0 }] }],
   ["has another split", 5, { shards: splitAt(8) }],
-])("after a peer's map that %s, the epoch is %i", async (_, epoch, change) => {
+])("after a node receives a peer's map that %s, its own epoch is %i", async (_, epoch, change) => {
   const map = new MapSource(OWN as unknown as ClusterMap);
   await map.adopt({ ...OWN, epoch: 6, ...change } as unknown as ClusterMap);
   expect(map.current.epoch).toBe(epoch);

@@ -35,7 +35,7 @@ function user(name: string, hash: string, roles: string[] = []) {
   return { name, roles, certificateNames: [], tokens: [{ hash, createdAtMs: 0 }] };
 }
 
-test("a term has one holder, and a delayed claim or update of an earlier one is refused", () => {
+test("only one restorer can claim a standby's term, and late claims or updates of older terms are refused", () => {
   const first = after(FOUNDED, claim(1, "a"), claim(1, "a"));
   expect(applyMapCommand(first, claim(1, "b")).result).toMatchObject(SUPERSEDED);
   const second = after(first, claim(2, "b"));

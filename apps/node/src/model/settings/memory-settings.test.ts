@@ -16,7 +16,7 @@ test("--max-memory and a container of that size give the same plan", () => {
   expect(historyPlanOf(plan, 512)).toEqual({ changes: 512 * 16_384, bytes: 128 * MiB });
 });
 
-test("the specific flags keep their meaning, with a warning if they do not fit", () => {
+test("individual memory flags still apply, with a warning if they exceed the total limit", () => {
   const settings = { maxKeyMemory: 2 * GiB, cacheBytes: 0, maxRequestBytes: 7 };
   const expected = { keyBytes: 2 * GiB, cacheBytes: 0, requestBytes: 7 };
   expect(memoryPlanOf(settings, GiB)).toMatchObject(expected);
@@ -24,12 +24,12 @@ test("the specific flags keep their meaning, with a warning if they do not fit",
   expect(memoryWarnings(settings, 4 * GiB)).toEqual([]);
 });
 
-test("a limit above the container's is lowered", () => {
+test("a memory limit above the container's limit is lowered", () => {
   expect(memoryPlanOf({ maxMemory: 8 * GiB }, GiB).maxBytes).toBe(GiB);
   expect(memoryWarnings({ maxMemory: 8 * GiB }, GiB).join()).toContain("using 1024MiB");
 });
 
-test("a limit that is too small is refused with the minimum; a small container is a warning", () => {
+test("too low a memory limit is refused with the minimum, but too small a container only causes a warning", () => {
   for (const maxMemory of ["255MiB", "512", 0])
     expect(settingsSchema.safeParse({ maxMemory }).error?.message).toContain("384MiB");
   expect(memoryWarnings({}, 200 * MiB).join()).toContain("needs 384MiB");

@@ -211,7 +211,7 @@ test("a replica on a machine with a fast clock does not run ahead of the others"
   expect(Math.abs(replica.nowMs() - nowMs)).toBeLessThan(5);
 });
 
-test("a reported expiry outlasts reboots with a clock that is set back, here and in a shard", async () => {
+test("an expired key stays expired after reboots with the clock set back, on the node and in a shard", async () => {
   const machine = new Machine();
   let clock = machine.startAlone();
   const loggedMs = clock.nowMs();

@@ -34,7 +34,7 @@ test("while the time is unconfirmed, expiry continues from the saved time, and l
   expect(doubts).toEqual([false, true, true, false]);
 });
 
-test("saves a few times a second, however many values expire", async () => {
+test("the expiry clock is saved only a few times a second, however many values expire", async () => {
   const saved: number[] = [];
   const { clock, expiry } = start((reachedMs) => void saved.push(reachedMs));
   for (let ms = 0; ms < 1_000; ms += 1) {
@@ -45,7 +45,7 @@ test("saves a few times a second, however many values expire", async () => {
   expect(saved).toHaveLength(4);
 });
 
-test("does not wait long for a slow disk", async () => {
+test("the expiry clock does not wait long for a slow disk", async () => {
   const { clock, expiry } = start(() => new Promise(() => undefined));
   const saving = expiry.remember(HOUR);
   expect(saving).toBeDefined();

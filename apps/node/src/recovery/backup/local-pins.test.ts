@@ -40,7 +40,7 @@ test("snapshots are bounded, and released when their shard is done or their leas
   expect([open(), timers.size]).toEqual([0, 0]);
 });
 
-test("a retry that pins a later cut leaves the earlier pin readable", async () => {
+test("a retry that pins a later snapshot leaves the earlier snapshot readable", async () => {
   let lastCommit = 5;
   const replica = () => ({
     status: () => ({ keys: 0 }) as ShardStatus,
@@ -79,7 +79,7 @@ test("a retry that pins a later cut leaves the earlier pin readable", async () =
   expect(await pins.read({ backupId: "id", pin, ...range })).toMatchObject({ lost: "" });
 });
 
-test("a stale pin covers its range exactly, whether its replica is behind a split or past it", async () => {
+test("a stale backup's snapshot covers exactly its key range, whether or not the replica has applied a split", async () => {
   const keys = Array.from({ length: 20 }, (_, at) => Buffer.from(`k${at}`));
   const value = encodeStoredRecord(toRevision(1), 0, Uint8Array.of());
   const entriesSync = () => keys.map((key) => ({ key: toStoreKey(1, key), value }));

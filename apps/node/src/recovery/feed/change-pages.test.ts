@@ -74,7 +74,7 @@ async function list(source: ChangeSource, prefix = "") {
   return { listed, pages };
 }
 
-test("a key is listed once, with its state at the cut", async () => {
+test("a changed key is listed once, with its state at the time of the snapshot", async () => {
   const writes = [
     { key: "twice", text: "1" },
     { key: "deleted", text: "1" },
@@ -95,7 +95,7 @@ test("a key is listed once, with its state at the cut", async () => {
   ]);
 });
 
-test("the overlay is listed, and overrides the history", async () => {
+test("committed but unapplied writes are listed, and override the change history", async () => {
   const overlay = { "a/new": "committed", "a/old": undefined, "b/other": "committed" };
   expect((await list(sourceOf([{ key: "a/old", text: "1" }], { overlay }), "a/")).listed).toEqual([
     ["a/new", "committed", undefined],

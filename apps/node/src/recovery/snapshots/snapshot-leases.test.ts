@@ -47,7 +47,7 @@ test("an abandoned snapshot ends with its lease, and leaves no view or timer", a
   expect([openViews(), clock.timerCount, leases.ends.expired]).toEqual([0, 0, 1]);
 });
 
-test("renewals keep a snapshot until the maximum age, and a backup's beyond it", async () => {
+test("renewals keep a snapshot open up to the maximum age, and a backup's snapshot even longer", async () => {
   const { leases, acquire, renewFor } = rig();
   await acquire("a");
   await acquire("b", "b", { forBackup: true });
@@ -56,7 +56,7 @@ test("renewals keep a snapshot until the maximum age, and a backup's beyond it",
   expect([leases.size, leases.oldestAgeMs]).toEqual([1, 60_000]);
 });
 
-test("a low disk ends old snapshots, also those of backups, but not new ones", async () => {
+test("low disk space closes old snapshots, including those of backups, but not new ones", async () => {
   const { leases, acquire, renewFor, world, openViews } = rig();
   await acquire("old", "old", { forBackup: true });
   await renewFor(40_000, "old");
@@ -77,7 +77,7 @@ test("memory is freed by ending the old snapshots, also those of backups", async
   expect([leases.size, leases.ends.memory, openViews()]).toEqual([1, 1, 2]);
 });
 
-test("clients, the node and backups have separate limits", async () => {
+test("snapshot limits apply separately to each client, to the node and to backups", async () => {
   const { leases, acquire } = rig();
   await Promise.all([acquire("a"), acquire("b")]);
   await expect(acquire("c")).rejects.toMatchObject(LIMIT);
@@ -89,7 +89,7 @@ test("clients, the node and backups have separate limits", async () => {
   expect(leases.size).toBe(4);
 });
 
-test("snapshots of one cut share its views, and their number is bounded too", async () => {
+test("snapshots of the same instant share their replica views, and are still limited in number", async () => {
   const { leases, acquire, openViews } = rig();
   const names = Array.from({ length: 127 }, (_, at) => `s${at}`);
   await Promise.all(names.map((name) => acquire(name, "cut")));
@@ -101,7 +101,7 @@ test("snapshots of one cut share its views, and their number is bounded too", as
   expect(openViews()).toBe(0);
 });
 
-test("a lagging replica delays no answer, and its late view is not leaked", async () => {
+test("a lagging replica does not delay opening a snapshot, and the view that it opens late is not leaked", async () => {
   const { clock, leases, acquire, world, views, openViews } = rig();
   let catchUp = (): void => {};
   world.claimed = new Promise((resolve) => {
@@ -124,7 +124,7 @@ test("a lease request that arrives after its release is refused", async () => {
   expect(views).toEqual([]);
 });
 
-test("the loss of one view names its shard, and leaves the others readable", async () => {
+test("a snapshot that loses one shard names that shard in its error, and other shards stay readable", async () => {
   const { leases, acquire } = rig();
   await acquire("a");
   leases.view(idOf("a"), 1).release();

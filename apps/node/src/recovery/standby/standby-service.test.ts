@@ -22,15 +22,18 @@ test.each<[string, string | undefined, NodeState, NodeState | undefined, boolean
   ["runs beside a copy while it is leaving", "copy", "draining", "draining", true],
   ["runs beside a copy that lists one of its peers", "copy,n2", "active", "active", true],
   ["is asked by a promotion", undefined, "draining", undefined, true],
-])("the probe of a node that %s", async (_title, except, known, confirmed, expected) => {
-  const map = { current: mapWith(known) };
-  const refresh = async () => {
-    if (confirmed === undefined) throw new Error("no majority");
-    map.current = mapWith(confirmed);
-  };
-  const addresses = { locate: () => [{ number: 1, grpcAddr: "new" }] };
-  const parts = { map, meta: { refresh }, self: 1, addresses } as unknown as Parameters<
-    typeof isMember
-  >[0];
-  expect(await isMember(parts, { clusterId: "id", except })).toBe(expected);
-});
+])(
+  "isMember gives the expected answer on a node that %s",
+  async (_title, except, known, confirmed, expected) => {
+    const map = { current: mapWith(known) };
+    const refresh = async () => {
+      if (confirmed === undefined) throw new Error("no majority");
+      map.current = mapWith(confirmed);
+    };
+    const addresses = { locate: () => [{ number: 1, grpcAddr: "new" }] };
+    const parts = { map, meta: { refresh }, self: 1, addresses } as unknown as Parameters<
+      typeof isMember
+    >[0];
+    expect(await isMember(parts, { clusterId: "id", except })).toBe(expected);
+  },
+);

@@ -117,7 +117,7 @@ class World {
   }
 }
 
-test("a watch follows an idle shard's child at once, from the split", async () => {
+test("after an idle shard splits, a watch continues on the new shard at once, from the point of the split", async () => {
   const world = new World();
   const seen = world.watch();
   await world.pass(50);
@@ -158,7 +158,7 @@ test("a child shard's events and position appear only after its ancestors' event
   expect(all.values).toHaveLength(3 * KEYS.length);
 });
 
-test("a new watch on a node with an outdated map reports nothing from before it", async () => {
+test("a new watch on a node with an outdated cluster map reports no change from before the watch began", async () => {
   const world = new World();
   world.split(0);
   world.put(world.keyOn(1), "before");
@@ -170,7 +170,7 @@ test("a new watch on a node with an outdated map reports nothing from before it"
   expect(seen.values).toEqual(["after"]);
 });
 
-test("a watch of a child's key needs the parent only up to the split", async () => {
+test("a watch of a key that moved in a split reads the parent shard only up to the split", async () => {
   const world = new World();
   world.split(0);
   await world.view.fetchMap();

@@ -18,7 +18,7 @@ test.each([
   [{ isClient: false }, false],
   [{ days: [-2, -1] }, false],
 ] as const)(
-  "an intermediate CA with %j, trusted without its root: %s",
+  "an intermediate CA with %j that is trusted without its root authorizes a client: %s",
   async (options, isValid) => {
     const authority = await root.intermediate(options);
     const { certFile, keyFile } = await authority.client("alice");

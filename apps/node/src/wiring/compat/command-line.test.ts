@@ -22,7 +22,7 @@ function load(line: string, environment: Environment = {}) {
 }
 
 describe("titan-kv", () => {
-  test("has its defaults", () => {
+  test("uses the default settings of titan-kv", () => {
     expect(load("--compat titan-kv")).toMatchObject({
       nodeId: "node1",
       grpcAddr: "0.0.0.0:50051",
@@ -71,7 +71,7 @@ describe("titan-kv", () => {
 });
 
 describe("kvstore", () => {
-  test("peer ports are 10000 above the clients', and each node has a directory", () => {
+  test("peer ports are the client ports plus 10000, and each node has its own directory", () => {
     expect(
       load("--compat kvstore --node-id=n2 --listen=:50052 --peers=n1=127.0.0.1:50051"),
     ).toMatchObject({
@@ -92,7 +92,7 @@ describe("kvstore", () => {
 describe("distkv", () => {
   const pods = [0, 1, 2].map((at) => `kv-${at}.headless.svc:8080`).join(",");
 
-  test("translates its flags, which outrank its variables", () => {
+  test("translates distkv's flags, which override its environment variables", () => {
     const line =
       "-compat distkv -replicas 5 -replicas 4 --heartbeat-interval=1.5s -dead-timeout 1m30s -virtual-nodes 9 " +
       "-mem-table-size 1024 -bloom-filter-bits 12 -compaction-threshold 6 -gossip-fanout 3 -tls-ca-file=";
@@ -152,7 +152,7 @@ describe("distkv", () => {
     expect(load("--compat distkv -seed-nodes=", { SEED_NODES: "a:1" }).join).toEqual([]);
   });
 
-  test("its flags need -tls-enabled, and Titan's variables do not", () => {
+  test("distkv's TLS flags need -tls-enabled, but Titan's TLS variables do not", () => {
     const files = "--compat distkv -tls-cert-file c -tls-key-file k";
     expect(load(files).warnings).toContainEqual(expect.stringContaining("all ports use plaintext"));
     expect(load(`${files} -tls-enabled=T`)).toMatchObject({
@@ -193,7 +193,7 @@ test.each([
   expect(() => load(line)).toThrow(message);
 });
 
-describe("without a mode", () => {
+describe("without a compatibility mode", () => {
   test(":PORT listens on all interfaces", () => {
     expect(load("--grpc-addr :1 --http-addr=:3", { TITAN_RAFT_ADDR: ":2" })).toMatchObject({
       grpcAddr: "0.0.0.0:1",
@@ -203,7 +203,7 @@ describe("without a mode", () => {
     });
   });
 
-  test("SEED_NODES stops only a node that would create a cluster by default", () => {
+  test("SEED_NODES prevents startup only if the node would otherwise create a new cluster by default", () => {
     const seeds = { ...CONTAINER, SEED_NODES: "a:1" };
     expect(() => load("", seeds)).toThrow(
       /--compat distkv; Titan's equivalent is --join .*--bootstrap/,
@@ -213,9 +213,12 @@ describe("without a mode", () => {
     expect(load("--join a:1", seeds).warnings).toEqual([]);
   });
 
-  test.each(['"a:1,b:1"', "a:1 b:1", "a:1;b:1", "a:1\r"])("SEED_NODES=%j counts too", (seeds) => {
-    expect(() => load("", { SEED_NODES: seeds })).toThrow("separate cluster");
-  });
+  test.each(['"a:1,b:1"', "a:1 b:1", "a:1;b:1", "a:1\r"])(
+    "SEED_NODES=%j is also recognized as a list of seeds",
+    (seeds) => {
+      expect(() => load("", { SEED_NODES: seeds })).toThrow("separate cluster");
+    },
+  );
 
   test.each(["node1", "a,b", "10.0.0.1"])("SEED_NODES=%s, without a port, is reported", (seeds) => {
     const { warnings } = load("", { SEED_NODES: seeds });
@@ -223,7 +226,7 @@ describe("without a mode", () => {
     expect(() => load("--compat distkv", { SEED_NODES: seeds })).toThrow(/SEED_NODES.*port/is);
   });
 
-  test("other variables are warnings, if their values fit", () => {
+  test("other products' environment variables cause warnings only if their values look like node settings", () => {
     const theirs = {
       ADDRESS: "0.0.0.0:8080",
       R: "2",

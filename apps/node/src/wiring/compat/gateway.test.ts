@@ -4,7 +4,7 @@ import type { UnaryContext } from "../../calls/rpc/calls.js";
 import type { CallPath } from "../../frontends/node-extension.js";
 import { Gateway } from "./gateway.js";
 
-test("a write's clock counts toward the bytes in flight", async () => {
+test("a write's vector clock counts toward the limit on bytes in flight", async () => {
   const weights: number[] = [];
   const call = { requestBytes: () => 7 };
   const path = {

@@ -103,7 +103,7 @@ test("all wrong values are named at once", () => {
   expect(() => load(["--sync", "x", "--log-level", "y"])).toThrow(/--sync.*\n.*--log-level/);
 });
 
-test("a misspelt variable is warned about, another program's is not", () => {
+test("a misspelt environment variable causes a warning, but another program's variable does not", () => {
   const environment = { TITAN_GRPC_ADR: "x", TITAN_PORT_7420_TCP_PROTO: "tcp", TITAN_SEED: "1" };
   const command = load([], { environment });
   expect(command).toMatchObject({

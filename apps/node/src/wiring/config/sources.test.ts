@@ -32,7 +32,7 @@ function load({ file, env = {}, args = [], data }: Input): Config {
   return command;
 }
 
-test("each value has its source, and each override a warning", () => {
+test("each setting records its source, and each override causes a warning", () => {
   const { sources, warnings } = load({
     file: '{"sync":"never","zone":"a","replaceAfter":"60s"}',
     env: { TITAN_SYNC: "interval", TITAN_REPLACE_AFTER: "1m" },
@@ -143,7 +143,7 @@ describe("in a container", () => {
     });
   });
 
-  test("short variables rank between the file and the prefixed ones, and only there", () => {
+  test("unprefixed variables apply only in a container, and override the file but not prefixed variables", () => {
     const short = { NODE_ID: "a", PEERS: "a|h:1|h:2", DATA_DIR: "/short", TITAN_DATA_DIR: "/full" };
     const input = { file: '{"nodeId":"file"}', data: "/full" };
     expect(load({ ...input, env: { ...env, ...short } }).settings).toMatchObject({
@@ -161,7 +161,7 @@ describe("in a container", () => {
   });
 });
 
-test("any bytes, variables and flags give settings or a short ConfigError", () => {
+test("arbitrary config files, variables and flags give either valid settings or a short ConfigError", () => {
   const name = fc.constantFrom(...SETTING_NAMES);
   const text = fc.oneof(fc.string(), fc.constantFrom("1", "1s", "2MiB", "h:1", "true", "1valueOf"));
   const mutated = fc

@@ -20,15 +20,15 @@ function passed(...messages: object[]): object[] {
   return sent;
 }
 
-test("the notice that a follower's read waits for is not held, and the next is", () => {
+test("a commit notification that a follower's read needs is sent at once, but the next one is delayed", () => {
   expect(passed(readAnswer(5), notice(5), notice(6))).toEqual([readAnswer(5), notice(5)]);
 });
 
-test("a read that waits for no notice leaves them held", () => {
+test("commit notifications stay delayed if a read needs none of them", () => {
   expect(passed(notice(5), readAnswer(5), notice(6))).toEqual([notice(5), readAnswer(5)]);
 });
 
-test("a later read with a lower index does not hold the notice that an earlier one waits for", () => {
+test("a later read with a lower index does not delay the commit notification that an earlier read needs", () => {
   const messages = [readAnswer(5), readAnswer(3), notice(3), notice(5)];
   expect(passed(...messages)).toEqual(messages);
 });

@@ -54,7 +54,7 @@ function request(change: Partial<LeaseMessage> = {}): LeaseMessage {
 }
 
 describe("a leader", () => {
-  test("asks the other voters of both halves, once each", () => {
+  test("requests a lease promise once from each other voter of a joint configuration", () => {
     const rig = new Rig();
     rig.config = { ...voters(1, 2, 3), votersOutgoing: [1, 3, 4].map(toNodeId) };
     rig.tick();
@@ -143,7 +143,7 @@ describe("a leader", () => {
 describe("a member", () => {
   const follower: LeasedCore = { id: SELF, role: "follower", term: TERM, leader: toNodeId(2) };
 
-  test("promises its leader what it asks for, and is bound for that long", () => {
+  test("grants its leader a lease for the requested duration, and honours it for that long", () => {
     const rig = new Rig();
     expect(rig.lease.isGranted()).toBe(false);
     expect(rig.lease.hear(follower, rig.config, request())).toEqual({
@@ -162,13 +162,13 @@ describe("a member", () => {
     ["one that it does not follow", { from: toNodeId(3) }],
     ["a leader of another term", { term: toTerm(6) }],
     ["one that wants more than this member would wait for after a restart", { promiseMs: 1001 }],
-  ])("promises nothing to %s", (_, change) => {
+  ])("grants no lease to %s", (_, change) => {
     const rig = new Rig();
     expect(rig.lease.hear(follower, rig.config, request(change))).toBeUndefined();
     expect(rig.lease.isGranted()).toBe(false);
   });
 
-  test("that may have promised before it was restarted is bound from the start", () => {
+  test("honours a lease after a restart, in case it granted one before", () => {
     const rig = new Rig(true);
     rig.clock.advance(PROMISE_MS - 1);
     expect(rig.lease.isGranted()).toBe(true);

@@ -46,7 +46,7 @@ function applyCut(entries: readonly Entry[], cuts: ReadonlySet<number>) {
   return { outcomes, applied, sessions };
 }
 
-test("however a log is cut into batches, outcomes, commands and sessions are the same", () => {
+test("results, applied commands and sessions are the same however the log is divided into batches", () => {
   fc.assert(
     fc.property(log, fc.uniqueArray(fc.nat(60)), (entries, cuts) => {
       const each = applyCut(entries, new Set(entries.keys()));

@@ -136,7 +136,7 @@ describe("a frame", () => {
     expect(frames.map(hex)).toEqual(messages.map((message) => hex(encodeFrame([message]))));
   });
 
-  test("holds any messages of any groups, and gives them back", () => {
+  test("round-trips arbitrary messages of arbitrary groups", () => {
     fc.assert(
       fc.property(frames, (messages) => {
         const decoded = decodeFrame(encodeFrame(messages), ENDS);
@@ -146,7 +146,7 @@ describe("a frame", () => {
     );
   });
 
-  test("states a history once for adjacent messages of a group, and for no other group", () => {
+  test("encodes a group's history once for its adjacent messages, and does not apply it to other groups", () => {
     const message = { type: "timeout-now", ...ENDS, term: toTerm(3) } as const;
     const start = { index: toLogIndex(2), term: toTerm(3) };
     const history = { id: 2 ** 52, founders: 2 ** 32 - 1, start, isCommitted: true };
@@ -158,7 +158,7 @@ describe("a frame", () => {
     expect(added).toBe(encodeFrame([{ group: 5, message }]).length - 1);
   });
 
-  test("cut short anywhere is dropped whole, or ends between two sections", () => {
+  test("that is truncated is dropped entirely, unless it ends at a section boundary", () => {
     fc.assert(
       fc.property(frames, fc.nat(), (messages, cut) => {
         const frame = encodeFrame(messages);
