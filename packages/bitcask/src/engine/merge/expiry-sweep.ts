@@ -1,6 +1,8 @@
 /**
  * Removes expired keys from the keydir in the background. Their memory is freed, and their records
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
+ *
+ * The *keydir* is the store's key index, and a *sweep* is one pass over its expiry times.
  */
 
 import { isThenable, toLatin1 } from "@titan/kv-common";
@@ -15,8 +17,8 @@ const MIN_PAUSE_MS = 1000;
 /** The pause after a sweep is at least this multiple of its duration. */
 const PAUSE_FACTOR = 200;
 /**
- * Sweeps of a disk index must keep up with writes, so this much time for each removed key causes no
- * pause. The rest was spent on keys that are not due.
+ * With a disk index, this much time per removed key counts as useful work and does not lengthen the
+ * pause, so that sweeps keep up with writes.
  */
 const DISK_MS_PER_KEY = 0.1;
 /** For `MIN_PAUSE_MS` after the index was found full, pauses are shorter by this factor. */

@@ -1,6 +1,7 @@
 /**
- * Visits records whose keys are looked up in a disk index. While its disk is slow, records
- * wait until the blocks of their keys have been read in the thread pool, several at a time.
+ * Batches the index lookups of a merge, which looks up the key of each record that it reads. While the
+ * disk index is slow, records are queued until their index blocks have been prefetched together in the
+ * thread pool.
  */
 import type { RecordHeader } from "../../files/format/record-format.js";
 import type { RecordVisitor } from "../../files/record-scanner.js";
@@ -29,12 +30,12 @@ export class LookupQueue {
     this.#needsLookup = needsLookup;
   }
 
-  /** If so, `drain` must come before the scan reads on. */
+  /** Whether the caller must await `drain` before it reads more records. */
   get isFull(): boolean {
     return this.#queued.length >= MAX_RECORDS || this.#bytes >= MAX_BYTES;
   }
 
-  /** Records keep their order. */
+  /** Visits a record at once or queues it. Either way, records are visited in their original order. */
   readonly add: RecordVisitor = (header, buffer, at, position) => {
     if (this.#queued.length === 0 && !this.#keydir.persistent?.isSlow) {
       this.#visit(header, buffer, at, position);

@@ -1,9 +1,11 @@
 /**
- * Paces a merge. It works in slices and lets the event loop turn after each. While there is little
- * to reclaim, slices are small and the rate is limited, more so while the store is written to. As
- * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
+ * Limits the speed of a merge (the compaction of data files). The merge processes a *slice* of bytes at
+ * a time, and yields to the event loop after each. While there is little garbage, slices are small and
+ * the rate is limited, especially while the store is being written. As garbage grows, slices grow and
+ * the limit is lifted, since a full disk is worse than added latency.
  *
- * Evenly loaded stores become due at the same moment, so those of a group share the lower rate.
+ * Evenly loaded stores, such as a server's shards, tend to merge at the same time. The stores of one
+ * `cacheGroup` therefore share one rate limit while they are busy.
  */
 import { type Clock, waitFor, yieldToEventLoop } from "@titan/platform";
 import type { ScanPauses } from "../../files/record-scanner.js";
@@ -77,7 +79,7 @@ export class MergePace implements ScanPauses {
     const pressure = this.#isHurrying ? 2 : this.#load.pressure();
     const whole = Math.min(LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure), MOST_SLICE_BYTES);
     if (!this.#wasBusy || this.#isHurrying) return Math.floor(whole);
-    // A slice is what a put may wait for. Held writers wait for all owed bytes anyway.
+    // A put may have to wait for one slice. Throttled writers must wait for all of `owedBytes` anyway.
     return Math.floor(Math.min(whole, Math.max(BUSY_SLICE_SHARE * whole, this.#load.owedBytes())));
   }
 

@@ -1,7 +1,8 @@
 /**
- * Chooses the sealed files to merge. A file is due when enough of it is dead, as a share or in
- * bytes, and files with half as much are merged along. Many small files are due too: each costs a
- * descriptor and slows opening.
+ * Chooses which sealed (no longer written) data files to merge. A file is *due* when its *dead* bytes,
+ * those of overwritten and deleted records, reach a fraction of its size or an absolute threshold.
+ * Files with half as many are then merged with it. Many small files are also merged, since each costs a
+ * descriptor and slows opening. A *step* of a merge rewrites some files into one new file.
  */
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
@@ -15,9 +16,9 @@ type MergeThresholds = Pick<
 
 /** A file is merged along with a due one if it has this share of the threshold. */
 const ALONG = 0.5;
-/** So few live bytes are copied in a moment, however little that reclaims. */
+/** Up to this many live bytes are cheap to copy, even if that reclaims little space. */
 const CHEAP_BYTES = 8 * 1024 * 1024;
-/** So many small files are merged into one; fewer would be rewritten too often. */
+/** Small files are merged once there are this many. A lower number would rewrite them too often. */
 const SMALL_FILES = 8;
 
 /** Less garbage in the active file is not worth a merge, however small the store is. */

@@ -1,4 +1,8 @@
-/** Timers that ask for a merge when no rotation of the active file would. */
+/**
+ * Timers that start a merge (a compaction of data files) in two cases: after deletions, and when the
+ * disk is full. Normally a merge is considered when the active file fills up, which may not happen in
+ * these cases.
+ */
 
 import type { Clock } from "@titan/platform";
 import type { FileSet } from "../../files/file-set.js";

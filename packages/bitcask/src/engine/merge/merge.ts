@@ -1,9 +1,10 @@
 /**
- * Chooses what to merge and runs it in the background, one step at a time. Files are taken oldest
- * first, so that tombstones meet what they cover; a step takes as many as fit one new file.
+ * Schedules *merges*, which compact data files by copying their live records to a new file. A merge
+ * runs in the background in *steps*, each of which takes as many files as fit into one new file. The
+ * oldest files go first, so that tombstones can be dropped together with the records that they delete.
  *
- * Hint files of files that were sealed by rotation are written here too: one background job at a
- * time.
+ * This class also writes the *hint* (key listing) of each data file that has been *sealed*, that is,
+ * closed for writing. Only one of these background jobs runs at a time.
  */
 
 import { posixCode } from "@titan/platform";
@@ -124,8 +125,8 @@ export class Merger {
   }
 
   /**
-   * Merges every file with dead bytes, the active one included. Joins a merge that is in progress,
-   * unless it rewrites less than is wanted: then it runs after it. So at most two are waited for.
+   * Merges every file with dead bytes, including the active one. It shares a requested merge that is
+   * already pending, unless only this call is forced, in which case it runs afterwards.
    */
   mergeAll(isForced: boolean): Promise<MergeResult> {
     // The limit is lifted at once, because the jobs queued earlier have to end first.

@@ -7,6 +7,9 @@
  * 4. The new image replaces the old one.
  *
  * So a crash at any point leaves a valid image, and no image refers to records that can be lost.
+ *
+ * An *image* is a file with a copy of the in-memory index's tables. Its *tail* consists of the records
+ * written after it. To *freeze* the tables is to take a copy-on-write snapshot of them.
  */
 
 import { type FileHandle, sleep, yieldToEventLoop } from "@titan/platform";

@@ -1,4 +1,8 @@
-/** Checks the blocks of an index image against their checksums, without keeping them in memory. */
+/**
+ * Verifies the checksums of an index *image*, the saved copy of the in-memory index, in bounded memory.
+ * The image is divided into *pieces* with one CRC-32 each. A *run* is a series of pieces that are read
+ * together.
+ */
 
 import { crc32 } from "node:zlib";
 import type { ReadableFile } from "../../files/encryption/sealed-file.js";
@@ -7,9 +11,13 @@ import { bytesOf } from "../../model/bytes.js";
 
 /** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 1024 * 1024;
-/** Runs in progress at once: the summing seldom waits, and one of the pool's four threads is free. */
+/**
+ * Concurrent reads. Three keep this thread busy, and leave one of the thread pool's four threads free.
+ */
 const BUFFERS = 3;
-/** Making a joiner costs as much as summing so many pieces. */
+/**
+ * For fewer pieces, building a `crc32Joiner`, which combines their checksums, costs more than it saves.
+ */
 const MIN_JOINED_PIECES = 32;
 
 /** Pieces of an image, back to back. */

@@ -1,6 +1,7 @@
 /**
- * The records that were written or merged after an image of the index. Opening replays them. While
- * they are few, closing keeps the image, which is much faster than writing it again.
+ * Replays the *tail* of an index image. The *image* is a saved copy of the *keydir* (the in-memory key
+ * index), and its tail consists of the records that were written or merged afterwards. If the tail is
+ * short, closing the store keeps the old image, which is much faster than writing a new one.
  */
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
@@ -16,7 +17,7 @@ import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-re
 /** One tail record is allowed per this many keys; replaying so many doubles the time to open. */
 const KEYS_PER_RECORD = 2048;
 const MIN_RECORDS = 64;
-/** Few, because each record may read 100 KiB of the image. */
+/** The replay yields after this few records, because each may have to read 100 KiB of the image. */
 const RECORDS_PER_STEP = 32;
 const BYTES_PER_RECORD = 16 * 1024;
 

@@ -1,4 +1,7 @@
-/** Writes the file of an index image in steps of about a megabyte. */
+/**
+ * Writes an index *image*, a file with a copy of the in-memory key index that speeds up opening. The
+ * writer is a generator, which yields after about a megabyte so that the caller can pace it.
+ */
 
 import { crc32 } from "node:zlib";
 import type { FileHandle } from "@titan/platform";

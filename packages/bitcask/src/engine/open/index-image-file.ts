@@ -1,7 +1,10 @@
 /**
- * Keeps, replaces and removes the image of the index. Closing keeps the image that the store was
- * opened from if few records follow it. From the first write on, the tables read the rest of that
- * image in the background, so that it can be closed and replaced.
+ * Manages the file of the index *image*, a saved copy of the *keydir* (the in-memory key index).
+ * Closing the store keeps the image from which it was opened if only a few records have been written
+ * since.
+ *
+ * The keydir loads the image lazily. After the first write, the rest is loaded in the background, so
+ * that the file can be closed and replaced.
  */
 
 import {

@@ -1,15 +1,14 @@
 /**
- * The index of keys as a file: its tables as they lay in memory at one moment, so that
- * opening need not build them from hints. docs/formats/index-image.md describes it byte by byte.
+ * Reads an index *image*: a file with a copy of the tables of the *keydir* (the in-memory key index),
+ * which spares opening from rebuilding them. docs/formats/index-image.md describes the format.
  *
- * Opening reads it through once and checks every piece; memory is only taken, and filled by a
- * second read, for the pieces that are needed. That is what makes opening fast: the tables of a
- * million keys take 60 MB, and having the system provide so much memory takes longer than to read
- * and checksum them in a few buffers.
+ * Opening reads the file once, only to verify the checksum of each *piece*. A piece is read again into
+ * the tables when it is first needed. This makes opening fast: the tables of a million keys take 60 MB,
+ * and allocating that much memory takes longer than checksumming it in a few reused buffers.
  *
- * It is only ever a shortcut. It counts if it has the manifest's generation, or if the manifest
- * names its checksum; in the second case, later records are replayed (`image-tail.ts`). So neither
- * its bytes nor its absence need to survive a power cut, and it is not synced.
+ * An image is valid if it has the manifest's generation, or if the manifest lists its checksum. In the
+ * second case, later records are replayed (`image-tail.ts`). The store can always open without an
+ * image, so the file is never synced.
  */
 import { crc32 } from "node:zlib";
 import { type FileSystem, isRangeError } from "@titan/platform";

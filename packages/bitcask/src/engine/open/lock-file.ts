@@ -1,4 +1,4 @@
-/** The directory of a store, held and locked for the one process that writes there. */
+/** Locks a store's directory, so that only one process writes to it. */
 import {
   backoffMs,
   DirectoryInUse,
@@ -82,7 +82,7 @@ export function isHeldByOther(error: unknown): error is BitcaskError {
   return isBitcaskError(error) && error.code === "BITCASK_LOCKED" && error.file === undefined;
 }
 
-/** The message of `BITCASK_LOCKED` for callers to whom the options of `open` are of no use. */
+/** Returns a `BITCASK_LOCKED` message without the advice about `openShared` and `lockTimeoutMs`. */
 export function withoutWaysOut({ message }: Error): string {
   return message.replace(`. ${WAYS_OUT}`, "");
 }

@@ -24,7 +24,7 @@ export async function openInMemory(
     ...options,
     ...ports,
     dataFileMaxBytes: given.dataFileMaxBytes ?? DATA_FILE_BYTES,
-    // These would only be second copies.
+    // A value cache and a saved index would only duplicate data that is in memory already.
     valueCacheBytes: given.valueCacheBytes ?? 0,
     indexImage: false,
   });

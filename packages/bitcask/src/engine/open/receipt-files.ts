@@ -1,8 +1,11 @@
 /**
- * Names the files in which the owners of a shared store keep receipts (`shared/owner/receipts.ts`).
- * Every opening seals them before it writes, by putting the end of the log into their names. Earlier
- * releases remove an unsealed file as a leftover of the lock, so its receipts are never judged by
- * the records of another writer.
+ * Renames the *receipt* files of a shared store, in which the process that serves it records the
+ * results of writes for its successor (`shared/owner/receipts.ts`).
+ *
+ * Before it writes anything, every opening *seals* these files by adding the log's next sequence number
+ * to their names. That number shows which of the writes reached the log. Earlier releases delete an
+ * unsealed file as a stale lock file, so receipts are never compared with a log that another writer has
+ * extended.
  */
 import { type FileSystem, unlinkIfPresent } from "@titan/platform";
 

@@ -7,6 +7,9 @@
  * 3. A torn end of the active file is cut. What may have been in the page cache only is written
  *    once more and synced: after a failed fsync the cache can hold bytes that the disk never got.
  * 4. The caller removes the leftovers of an interrupted rotation or merge.
+ *
+ * The *keydir* is the key index, an *image* is a saved copy of it, and a *hint* lists one data file's
+ * keys.
  */
 
 import type { FileHandle, FileSystem } from "@titan/platform";
@@ -322,10 +325,10 @@ function unusable(path: string, what: string): BitcaskError {
 }
 
 /**
- * Rewrites the bytes in `[from, to)`, which the page cache may hold as clean after a failed fsync
- * although the disk never got them. Each is written over itself; one byte more makes the size
- * change, too. At no instant is less on the disk than before; the byte too many is cut by the
- * caller.
+ * Rewrites the bytes in `[from, to)`. After a failed fsync, the page cache may consider them clean
+ * although they never reached the disk. They are overwritten in place, so a crash meanwhile loses
+ * nothing. One extra byte is written so that the file's size is persisted too, and the caller truncates
+ * it.
  */
 async function rewriteRange(
   path: string,

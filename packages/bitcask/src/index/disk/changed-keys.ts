@@ -2,7 +2,11 @@ import type { KeyProbe } from "../keys/key-probe.js";
 
 const MAX_BYTES = 1024 * 1024;
 
-/** A filter of the keys written or removed during a merge step. The others move without a lookup. */
+/**
+ * A Bloom filter, with one hash function, of the keys that are written or deleted while data files are
+ * being merged. The merge can point any other key at its new location without first looking it up on
+ * disk.
+ */
 export class ChangedKeys {
   readonly #bits: Uint8Array;
 

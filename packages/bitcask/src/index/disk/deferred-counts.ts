@@ -1,8 +1,10 @@
 /**
- * A put or a replayed record enters the memtable as a new key, without a lookup in the runs. This
- * finds the entries that such keys replaced, many at a time and in key order, and subtracts them from
- * the key count and the live bytes. Until then both are too high, so flushes, merges and `stats()`
- * let it finish first. Reads and writes need not wait.
+ * Corrects the key count and the live bytes of the disk index (an LSM tree) after blind writes.
+ *
+ * A put or a replayed record enters the memtable as a new key, without a lookup in the sorted runs.
+ * Such a key is *uncounted*. This class later looks those keys up, in sorted batches, and subtracts the
+ * entries that they replaced. Until then both totals are too high, so flushes, merges and `stats()` let
+ * it finish first. Reads and writes need not wait.
  */
 import { yieldToEventLoop } from "@titan/platform";
 import type { ResolvedOptions } from "../../model/options.js";

@@ -1,4 +1,8 @@
-/** Walks the live keys of a snapshot of a disk index. */
+/**
+ * A cursor over the live keys of a snapshot of the disk index (an LSM tree). It skips *hidden* keys,
+ * which are those that are deleted or expired. It records long stretches of tombstones as empty
+ * *spans*, so that later cursors can seek past them.
+ */
 
 import {
   type CursorOptions,
@@ -24,13 +28,13 @@ export class DiskCursor implements IndexCursor {
   readonly #index: DiskIndex;
   readonly #snapshot: DiskSnapshot;
   readonly #ownsSnapshot: boolean;
-  /** Present if the next move is a seek. Without an end, that goes to the first key of all. */
+  /** Set if the next move is a seek. If `to` is undefined, it seeks to the first key in scan order. */
   #seek: { readonly to: RangeEnd | undefined } | undefined;
   readonly #last: RangeEnd | undefined;
   readonly #reverse: boolean;
   readonly #time: CursorOptions["time"];
   readonly #location = createLocation();
-  /** At the key that was visited last, live or not. */
+  /** The merged iterator over all layers. It is positioned at the last visited key, live or hidden. */
   #merge: ScanMerge | undefined;
   #remaining: number;
   /** Whether that is a live key which `next` has yet to report. */

@@ -1,6 +1,8 @@
 /**
- * Expiry in a disk index. Memtables and runs hold expiries as the records do, and corrections of the
- * clock are applied on reading, so none can be applied twice.
+ * Finds and removes the expired keys of the disk index (an LSM tree of memtables and sorted runs).
+ *
+ * A *correction* shifts the expiry times that were computed while the clock was wrong. The index stores
+ * the original times and applies corrections on every read, so that none can be applied twice.
  */
 
 import {
@@ -75,7 +77,7 @@ export class DiskExpiries implements IndexExpiries {
   }
 }
 
-/** As `RunSet.due`, for a memtable. */
+/** Visits the memtable's entries that expire by `time`, and returns the earliest remaining expiry. */
 function* sweep(
   table: Memtable,
   time: number,

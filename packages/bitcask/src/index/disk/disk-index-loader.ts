@@ -22,7 +22,10 @@ import { isRunDamage } from "./runs/run.js";
 import { RunFiles } from "./runs/run-files.js";
 import { runSizes } from "./runs/run-sizes.js";
 
-/** A replay up to this share of a memtable, as closing leaves it, is counted during the opening. */
+/**
+ * If the replay fills at most this fraction of a memtable, as after a clean close, the key count is
+ * made exact during opening. Otherwise the lookups for that may be deferred.
+ */
 const COUNTED_SHARE = 1 / 64;
 
 export interface LoadedDiskIndex {

@@ -1,3 +1,6 @@
+// A snapshot of the disk index. It pins the *layers* of the LSM tree (its memtables and sorted runs) as
+// they were when it was taken, until it is released or garbage collected.
+
 import {
   type Entry,
   KeydirSnapshot,

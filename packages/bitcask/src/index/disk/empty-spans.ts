@@ -1,6 +1,7 @@
 /**
- * Ranges in which scans found only tombstones. Later scans jump over them; otherwise every read of a
- * queue's head would pass all entries removed since the last compaction.
+ * Caches *spans*: key ranges of the disk index in which scans have found only tombstones. Later scans
+ * seek past them. Otherwise every read of a queue's head would visit all entries deleted since the last
+ * compaction.
  */
 import { compareKeyWords, type KeyWords, prefixOf } from "../keys/key-words.js";
 import type { MemoryPool } from "./memory-pool.js";

@@ -2,6 +2,8 @@
  * Sorts index entries in bounded memory and keeps the newest of each key. Full buffers go to
  * temporary runs, which are checksummed and encrypted like any other, and which the next opening
  * removes after a crash because no manifest names them.
+ *
+ * A *run* is a file of sorted entries, and a *tier* is a sequence of runs that together are sorted.
  */
 
 import type { RunInfo } from "../../files/format/run-format.js";

@@ -7,6 +7,9 @@
  *
  * Only step 1 needs the log, so a writer can wait for the others while it holds the log. After a lack
  * of space or descriptors the memtable stays frozen, and whoever needs its place tries again.
+ *
+ * *Runs* are the sorted files of the LSM tree. To *hold the log* is to have exclusive access to the
+ * active data file. The *spare* file reserves disk space, which a flush may use when the disk is full.
  */
 import type { IndexState } from "../../files/format/manifest.js";
 import type { RunInfo, RunLayout } from "../../files/format/run-format.js";
@@ -152,7 +155,8 @@ export class IndexFlusher implements Flusher {
     const { manifest, log, health } = this.#parts;
     const { isShort, hasCompactionRoom } = manifest.spare;
     if (!(isShort || hasCompactionRoom) || health.isPoisoned) return false;
-    // With a complete reserve, pausing the writes pays only if most of the index goes.
+    // While the reserved space is intact, pausing writes is worthwhile only if most of the index is
+    // garbage.
     const minBytes = isShort ? 0 : this.#index.tree.stats().bytes * MOSTLY_SURPLUS;
     if (surplusBytes(this.#index) < Math.max(minBytes, log.disk.fileBytes / 8)) return false;
     return this.#withSpareSpace(() => this.rewriteRuns(true), reservedBytes(this.#index)).then(

@@ -1,4 +1,8 @@
-/** Prepares a disk index for each group of writes, and holds writers back while it falls behind. */
+/**
+ * Runs before each group of writes is appended to a store with a disk index. It loads the existing
+ * index entries that the group needs into the memtable, so that applying the group needs no disk read
+ * and cannot fail. It also applies backpressure to writers while flushes or compaction are behind.
+ */
 import { type Clock, yieldToEventLoop } from "@titan/platform";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../../files/format/record-format.js";
 import { asNotApplied, rejection } from "../../model/errors.js";
@@ -73,7 +77,7 @@ export class IndexGate implements WriteGate {
       for (; at < to && seen < KEYS_PER_PREFETCH; at += header.recordSize, seen++) {
         records.readHeader(at, header);
         if (header.flags & CONTROL) continue;
-        // A deletion answers whether the key existed.
+        // Only puts can defer their lookup, since a deletion has to report whether the key existed.
         if (!(header.flags & TOMBSTONE) && deferrable-- > 0) {
           deferredBytes += ENTRY_BYTES + header.keySize;
           continue;

@@ -1,3 +1,5 @@
+// Collects the statistics of a disk index for the store's `stats()`.
+
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IndexStats } from "../../model/stats.js";
 import type { DiskIndex } from "./disk-index.js";

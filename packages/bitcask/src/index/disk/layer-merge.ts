@@ -1,4 +1,8 @@
-/** Merges the memtables and runs of a snapshot. For each key, the newest layer wins. */
+/**
+ * A merging iterator over the *layers* of a snapshot of the LSM tree: the active memtable, the one
+ * being flushed, and the sorted runs. For each key, the newest layer wins. A *tier* is a sequence of
+ * runs with disjoint keys, and a *spilled* table is a memtable that was moved to temporary files.
+ */
 
 import { PAGE_BYTES } from "../../files/format/run-format.js";
 import type { Location } from "../key-index.js";

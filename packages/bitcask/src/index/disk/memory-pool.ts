@@ -1,4 +1,9 @@
-/** Divides an `IndexMemory` between the block cache and the memtables and scans of its stores. */
+/**
+ * Divides a memory budget (`IndexMemory`) among the disk indexes of one or more stores, its *members*.
+ * Memtables, open scans and cached empty ranges (*spans*) each get a fixed fraction at most, and the
+ * block cache gets the rest. When scans exceed their fraction, the oldest are *parked*: they free their
+ * blocks and seek again when they resume.
+ */
 
 import type { IndexMemory } from "../../model/index-memory.js";
 import { BlockCache } from "./runs/block-cache.js";

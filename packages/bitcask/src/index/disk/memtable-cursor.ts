@@ -1,3 +1,7 @@
+// An ordered cursor over a memtable. The memtable keeps its keys in several sorted arrays (*segments*),
+// which the cursor merges with a heap. It shows each entry as of an *epoch*, the version number of a
+// snapshot.
+
 import { createLocation, type Location } from "../key-index.js";
 import type { KeyWords } from "../keys/key-words.js";
 import type { Memtable } from "./memtable.js";

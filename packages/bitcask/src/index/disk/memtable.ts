@@ -7,6 +7,9 @@
  * 0 sequence (f64)   2 expiry (f64)   4 position, low bits   5 file   6 size   7 epoch
  * 8 older version    9 key length (17 bits), flags (4), position, high bits (11)   10.. key
  * ```
+ *
+ * An *epoch* is a version number that advances when a snapshot is taken. The *layers below* are the
+ * older parts of the LSM tree: the memtable that is being flushed, and the sorted runs.
  */
 import type { Location } from "../key-index.js";
 import type { KeyProbe } from "../keys/key-probe.js";

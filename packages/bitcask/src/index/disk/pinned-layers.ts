@@ -1,6 +1,7 @@
 /**
- * The layers that snapshots read. A flushed memtable stays in memory for its snapshots until it is
- * spilled to temporary runs.
+ * Reference-counts the *layers* of the LSM tree (memtables and sorted runs) that snapshots still read.
+ * A flushed memtable stays in memory for its snapshots until it is *spilled*, that is, written to
+ * temporary files. Snapshots of the same state share one `View`.
  */
 
 import { Memtable } from "./memtable.js";

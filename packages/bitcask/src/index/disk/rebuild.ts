@@ -1,4 +1,7 @@
-/** Builds the disk index from hints and data files. It counts only once a manifest names it. */
+/**
+ * Rebuilds the disk index from the data files and their hint files, with an external sort. The new
+ * index takes effect only once the store's manifest lists its files.
+ */
 
 import { type DataFile, hintFileName } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";

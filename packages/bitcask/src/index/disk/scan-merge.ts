@@ -1,7 +1,8 @@
 /**
- * The position of a scan in the layers of its snapshot. An open merge holds two blocks of each tier,
- * so the memory pool parks the oldest ones. A parked scan keeps only its next few entries, which
- * spreads the cost of the seek that resumes it.
+ * Holds a scan's position in a snapshot of the disk index (an LSM tree). An active scan keeps two
+ * blocks in memory for each *tier*, a sorted sequence of index files. To bound that memory, the memory
+ * pool *parks* the oldest scans. A parked scan keeps only its next few entries, and seeks again once it
+ * has used them.
  */
 import { createLocation, type Location } from "../key-index.js";
 import type { RangeEnd } from "../key-range.js";

@@ -1,3 +1,6 @@
+// The in-memory stage of the external sort of index entries. It packs the entries into one typed array,
+// and sorts them in short steps, between which the caller can yield to the event loop.
+
 import type { Location } from "../key-index.js";
 import type { KeyWords } from "../keys/key-words.js";
 

@@ -6,6 +6,9 @@
  * keys:     key             → position: the key's number, size: its first epoch
  * versions: number, ~epoch  → location or tombstone
  * ```
+ *
+ * *Runs* are sorted files. An *epoch* is a version number of the memtable, and each snapshot reads one
+ * epoch. The first table reuses the `position` and `size` fields of a location for its own values.
  */
 
 import type { RunInfo } from "../../files/format/run-format.js";

@@ -1,5 +1,6 @@
 /**
- * A copy-on-write view of the tables' memory, read once from front to back while the tables change.
+ * A copy-on-write snapshot of the tables of the in-memory key index. It lets the index be saved to a
+ * file, block by block, while writes continue.
  *
  * Invariant: a table calls {@link FrozenTables.preserve} before it overwrites saved memory.
  */

@@ -12,6 +12,9 @@
  * up.
  *
  * Invariant: between a slot and the home of the hash in it no slot is empty.
+ *
+ * A hash's *home* is the slot at which its probing starts. An *image* is a saved copy of the index,
+ * from which segments are loaded lazily.
  */
 
 import { bytesOf } from "../../model/bytes.js";

@@ -1,3 +1,7 @@
+// Resizes and splits the *segments* of the extendible hash index (`hash-index.ts`). A segment is a
+// small open-addressing table of (hash, record number) pairs, stored at offset `base` of a larger
+// array, the *slab*.
+
 /** A segment of the hash index has between MIN_SLOTS and MAX_SLOTS slots. */
 export const MAX_SLOTS = 8192;
 export const MIN_SLOTS = 64;

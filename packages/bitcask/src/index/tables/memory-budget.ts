@@ -5,11 +5,12 @@ import type { FrozenTables } from "./frozen-tables.js";
 const SLACK_BYTES = 4 * 1024 * 1024;
 
 /**
- * Counts what the tables allocate. While it is enforced an allocation that would pass the limit is
- * refused; structures ask before they change anything, so a refusal leaves them as they were.
+ * Counts the memory that the tables of the key index allocate. While the budget is enforced, it refuses
+ * an allocation beyond the limit. Tables ask before they change anything, so a refusal leaves them
+ * intact.
  *
- * It is enforced during a load only. A write that the keydir is told about is on disk already, so
- * it must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
+ * It is enforced only while the index is loaded. Later, a write reaches the index after it is on disk,
+ * and can no longer be refused. Writers therefore check {@link MemoryBudget.allows} beforehand.
  */
 export class MemoryBudget {
   /** Set while the tables that share this budget are being saved in the background. */

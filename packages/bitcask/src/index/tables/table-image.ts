@@ -1,14 +1,13 @@
 /**
- * The tables of a keydir, taken apart for a file and put together again: numbers, and blocks of
- * memory. Both sides go through the same steps in the same order; their meaning is described in
- * docs/formats/index-image.md.
+ * Serializes the tables of the *keydir* (the in-memory key index) to an *image* file, and restores
+ * them. A table is saved as a sequence of numbers and *blocks* of raw memory, and must read them back
+ * in the same order. docs/formats/index-image.md describes their meaning.
  *
- * Numbers are there at once. The memory of a block stays in the file until it is needed, and comes
- * piece by piece, as the pages of a mapped file would.
+ * The numbers are loaded at once. A block is loaded lazily in fixed-size *pieces*, like the pages of a
+ * memory-mapped file.
  *
- * Invariant: a piece is read before any of it is looked at or changed, so a table calls `need` on
- * every way to its memory. What a table adds behind the end of a block belongs to no piece, or to
- * the last one, which ends where the block does.
+ * Invariant: a table calls `need` before it reads or changes any part of a piece. Loading a piece never
+ * overwrites what a table has appended after the end of its block.
  */
 
 /** A block of memory for the file, and the size of the pieces in which it is read back. */

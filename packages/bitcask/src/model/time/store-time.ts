@@ -1,22 +1,21 @@
 /**
- * The store's own time, by which keys expire. It starts as the wall clock's. While the store is
- * open it advances by the monotonic clock, plus the time that the machine slept.
+ * The store's own clock, by which keys expire. It starts at the wall clock's time. While the store is
+ * open, it advances with the monotonic clock, plus any time for which the machine was suspended.
  *
- * ```
- * store time = certain time + what is claimed of the time that the store was closed
- * ```
- * The store cannot measure how long it was closed. If the machine has not rebooted, its uptime
- * tells exactly how long that was. Otherwise the wall clock does, and may be wrong: that is a
- * *claim*. Reads believe it at once, merges only once it has stood for {@link SETTLED_MS}; and a
- * jump of the wall clock against the direction of the claim takes it back, or completes it. So a
- * clock that is years ahead when the store is opened hides keys until it is put right, and removes
- * none permanently.
+ * The store's time is the sum of its *certain* time and a *claim*. The store cannot measure how long it
+ * was closed. If the machine has not rebooted, the uptime gives that duration for certain. Otherwise it
+ * comes from the wall clock, which may be wrong, and this unverified duration is the claim. Reads apply
+ * the claim at once, but merges only after it has lasted for {@link SETTLED_MS}. If the wall clock
+ * meanwhile jumps in the opposite direction, the claim is corrected by that jump. So a clock that is
+ * years ahead at opening hides keys, but loses none if it is corrected in that time.
  *
- * A key that was seen as expired must stay so across a crash. So the latest expiry that has
- * certainly passed and was seen is written to the log (a control record, the *floor*) ahead of
- * the next write, or on its own after {@link FLOOR_DELAY_MS}; whatever is durable after a crash,
- * the expiries seen before it are too. Times that users give and get are by the wall clock, and are
- * converted by its current offset.
+ * A key that was seen as expired must stay expired after a crash. The *floor* is the latest expiry that
+ * has been observed and has certainly passed. It is written to the log as a control record before the
+ * next write, or by itself after {@link FLOOR_DELAY_MS}. So if a write survives a crash, so do the
+ * expiries seen before it.
+ *
+ * Times in the public API are wall clock times, and are converted with the current offset between the
+ * clocks.
  */
 import type { Clock, Uptime } from "@titan/platform";
 import type { TimeRecord } from "./time-record.js";
@@ -57,11 +56,14 @@ export class StoreTime {
   /** Latest expiry seen as passed. Invariant: recordedFloor <= observedFloor <= certain time. */
   #observedFloor: number;
   #recordedFloor: number;
-  /** Called when a floor wants to be recorded and was not wanted before. */
+  /** Called when the floor first rises above the one in the log, and so needs to be written. */
   onFloorWanted: (() => void) | undefined;
-  /** Called when a claim was corrected, by which expiries written since the opening are off. */
+  /** Called when a claim was corrected. The expiries written since opening are wrong by `byMs`. */
   onClaimCorrected: ((byMs: number) => void) | undefined;
-  /** Called when the wall clock was set. Unless that is recorded, an opening takes it for time. */
+  /**
+   * Called when the wall clock jumps. Unless that is recorded, the next opening counts it as elapsed
+   * time.
+   */
   onWallSet: (() => void) | undefined;
 
   constructor(clock: Clock, known: KnownTime) {

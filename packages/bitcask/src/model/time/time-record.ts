@@ -1,4 +1,9 @@
-/** The manifest's record of time, from which the next opening continues. */
+/**
+ * The clock readings and expiry corrections that the manifest stores, so that the store's own clock can
+ * continue at the next opening (see `store-time.ts`). *Certain* time has been measured, while a *claim*
+ * is elapsed time for which the wall clock is the only evidence. The *floor* is the latest expiry known
+ * to have passed.
+ */
 
 /** One moment by the store's clock, the wall clock and the uptime; see `StoreTime`. */
 export interface TimeRecord {

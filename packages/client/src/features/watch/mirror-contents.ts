@@ -1,4 +1,7 @@
-/** What a mirror holds: decoded values within a limit of bytes, and what did not decode. */
+/**
+ * The data of a *mirror*, a local map that follows a range of keys. It holds the decoded values, within
+ * a memory limit, and the errors of the entries that could not be decoded.
+ */
 import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { type Change, ChangeKind, type KeyValue } from "@titan/proto";

@@ -1,10 +1,11 @@
 /**
- * Keeps a mirror's contents up to date, and knows whether they are.
+ * Keeps a *mirror*, a local map of a range of keys, up to date with a watch, and tracks whether it is
+ * current.
  *
- * A stream of changes cannot prove that: it may still be catching up, or come from a node that is
- * cut off from the others. So beside it run checks, each of which asks the shards for their
- * present revisions and passes when the contents have reached them. There is one after a broken
- * stream, one for each `sync()`, and one at regular intervals. Concurrent requests share a check.
+ * The watch alone cannot prove that, since it may still be catching up or be served by a partitioned
+ * node. So the updater also runs *checks*. A check asks the shards for their latest revisions, and
+ * passes when the mirror has reached them. One runs after a broken stream, for each `sync()`, and at
+ * regular intervals. Concurrent requests share a check.
  */
 
 import { onAbort } from "@titan/platform";

@@ -1,4 +1,6 @@
-/** Which shards hold the keys of a watch. Shards split, so the map is read again when there are more. */
+/**
+ * Determines which shards hold the keys of a watch, from a cluster map that is reread after a split.
+ */
 
 import type { GetClusterMapResponse, ShardRevision } from "@titan/proto";
 import { hashTagOfRange, type TokenRanges } from "@titan/ring";

@@ -5,7 +5,10 @@ import { Header, LONG_KEY } from "./block-reader.js";
 import { expiryOf, Tag } from "./entry-value.js";
 import { RunKey } from "./run-key.js";
 
-/** Builds one block after another from entries in ascending order. */
+/**
+ * Builds the blocks of a sorted index file from entries in ascending order. As in LevelDB, keys are
+ * prefix-compressed, and periodic *restart* entries store their full key to allow a binary search.
+ */
 export class BlockBuilder {
   readonly lastKey: RunKey = new RunKey();
   /** The earliest expiry in the current block; Infinity for none. */

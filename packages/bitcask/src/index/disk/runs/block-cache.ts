@@ -1,7 +1,10 @@
 /**
- * Checked, decrypted blocks of runs, in pages cut from slabs. There is no object per block, so the
- * budget bounds resident memory. Filters and indexes displace data blocks, but not the reverse.
- * Within each class, a page that was used since its last turn gets a second chance.
+ * The block cache of the disk index. It holds verified and decrypted blocks of *runs* (sorted index
+ * files) in fixed-size pages, which are parts of large allocations called *slabs*. There is no
+ * JavaScript object per block, so the budget bounds the real memory use.
+ *
+ * Bloom filter and index blocks have priority over data blocks. Within each of these two classes,
+ * eviction uses the CLOCK (second chance) algorithm.
  *
  * A page number is valid only until the next call of `take`, `resize` or `charge`.
  */

@@ -1,9 +1,11 @@
 import { MissingBlock, type Run } from "./run.js";
 
 /**
- * Reads the blocks that `attempt` lacks, one after the other, until it lacks none. Never rejects:
- * the lookup that follows repeats a failed read and throws. The caller retains the runs.
- * @param attempt returns false if it needs the block that it has put into its argument
+ * Prefetches the index blocks that a lookup needs. It calls `attempt`, reads the block that was missing
+ * from the cache, and repeats until none is missing. It never rejects, because the real lookup will
+ * repeat a failed read and throw. The caller must keep the index files (runs) retained.
+ * @param attempt tries the lookup from the cache. On a miss it describes the block in its argument and
+ * returns false.
  */
 export async function fetchMissing(attempt: (missing: MissingBlock) => boolean): Promise<void> {
   const missing = new MissingBlock();
@@ -12,12 +14,12 @@ export async function fetchMissing(attempt: (missing: MissingBlock) => boolean):
     while (!attempt(missing)) {
       const run = missing.run as Run;
       const { offset } = missing;
-      // The cache cannot hold all that is needed.
+      // A block was evicted again since it was fetched, so the cache is too small for this lookup.
       if (fetched.some((block) => block.run === run && block.offset === offset)) return;
       fetched.push({ run, offset });
       await run.fetch(missing);
     }
   } catch {
-    // Left to the lookup.
+    // The lookup that follows reports the error.
   }
 }

@@ -1,4 +1,8 @@
-/** Decides which level to compact. It needs only the counts in the manifest. */
+/**
+ * Decides which level of the LSM tree to compact, from the entry counts in the manifest alone. A level
+ * is *due* when it reaches its capacity. For the upper levels, that is a number of *tiers* (sorted
+ * sequences of files, which may overlap each other). For the deeper levels, it is a number of entries.
+ */
 import { sumOf } from "./run.js";
 import type { Levels } from "./run-set.js";
 import { levelCapacity, type RunSizes } from "./run-sizes.js";
@@ -26,7 +30,10 @@ export function dueLevels(levels: Levels, sizes: RunSizes): number[] {
   return [tombstones.indexOf(Math.max(...tombstones))];
 }
 
-/** The bytes that have to leave their level. All bytes of the `surplus` level do. */
+/**
+ * Estimates the bytes that await compaction. The `surplus` level is being removed, so it counts in
+ * full.
+ */
 export function backlogBytes(levels: Levels, sizes: RunSizes, surplus: number | undefined): number {
   return levels.reduce((sum, tiers, level) => {
     if (level === surplus) return sum + sumOf(tiers.flat(), "bytes");

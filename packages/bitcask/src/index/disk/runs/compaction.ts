@@ -4,6 +4,9 @@
  * A merge into a levelled level commits in steps, each of which replaces a few runs there. The
  * inputs stay until the last step. Meanwhile they shadow their own copies, so every committed state
  * reads the same, and the extra disk space does not depend on the size of the target level.
+ *
+ * A *run* is a sorted file of the LSM tree, and a *tier* is a sequence of runs with disjoint keys. A
+ * *tiered* level holds several overlapping tiers, and a *levelled* level holds one.
  */
 
 import type { WorkSlices } from "../../../model/work-slices.js";

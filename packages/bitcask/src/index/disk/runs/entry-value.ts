@@ -1,4 +1,7 @@
-/** The values of block entries. Each starts with a tag byte: its size and two flags. */
+/**
+ * Encodes the values of the entries in the disk index's blocks: a record's location, a tombstone, or a
+ * pointer to another block. Each starts with a tag byte, which holds its size and two flags.
+ */
 import type { Location } from "../../key-index.js";
 
 // The bundler inlines enums, but turns constants into variables that inner loops must load.

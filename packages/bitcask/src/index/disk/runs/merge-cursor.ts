@@ -1,3 +1,6 @@
+// Cursors over the *runs* (sorted files) of the disk index. `TierCursor` reads one *tier*, a sequence
+// of runs with disjoint keys. `MergeCursor` merges all tiers, and returns the newest entry of each key.
+
 import type { ByteView } from "../../../files/format/byte-view.js";
 import type { Location } from "../../key-index.js";
 import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
@@ -17,7 +20,7 @@ export interface MergeCursorOptions {
 /** A long scan caches only its first blocks, so that it does not displace the working set. */
 const CACHED_BLOCKS_PER_SEEK = 8;
 
-/** Ends a move of a cursor that may not read. */
+/** Thrown when a cursor that may use only the cache needs a block from disk. */
 const NEEDS_READ = new Error("the block is not cached");
 
 /** Walks one tier. It holds copies of its blocks, so it pins nothing in the cache. */
@@ -26,7 +29,7 @@ class TierCursor {
   readonly #index = new BlockReader();
   readonly #directory = new BlockReader();
   readonly tier: Tier;
-  /** Forbids reads, and receives the block that a move lacks. */
+  /** If this is set, the cursor uses only the cache, and records here the block that it lacks. */
   readonly #missing: MissingBlock | undefined;
   readonly #cache: BlockCache;
   readonly #isReverse: boolean;

@@ -1,10 +1,12 @@
+// The priority queue of a k-way merge of sorted index files, for scans and for compaction.
+
 import { compareKeyWords } from "../../keys/key-words.js";
 import type { BlockReader } from "./block-reader.js";
 
 export interface MergeInput<Source> {
   readonly source: Source;
   readonly entry: BlockReader;
-  /** Lower is newer. */
+  /** The input's rank by age. An input with a lower number has newer data. */
   readonly age: number;
   /** Whether a newer input has or had the same key. */
   isShadowed: boolean;

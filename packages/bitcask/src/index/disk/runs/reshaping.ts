@@ -13,6 +13,9 @@
  *
  * Each merge is an ordinary compaction, and no step changes the order of two tiers. Lookups depend
  * only on that order, so the store can stop after any step and reopen with any settings.
+ *
+ * A *run* is a sorted file of the LSM tree, and a *tier* is a sequence of runs with disjoint keys. A
+ * *tiered* level holds several overlapping tiers, and a *levelled* level holds one.
  */
 import { STALLING_FILL } from "./compaction-policy.js";
 import { sumOf } from "./run.js";

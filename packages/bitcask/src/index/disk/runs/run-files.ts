@@ -1,4 +1,7 @@
-/** The run files of one store: their names, ciphers and descriptors. */
+/**
+ * Creates, reads and removes the *runs* (immutable sorted files) of one store's disk index, and manages
+ * their descriptors and encryption keys. It also times reads, to detect when they miss the page cache.
+ */
 import {
   type Clock,
   type FileHandle,
@@ -163,7 +166,9 @@ export class RunFiles {
     this.#readsUntilSample = wasSlow ? this.#readsPerSample : 0;
   }
 
-  /** As `read`, for a lookup. A rare one blocks, because only such a read can be timed. */
+  /**
+   * Reads like `read`, but occasionally blocks, because only a blocking read can be timed accurately.
+   */
   async readOrSample(id: number, offset: number, into: Uint8Array): Promise<void> {
     if (!this.isSlow || this.#readsUntilSample-- > 0) return this.read(id, offset, into);
     this.#readsPerSample = Math.min(2 * this.#readsPerSample, MAX_READS_PER_SAMPLE);

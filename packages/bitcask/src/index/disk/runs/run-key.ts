@@ -1,6 +1,8 @@
 import type { KeyWords } from "../../keys/key-words.js";
 
-/** A reusable key that grows as needed. */
+/**
+ * A reusable, growable key buffer. It stores the key as big-endian 32-bit words for fast comparison.
+ */
 export class RunKey implements KeyWords {
   words: Int32Array = new Int32Array(16);
   length = 0;

@@ -19,7 +19,10 @@ interface OpenRun {
   readonly handle: FileHandle;
 }
 
-/** Buffers blocks, seals them and writes them to one run file after another. */
+/**
+ * Buffers blocks and writes them to a series of *runs*, the sorted files of the disk index. To *seal* a
+ * block is to add its checksum and, in an encrypted store, to encrypt it.
+ */
 export class RunOutput {
   /** The offset of the next block in its file. */
   offset = 0;

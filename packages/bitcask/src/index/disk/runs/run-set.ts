@@ -1,3 +1,8 @@
+// Point lookups and expiry scans over one version of the disk index's LSM tree. A *run* is a sorted
+// file, and a *tier* is a sequence of runs with disjoint keys. A lookup tries the tiers from newest to
+// oldest. In each candidate run it first tests the key's *line*, the 64 bytes of the Bloom filter that
+// hold its bits.
+
 import type { RunLayout } from "../../../files/format/run-format.js";
 import { createLocation, type Location } from "../../key-index.js";
 import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
@@ -21,7 +26,7 @@ import type { RunFiles } from "./run-files.js";
 import { RunKey } from "./run-key.js";
 import { TierScanner } from "./tier-scanner.js";
 
-/** As {@link RunLayout}. */
+/** The tiers of each level. It has the shape of {@link RunLayout}, with `Run` objects. */
 export type Levels = readonly (readonly Tier[])[];
 /** @returns false to be offered the entry again by the next sweep */
 type ExpiryVisitor = (key: KeyWords, location: Location) => boolean;

@@ -1,3 +1,7 @@
+// Derives the tuning parameters of the disk index's LSM tree from its options. A *run* is a sorted
+// file, and a *tier* is a sequence of runs with disjoint keys. The upper, *tiered* levels hold several
+// overlapping tiers, and each deeper, *levelled* level holds one.
+
 /** The sizes of blocks, runs and levels. Readers do not depend on them. */
 import { TAG_BYTES } from "../../../files/format/record-format.js";
 import { PAGE_BYTES, type RunInfo, type RunLayout } from "../../../files/format/run-format.js";

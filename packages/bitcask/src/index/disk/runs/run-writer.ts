@@ -33,8 +33,9 @@ const value = new DataView(new ArrayBuffer(Tag.SizeMask + 1));
 const pointer = new DataView(new ArrayBuffer(Tag.SizeMask + 1));
 
 /**
- * Writes distinct keys in ascending order as one tier. When a method that adds an entry returns
- * true, the caller must await `drain` before it adds another.
+ * Writes distinct keys, in ascending order, to *runs*: the sorted files of the disk index. It starts a
+ * new file whenever one is full. When a method that adds an entry returns true, the caller must await
+ * `drain` before it adds another.
  */
 export class RunWriter {
   readonly #sizes: RunSizes;

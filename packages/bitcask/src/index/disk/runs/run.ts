@@ -1,4 +1,9 @@
-/** Reads one run. Nothing is read before its first use, and the cache may unload it again. */
+/**
+ * Reads one *run*, an immutable sorted file (SSTable) of the disk index. A lookup tests the Bloom
+ * filter, and then follows the *directory* to an index block and from there to a data block. The file's
+ * *tail*, with its key range and directory, is loaded on first use, and the block cache may unload it
+ * again.
+ */
 import { ByteView } from "../../../files/format/byte-view.js";
 import {
   BlockSeal,

@@ -1,6 +1,7 @@
 /**
- * Looks up many keys in ascending order, one tier at a time. Neighbours share filter pages and index
- * blocks, and data blocks that lie close together are fetched with one read, past the cache.
+ * Looks up a sorted batch of keys in the disk index. It searches one *tier* at a time, which is a
+ * sequence of sorted files (*runs*) with disjoint keys. Neighbouring keys share Bloom filter pages and
+ * index blocks, and nearby data blocks are fetched with a single read that bypasses the cache.
  */
 import { ByteView } from "../../../files/format/byte-view.js";
 import { createLocation, type Location } from "../../key-index.js";

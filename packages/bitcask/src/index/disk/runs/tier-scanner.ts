@@ -5,7 +5,10 @@ import type { Run, Tier } from "./run.js";
 
 const EMPTY = ByteView.allocate(0);
 
-/** Reads a tier in order with large asynchronous reads, bypassing the cache and the indexes. */
+/**
+ * Reads all entries of a *tier*, a sequence of sorted index files (*runs*), for compaction. It uses
+ * large asynchronous reads, and bypasses the block cache and the files' index blocks.
+ */
 export class TierScanner {
   readonly entry: BlockReader = new BlockReader();
   readonly #tier: Tier;
