@@ -44,7 +44,7 @@ class IncomingCall implements PeerScope {
   }
 }
 
-/** There is one for each stream, since sequences mean nothing beyond a stream. */
+/** Each stream has its own instance, since sequence numbers are unique only within a stream. */
 export class IncomingCalls {
   readonly #deps: LinkDeps;
   readonly #queue: SendQueue;

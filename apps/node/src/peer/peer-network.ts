@@ -1,6 +1,6 @@
 /**
- * Calls between nodes, over streams of their Raft transport. A lost call is never repeated here:
- * only the caller knows whether that is safe.
+ * Implements calls between nodes, over streams of their Raft transport. A lost call is never retried
+ * here, because only the caller knows whether that is safe.
  */
 
 import { isThenable } from "@titan/kv-common";
@@ -37,11 +37,11 @@ interface PeerNetworkDeps {
   readonly mayTrace?: () => boolean;
 }
 
-/** A call is given up at most so long after its deadline, which lets calls share a timer. */
+/** A call times out at most this long after its deadline, which lets all calls share one timer. */
 const SWEEP_MS = 25;
 
 export class PeerNetwork implements PeerCalls {
-  /** The RaftHost has to be given this one, and starts and closes it. */
+  /** The wrapped transport. It must be passed to the RaftHost, which starts and closes it. */
   readonly transport: Transport;
   readonly self: number;
   readonly stats = new PeerStats();
@@ -226,7 +226,7 @@ function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.alloc(TRACEPARENT_BYTES, traceparent, "latin1"), body]);
 }
 
-/** Forwarded puts and gets pass through here, so it makes no promise that it can do without. */
+/** Wraps a handler in its call's codecs. This is a hot path, so it avoids unnecessary promises. */
 export function withCodecs<Request, Answer>(
   call: PeerCall<Request, Answer>,
   handler: CallHandler<Request, Answer>,

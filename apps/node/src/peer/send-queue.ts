@@ -36,7 +36,7 @@ export class SendQueue {
   #isClosed = false;
   /** Waits for all that is queued to be sent. */
   #onEmpty: (() => void) | undefined;
-  /** It grows with each cut, so that a stream that is still being opened is given up too. */
+  /** Incremented by `cut`, so that a stream that is still being opened is abandoned too. */
   #generation = 0;
 
   /** @param onCut called when the stream is lost: what it had taken may or may not have arrived */

@@ -1,4 +1,7 @@
-/** Opens backups, cuts, snapshots and the change feed. */
+/**
+ * Assembles a node's components for backups, snapshots and continuous backups. All of them read from
+ * *cuts*, states of all shards at one instant. A *pin* is a store view that is kept for a backup.
+ */
 
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { RoutingSetup } from "../routing/open-routing.js";

@@ -14,7 +14,7 @@ export interface UserRule<Request> extends Audited {
   readonly callers: "users";
   readonly needs: string;
   readonly allows: (rights: Rights, request: Request) => boolean;
-  /** Whether a node that is cut off answers by the last rules it knows, so it can be diagnosed. */
+  /** Whether a partitioned node may use the last rules that it knows, so that it can be diagnosed. */
   readonly worksCutOff?: boolean;
   /** Set for calls on keys, which a keyspace may allow by saved rules. */
   readonly keyspaceOf?: (request: Request) => string;
@@ -75,7 +75,7 @@ type OfRange = InKeyspace & { readonly range: KeyRange | undefined };
 export const ANYBODY: AccessRule<unknown> = { callers: "anybody" };
 export const ANY_USER = users<unknown>("a user", () => true);
 export const STATUS = { ...ANY_USER, worksCutOff: true };
-/** The many steps of a job are not audited, since its start is. */
+/** For the many individual calls of a job such as a backup. Only the job's start is audited. */
 export const ADMIN_STEP = users<unknown>("the role admin", (rights) => rights.isAdmin);
 export const ADMIN: UserRule<unknown> = { ...ADMIN_STEP, audit: "admin" };
 export const READ_KEY = onKeys<OfKey>("read on the key", ({ read }, { key }) => read.has(key));

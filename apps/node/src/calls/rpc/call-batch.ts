@@ -1,7 +1,7 @@
 /**
- * Starts the calls that arrive in one event loop iteration together, as those of a pipeline's
- * frame are. Node drains its microtasks after each socket, so calls from separate connections would
- * otherwise share neither a read of a shard nor a write to a peer.
+ * Starts all calls that arrive in one event loop iteration together. Node.js drains its microtasks
+ * after each socket event, so calls from separate connections could otherwise share neither a read of a
+ * shard nor a write to a peer.
  */
 
 /** Bounds the requests that are held before admission, and the delay of the first. */

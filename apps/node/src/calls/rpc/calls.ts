@@ -2,6 +2,8 @@
  * The one path of every call, whatever its protocol: a check of its form, access control, admission,
  * quotas, deadline, memory, metrics, audit and errors. A front end decodes a request, passes it to
  * one of the {@link ContractHandlers} with a context, and encodes the answer or the `CallError`.
+ *
+ * The *contract* is Titan's API as its .proto files define it.
  */
 import type { Methods, SERVICES } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -143,7 +145,7 @@ type CallResult<Answer> =
   | { readonly type: "answer"; readonly answer: Answer }
   | { readonly type: "failure"; readonly failure: FailureStatus };
 
-/** For a request that it cannot decode, a front end passes on the error to refuse it with. */
+/** Throws if `request` is an error, which a front end passes in place of an undecodable request. */
 export function checkForm(request: unknown): void {
   if (request instanceof KvError) throw request;
 }

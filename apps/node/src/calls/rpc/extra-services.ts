@@ -1,11 +1,11 @@
-/** Services outside the contract, which a front end serves beside it. */
+/** Describes additional gRPC services that a front end serves alongside Titan's own API. */
 
 import type { MethodName, Unary } from "./calls.js";
 
 export interface ExtraMethod {
   /** `/package.Service/Method`. */
   readonly path: string;
-  /** The method of the contract under which it is authorized, counted and logged. */
+  /** The method of Titan's API under which this one is authorized, counted and logged. */
   readonly method: MethodName;
   /** Never throws: a malformed request becomes a value that `handle` refuses. */
   readonly decode: (bytes: Buffer) => unknown;

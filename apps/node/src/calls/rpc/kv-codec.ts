@@ -1,4 +1,4 @@
-/** Translates between the messages of the contract and the requests of the router. */
+/** Converts between the protobuf messages of the API and the requests of the router. */
 import { createHash } from "node:crypto";
 import { fromTxnResult, toCondition } from "@titan/kv-common";
 import {

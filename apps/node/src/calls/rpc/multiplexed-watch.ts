@@ -104,7 +104,7 @@ export class MultiplexedWatch implements Stallable {
     this.#carrier.onNews(this);
   }
 
-  /** It is supervised only while it has no credit. */
+  /** The memory budget calls this only while the watch has no flow-control credit. */
   isStalled(): boolean {
     return (this.#memory?.bytes ?? 0) > 0;
   }

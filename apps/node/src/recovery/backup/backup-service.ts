@@ -1,4 +1,8 @@
-/** BackupService. The format and the files are the client's business: `@titan/client/backup`. */
+/**
+ * Implements the gRPC services for backups and restores. A client first *pins* the shards, which makes
+ * replicas keep frozen views of their stores, and then reads those pins page by page. The client,
+ * `@titan/client/backup`, handles the backup's format and files.
+ */
 
 import type {
   KeyValue,
@@ -33,7 +37,7 @@ import {
   writeStep,
 } from "./restore-service.js";
 
-/** What a request with one key may take beside the key and its values. */
+/** The room reserved for encoding overhead in a request that has a single key and its values. */
 const ENCODING_BYTES = 64 * 1024;
 const MAX_JOINED_PAGES = 8;
 

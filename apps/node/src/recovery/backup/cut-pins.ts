@@ -7,6 +7,8 @@
  * Example: a backup has copied shard 0 when `a` is written there, and then `b` on shard 1. If it loses
  * its pin of shard 1, it reads another replica's, which also lacks `b`. If there is none, the client
  * takes a new cut, sees from `latestChange` that shard 0 has changed, and starts over.
+ *
+ * A *cut* is the state of all shards at one instant, and a *pin* is one replica's frozen view of it.
  */
 
 import type { ShardPin } from "@titan/proto";
@@ -19,7 +21,7 @@ import { GONE, type PinJob, pinFailure, pinOn, reachableHolders } from "./pin-ca
 import { type CutRequest, MARK_TO_PIN } from "./pin-request.js";
 import type { PinSteps } from "./shard-pin.js";
 
-/** How long a replica has to reach the mark of a cut. */
+/** How long a replica has to apply the log command (the mark) that defines the cut. */
 const CLAIM_MS = 5_000;
 
 export async function pinCut(job: PinJob, cuts: Cuts): Promise<ShardPin[]> {

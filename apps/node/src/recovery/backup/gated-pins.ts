@@ -1,15 +1,18 @@
 /**
- * The older way to pin a backup, for earlier clients, clusters below feature level 8 and full disks.
- * It keeps transactions whole, but a backup may hold a write and miss an earlier one on another shard.
+ * The older protocol for taking a backup's *pins*, the frozen store views that it reads. It serves
+ * earlier clients, clusters below feature level 8, and full disks. It keeps transactions whole, but a
+ * backup may contain a write and miss an earlier one on another shard.
  *
- * All shards are polled until two successive rounds give the same last commits and the second finds
- * nothing prepared. A transaction in that cut was decided before the second round began, so all its
- * parts are applied. The gate only lets this happen under load: safety depends on no timeout.
+ * Here a *cut* is the list of each shard's last cross-shard commit, and a closed *gate* makes a shard
+ * refuse new prepares. All shards are polled until two successive rounds give the same last commits and
+ * the second finds nothing prepared. A transaction in that cut was decided before the second round
+ * began, so all its parts are applied. The gates only make this succeed under load: safety depends on
+ * no timeout.
  *
- * A cut is of one layout. Gates carry its generations, and sealing a shard for a split counts as a
- * commit, so no cut has a shard that has given keys to one outside the cut.
+ * A cut belongs to one shard layout. A shard refuses a gate for another layout, and the start of a
+ * split counts as a commit, so no shard in a cut has given keys to a shard outside it.
  *
- * Gates and the record of a cut are log entries. On full disks the shards are only read instead,
+ * Closing gates and recording a cut write log entries. On full disks the shards are only read instead,
  * which succeeds because they then accept few transactions.
  */
 
@@ -90,7 +93,7 @@ export class GatedPins {
     };
     if (!this.#hasTransactions || shards.length < layout.count) {
       const cut = await this.#findCut(request.backupId, deadline.scope());
-      // Only its first call names all shards that the client knows.
+      // Only a backup's first call names all shards that the client knows.
       const { length } = shards;
       const isWholeLayout = length >= layout.foundingCount && shards.every((one) => one < length);
       const isFirst = cut.length === 0 && isWholeLayout && needsMerging(request);

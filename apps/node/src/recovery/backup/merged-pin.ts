@@ -1,6 +1,7 @@
 /**
- * A client of an earlier release copies as many shards as its map had, even if one has split since.
- * Its pin of that shard is *merged*: it also covers the local replicas of the newer shards.
+ * Supports backup clients of earlier releases, which copy only the shards that their cluster map had,
+ * even if one has split since. For such a shard, the *pin* (the frozen store view that the backup
+ * reads) is *merged*: it also covers this node's replicas of the shards that were split off.
  */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";

@@ -1,4 +1,4 @@
-/** Chooses the replicas that pin a shard, and calls them. */
+/** Chooses the replicas that *pin* a shard (keep a frozen view of it for a backup), and calls them. */
 
 import { PinShardsRequest, ShardPin, type ShardToPin } from "@titan/proto";
 import { toKvError } from "../../model/kv/engine-failure.js";

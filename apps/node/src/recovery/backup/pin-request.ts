@@ -1,4 +1,11 @@
-/** What one replica is asked to pin. On the wire, the optional fields of `ShardToPin` select the kind. */
+/**
+ * Decodes the request that asks one replica for a *pin*, a frozen store view for a backup. The optional
+ * fields of `ShardToPin` select its kind:
+ * - "cut": the view that belongs to a state of all shards at one instant (`cut-pins.ts`).
+ * - "stale": whatever the replica has now, without asking a majority (`stale-pins.ts`).
+ * - "gated": a view between transactions, by the older protocol (`gated-pins.ts`).
+ * - "probe": only a report on the shard's transactions, with no view kept.
+ */
 
 import type { PinShardsRequest } from "@titan/proto";
 import { decode, struct, text, type ValueOf } from "../../model/layout.js";

@@ -1,6 +1,7 @@
 /**
- * Orders a restore's writes to quorum keyspaces, which pass through no log. Each carries the epoch at
- * which its step was checked, and a takeover sets the quorum fence above that epoch.
+ * Keeps a superseded restore from writing to quorum keyspaces, which have no log to order writes. Each
+ * write carries the cluster map epoch at which its *step*, its position in the restore, was found to be
+ * current. A restore that takes over raises the *fence*, the oldest epoch that nodes accept, above it.
  */
 
 import type { ClusterParts } from "../../cluster/admin/cluster.js";

@@ -1,4 +1,4 @@
-/** The store snapshot that a backup's pin holds for one shard. */
+/** Takes the store snapshot behind a *pin*, the frozen view of one shard that a backup reads. */
 
 import type { Clock } from "@titan/platform";
 import type { ShardPin, ShardToPin } from "@titan/proto";
@@ -49,7 +49,7 @@ export interface ShardSnapshot {
   readonly logMs: number;
   /** Where the shard's own range ends, if it was ever sealed. */
   readonly end?: bigint | undefined;
-  /** Set if it is merged: from this revision on, its shards count separately. */
+  /** Set if the view also covers shards that were split off: the revision of the first such split. */
   readonly splitRevision?: number;
   /** False if the log shows that no cut was taken at a revision. Absent if merged or of a cut. */
   readonly mayBeCut?: (revision: number) => boolean;

@@ -1,4 +1,8 @@
-/** Pins the most advanced replicas that are left, without asking a majority. */
+/**
+ * Takes the *pins* (frozen store views) of a stale backup. It uses the most advanced replica that is
+ * left of each shard, and needs no majority. A replica is *forked* if its committed entries differ from
+ * those of the others.
+ */
 
 import type { KeyValue, ReadPinRequest, ShardPin, ShardToPin } from "@titan/proto";
 import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
@@ -37,8 +41,8 @@ export async function pinStale(job: PinJob, shards: readonly number[]): Promise<
 }
 
 /**
- * How many shards a stale backup has whose client does not say. It asks for all that have no pin,
- * so either other pins tell, or the last shard is among those that it asks for.
+ * Infers the shard count of a stale backup whose client does not send it. The client asks for all
+ * shards without a pin, so either an existing pin has the count, or the request names the last shard.
  */
 async function staleCount(job: PinJob, shards: readonly number[]): Promise<number> {
   const { map } = job.view;

@@ -1,4 +1,8 @@
-/** The steps of a cut at a shard's leader, here or at a peer (docs/formats/peer-calls.md). */
+/**
+ * The peer calls by which a coordinator takes a *cut*, the state of all shards at one instant. It
+ * *probes* each shard's leader, has it log a *mark* and pause its writes, and then *releases* it. See
+ * `cut-attempt.ts` for the protocol, and docs/formats/peer-calls.md for the encoding.
+ */
 
 import { flag, join, list, optional, struct, trailing, varint } from "../../model/layout.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";

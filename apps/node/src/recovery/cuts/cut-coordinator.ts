@@ -1,8 +1,10 @@
 /**
- * Takes cuts one after the other, on the node that leads shard 0. Callers share the next one: a cut
- * that has begun may lack a write that was acknowledged before their call.
+ * Schedules *cuts*, the states of all shards at one instant from which snapshots and backups read. Each
+ * cut briefly *freezes* writes, so the node that leads shard 0 takes them one at a time, with pauses.
  *
- * The cuts of a single shard have a coordinator of their own, on the node that leads that shard.
+ * Concurrent callers share the next cut. They cannot join one that has begun, since it may lack a write
+ * that was acknowledged before their call. Cuts of a single shard have their own coordinator, on the
+ * node that leads that shard.
  */
 
 import { randomHex } from "@titan/platform";
@@ -22,15 +24,16 @@ const SPACING = { perOpenCutMs: 10, maxMs: 100 };
 /** After a cut has delayed writes, they run freely for this many times as long. */
 const REST_PER_DELAY = 3;
 /**
- * Callers that never pause may delay writes for a tenth of the time, so a cut is charged ten times its
- * delay. They may be `creditMs` ahead, and wait `maxPauseMs` at most for this.
+ * A rate limit that keeps cuts from delaying writes for more than a tenth of the time. Each cut is
+ * charged ten times its delay. Once the charges exceed the elapsed time by `creditMs`, the next cut
+ * waits, but for at most `maxPauseMs`.
  */
 const SUSTAINED = { chargePerDelay: 10, creditMs: 5_000, maxPauseMs: 1_000 };
 const BACKOFF = { firstMs: 100, maxMs: 1_000 };
 /** A cut is reused for this long, which leaves its callers time to claim its views. */
 const REUSE_MS = 1_000;
 const MIN_FREEZE_MS = 250;
-/** This and the time of a step grow to the election timeout, where that is longer. */
+/** This limit and `STEP_MS` are raised to the election timeout, if that is longer. */
 const MAX_FREEZE_MS = 2_000;
 const STEP_MS = 1_500;
 /** The next freeze may take this many times as long as the last one. */
@@ -57,7 +60,7 @@ export class CutCoordinator {
   readonly #deps: CutDeps;
   readonly #stats: CutStats;
   readonly #onlyShard: number | undefined;
-  /** The limits on calls from clients and peers bound them. */
+  /** The callers that wait for the next attempt. The node's limits on calls bound their number. */
   #waiting = new Set<Waiter>();
   #nextId: number | undefined;
   #isNextForBackup = false;

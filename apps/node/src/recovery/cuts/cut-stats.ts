@@ -1,7 +1,7 @@
-/** Counts the cuts that this node has coordinated, for metrics. */
+/** Counts the cuts (cluster-wide snapshots) that this node has coordinated, for metrics. */
 
 export class CutStats {
-  /** A reused cut and a refused attempt have frozen no writes, and an abandoned attempt has. */
+  /** A failed attempt is "abandoned" if it had paused writes, and "refused" if it had not. */
   readonly outcomes = { taken: 0, reused: 0, abandoned: 0, refused: 0 };
   /** Called with the duration of each freeze. */
   onFreeze: ((frozenMs: number) => void) | undefined;

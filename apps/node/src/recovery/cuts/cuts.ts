@@ -1,4 +1,8 @@
-/** Consistent cuts of all shards, for callers on any node. `cut-attempt.ts` explains the protocol. */
+/**
+ * Lets any node request a *cut*, the state of all shards at one instant. Each shard logs a *mark*
+ * command, at which its replicas keep a frozen *view* of their stores. A reader must *claim* a view to
+ * keep it. `cut-attempt.ts` explains the protocol.
+ */
 
 import { ALL_SHARDS, traced } from "../../model/call-trace.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";

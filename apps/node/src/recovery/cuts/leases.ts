@@ -18,7 +18,7 @@ export class Leases<Held> {
   readonly #onEnd: (held: Held, reason: EndReason) => void;
   /** Oldest first. */
   readonly #leases = new Map<string, Lease<Held>>();
-  /** Explains a loss, and shows that a release has overtaken the start of its lease. */
+  /** Why recent leases ended. This also reveals a release that arrived before its lease began. */
   readonly #ended = new Map<string, EndReason>();
 
   constructor(clock: Clock, leaseMs: number, onEnd: (held: Held, reason: EndReason) => void) {

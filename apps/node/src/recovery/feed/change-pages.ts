@@ -1,6 +1,7 @@
 /**
- * Lists what changed in a shard up to a cut: the keys in its watch history and in the cut's overlay,
- * each with its state at the cut.
+ * Lists one shard's changes for a continuous backup, up to a *cut* (the state of all shards at one
+ * instant). The keys come from the shard's watch history and from the cut's *overlay*, the writes of
+ * committed transactions that were not yet applied. Each key is reported with its state at the cut.
  */
 
 import { sleep } from "@titan/platform";

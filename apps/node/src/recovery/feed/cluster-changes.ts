@@ -1,4 +1,4 @@
-/** Reads a page of changes on a node that holds the snapshot of its shard. */
+/** Routes a continuous backup's request for changes to a node that has the shard's snapshot. */
 
 import { ListChangesRequest, ListChangesResponse } from "@titan/proto";
 import { scopeOf } from "../../model/kv/snapshot-id.js";

@@ -1,5 +1,7 @@
 /**
- * FeedService. The client, `@titan/client/backup`, runs the backup follower and handles the files.
+ * Implements FeedService, for continuous backups. `takeCut` opens a *cut*, a snapshot of all shards at
+ * one instant, and `listChanges` lists a shard's changes between two cuts. The client,
+ * `@titan/client/backup`, drives these calls and writes the files.
  */
 
 import type { ListChangesRequest, TakeCutRequest, TakeCutResponse } from "@titan/proto";
@@ -74,7 +76,7 @@ async function takeCut(
   const owner = scope.caller === undefined ? "" : clientOf(scope.caller);
   // Opening also brings the map up to date.
   const opened = await snapshots.open({ owner, forBackup: true }, deadline.scope());
-  // Nobody else knows the id.
+  // If the client has gone, release the snapshot now, since nobody else knows its ID.
   if (scope.client?.isGone === true) await snapshots.release(opened.id);
   const ageMs = Math.max(0, clusterClock.nowMs() - opened.takenAtMs);
   const byShard = (revision: number, shard: number) => ({ shard, revision });

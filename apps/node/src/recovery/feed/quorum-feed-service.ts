@@ -1,4 +1,7 @@
-/** QuorumFeedService: the keys in the nodes' journals, and their values merged from those nodes. */
+/**
+ * Implements QuorumFeedService, by which a continuous backup follows quorum keyspaces. It lists the
+ * keys in each node's *journal* of changed keys, and reads their values merged from those nodes.
+ */
 
 import {
   type KeyspaceChanges,

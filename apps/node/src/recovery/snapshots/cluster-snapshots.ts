@@ -1,4 +1,8 @@
-/** Opens, renews, releases and reads snapshots, on whichever nodes keep their shards. */
+/**
+ * Opens, renews, releases and reads snapshots, on whichever nodes keep their shards.
+ *
+ * A snapshot is a lease on a *cut*, the state of all shards at one instant. Several may share one cut.
+ */
 
 import type { Random } from "@titan/platform";
 import type { SnapshotCount } from "@titan/proto";

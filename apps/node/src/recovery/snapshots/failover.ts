@@ -88,7 +88,7 @@ export async function withFailover<Result>(
   }
 }
 
-/** Precedes reporting a loss, since an outdated map may not list the replicas that have the views. */
+/** Refreshes the map before a snapshot is reported lost: an old map may lack replicas that have it. */
 export async function catchUp(view: ClusterView, timeoutMs: number): Promise<void> {
   await view.syncMap?.({ timeoutMs: Math.min(timeoutMs, SYNC_MS) }).catch(() => undefined);
 }

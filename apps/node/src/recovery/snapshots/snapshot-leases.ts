@@ -1,6 +1,8 @@
 /**
- * The snapshots that this node holds. Snapshots of one cut share its views. Views are what retains
- * memory and disk, so the limits count cuts, and allow many more snapshots.
+ * Keeps this node's leases on snapshots. A snapshot reads a *cut*, the state of all shards at one
+ * instant, through frozen *views* of the local replicas' stores. Snapshots of one cut share its views.
+ * Since it is the views that retain memory and disk space, the limits count cuts, and allow many more
+ * snapshots.
  */
 
 import type { Clock } from "@titan/platform";
@@ -195,7 +197,7 @@ export class SnapshotLeases {
       if (cut.leases > 0) cut.views.set(shard, view);
       else view.release();
     };
-    // The shard's other replicas serve it then.
+    // If the claim fails, the shard's other replicas serve the snapshot.
     const skip = (): void => void cut.claims.delete(shard);
     cut.claims.set(
       shard,
@@ -210,7 +212,9 @@ export class SnapshotLeases {
     if (this.oldestAgeMs >= LEASE_MS && !this.#isCheckingDisk) void this.#freeDisk();
   }
 
-  /** A view keeps the files that merges replace, which must not cost the writers their disk. */
+  /**
+   * Ends old snapshots if the disk is low, since their views retain files that merges have replaced.
+   */
   async #freeDisk(): Promise<void> {
     this.#isCheckingDisk = true;
     const isLow = await this.#deps.isDiskLow();

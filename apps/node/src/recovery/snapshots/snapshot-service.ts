@@ -1,4 +1,4 @@
-/** SnapshotService. */
+/** Implements SnapshotService, with which clients open, renew, read and release snapshots. */
 
 import { fromEntry, fromRead } from "@titan/kv-common";
 import type { OpenSnapshotRequest, ReadSnapshotRequest, ScanSnapshotRequest } from "@titan/proto";
@@ -132,7 +132,7 @@ async function open(
       supported(parts);
       throw error;
     });
-  // Nobody else knows the id.
+  // If the client has gone, release the snapshot now, since nobody else knows its ID.
   if (scope.client?.isGone === true) await parts.snapshots.release(opened.id);
   return {
     snapshotId: opened.id,

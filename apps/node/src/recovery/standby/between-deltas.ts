@@ -1,6 +1,7 @@
 /**
- * Keeps consistent reads on a standby from seeing a part of a delta. The restorer marks its progress as
- * partial before it changes a key, and a read starts over unless the progress shows that none changed.
+ * Keeps consistent reads on a standby cluster from seeing a half-applied *delta*, one batch of the
+ * primary's changes. The *restorer*, the process that applies deltas, marks its progress record as
+ * partial before it changes a key. A read starts over unless that record shows that nothing changed.
  */
 
 import type { BasicClock } from "@titan/platform";

@@ -1,6 +1,7 @@
 /**
- * Enforces each call's `onStandby`. Every protocol asks its {@link Caller} before each call and each
- * page of a stream, so this covers them all.
+ * Enforces each call's `onStandby` rule, which says whether and how a read-only standby cluster serves
+ * it. Every protocol asks its {@link Caller} before each call and each page of a stream, so wrapping
+ * the caller covers them all.
  */
 
 import type { AnyRules, StandbyRule, UnaryCall } from "../../calls/rpc/call-definition.js";

@@ -1,6 +1,7 @@
 /**
- * The restorer's progress: one key in a hidden keyspace. It changes twice a second, which is too often
- * for the cluster map.
+ * Stores the progress of the *restorer*, the process that applies a continuous backup to a standby
+ * cluster. It is one key in a hidden keyspace, because it changes twice a second, which is too often
+ * for the cluster map. Each new restorer has a higher *term*, and numbers its updates by *sequence*.
  */
 
 import {

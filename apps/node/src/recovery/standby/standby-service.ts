@@ -1,4 +1,8 @@
-/** StandbyService. The client, `@titan/client/backup`, reads the continuous backup. */
+/**
+ * Implements StandbyService. A *restorer* (in `@titan/client/backup`) applies the primary's continuous
+ * backup to this read-only cluster. It *claims* the standby with a new *term*, which locks out earlier
+ * restorers, and then reports its progress. *Promotion* makes the standby an ordinary cluster.
+ */
 
 import type {
   ClaimStandbyRequest,

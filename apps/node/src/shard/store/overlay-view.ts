@@ -1,4 +1,6 @@
-/** A view of a store together with changes that a full disk keeps from being written. */
+/**
+ * Combines a frozen view of a store with changes that are not in the store, such as buffered writes.
+ */
 
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { KeyRange, PartialCount, StoreChange, StoreView } from "./shard-store.js";

@@ -1,7 +1,7 @@
 /**
- * A shard replica's directory (docs/formats/shard.md). The file `current` names the store that
- * counts and is replaced atomically, so a restored state takes the old one's place in one step.
- * Whatever else a crash has left is removed at the next opening.
+ * Manages a shard replica's directory (docs/formats/shard.md). The file `current` names the active
+ * store. It is replaced atomically, so a restored state takes the old one's place in one step. Whatever
+ * else a crash has left is removed when the directory is next opened.
  */
 
 import { crc32 } from "node:zlib";
@@ -66,7 +66,7 @@ export class ShardDirectory {
     return (await this.#fileSystem.stat(this.#join(CURRENT))) !== undefined;
   }
 
-  /** Says which seal the store is a clone of. It must precede {@link ShardDirectory.take}. */
+  /** Records the split for which the store was cloned. Call it before {@link ShardDirectory.take}. */
   async saveCloneNote(bytes: Uint8Array): Promise<void> {
     await this.#replace(CLONE_NOTE, bytes);
   }
@@ -97,14 +97,14 @@ export class ShardDirectory {
     this.#number = number;
   }
 
-  /** A name for a frozen store. */
+  /** Returns an unused path for a checkpoint of the store. */
   beginCheckpoint(): string {
     const number = this.#nextNumber;
     this.#nextNumber += 1;
     return this.#join(`checkpoint-${number}`);
   }
 
-  /** Keeps what the history was, for the next opening. */
+  /** Saves the watch history, which the next start loads. */
   async saveHistory(bytes: Uint8Array): Promise<void> {
     await this.#replace(HISTORY, bytes);
   }
@@ -169,7 +169,7 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
     return;
   }
   await unlinkIfPresent(fileSystem, fileSystem.join(path, CURRENT));
-  // Also if it was gone: an earlier attempt may have removed it, and then failed to sync.
+  // Sync even if the file was gone: an earlier attempt may have removed it, and then failed to sync.
   await synced(syncNames(fileSystem, path), path);
   await removeTree(fileSystem, path);
 }

@@ -32,8 +32,8 @@ export interface PartialCount {
 export interface StoreView extends StoreReader {
   readonly isOpen: boolean;
   /**
-   * Counts about `limit` keys in ascending order, without copying them or keeping the event loop.
-   * A view that has to examine each key lacks it.
+   * Counts about `limit` keys in ascending order, without copying them or blocking the event loop.
+   * Views that must examine each key do not have this method.
    */
   countPart?(range: KeyRange & { readonly limit: number }): Promise<PartialCount>;
   release(): void;

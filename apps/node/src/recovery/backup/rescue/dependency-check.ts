@@ -1,4 +1,8 @@
-/** Checks whether each rescued shard depends on entries that another shard's pin lacks. */
+/**
+ * Checks the consistency of a *rescue*, a backup of the surviving replicas after a majority was lost.
+ * Through transactions and splits, one shard's saved state (its *pin*) can depend on log entries that
+ * another shard's pin lacks. Each shard reports its revision and its dependencies in a *survey*.
+ */
 
 import { countBefore } from "../../../model/collections.js";
 import type { ClusterMap } from "../../../model/map/cluster-map.js";

@@ -1,6 +1,7 @@
 /**
- * Combines the shards' findings into the list of transactions that a rescue may contain only
- * partly.
+ * Lists the transactions that may be only partly present in a *rescue*, a backup of the surviving
+ * replicas after a majority was lost. It combines the *traces*, which say what each shard knows of such
+ * a transaction. Where the transactions cannot be listed, it reports whole shards as doubtful ranges.
  */
 
 import { type DoubtfulRange, type DoubtfulTransaction, WriteState } from "@titan/proto";

@@ -1,6 +1,9 @@
 /**
  * Makes the pins of a stale backup consistent with each other, as far as the surviving logs allow,
  * and reports what remains in doubt (docs/internals/transactions.md#rescue).
+ *
+ * A *pin* is a surviving replica's frozen store view. A *survey* advances it through committed log
+ * entries, and reports what it then needs of other shards. *Settling* fixes its final state.
  */
 
 import type { RescueReport } from "@titan/proto";

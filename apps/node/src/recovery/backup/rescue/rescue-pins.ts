@@ -1,4 +1,7 @@
-/** Runs the steps of a rescue on whichever nodes hold the pins of a stale backup. */
+/**
+ * Coordinates a *rescue*, a backup of the surviving replicas after a majority was lost. It runs the
+ * steps of `reconcile.ts` on the nodes that hold the backup's *pins* (frozen store views).
+ */
 
 import { type ReconcilePinsRequest, type ReconcilePinsResponse, ShardPin } from "@titan/proto";
 import { toKvError } from "../../../model/kv/engine-failure.js";
