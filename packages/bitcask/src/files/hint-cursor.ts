@@ -1,3 +1,6 @@
+// Reads a *hint* file, which lists the keys and locations of one data file's records without their
+// values.
+
 import { crc32 } from "node:zlib";
 import type { FileHandle } from "@titan/platform";
 import type { FileCipher } from "./encryption/file-cipher.js";

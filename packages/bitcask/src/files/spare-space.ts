@@ -1,10 +1,11 @@
 /**
- * The spare file keeps space on the disk for what a full store must still do: lock, write a
- * manifest, delete and merge. On a full disk it is given up piece by piece, since other programs
- * may take what is freed, and it is refilled as soon as there is room.
+ * Reserves disk space in a filler file, the *spare* file, so that a store on a full disk can still take
+ * its lock, write its manifest, delete keys and merge (compact) data files. When the disk is full, the
+ * file is truncated a little at a time, since other programs may take the freed space. It is refilled
+ * when there is room.
  *
- * Deletions take room and only a merge gives it back. So deletions leave what a merge needs, and
- * data files are kept small enough to be merged within the spare space.
+ * A deletion appends a record, and only a merge frees space. So deletions may not use the part of the
+ * reserve that a merge needs, and data files are kept small enough to be merged within the reserve.
  */
 
 import type { FileHandle, FileSystem } from "@titan/platform";
@@ -18,7 +19,10 @@ export const SPARE_NAME = "spare";
 /** The spare space is this share of the store's bytes, up to MOST_BYTES. */
 const SHARE = 1 / 16;
 const MOST_BYTES = 2 * 1024 * 1024;
-/** If the disk has room for fewer data files, the spare space may grow to half as many. */
+/**
+ * If fewer than this many data files fit in the free space, the reserve may grow to half this many
+ * files.
+ */
 const FEW_FILES = 4;
 /** Room to compact is reserved this early: a file of tiny values can take four times its size. */
 const INDEX_MARGIN_FILES = 3 * FEW_FILES;
@@ -54,7 +58,10 @@ export class SpareSpace {
   needed = 0;
   /** Additional bytes for a disk index, which a merge must flush before it frees any space. */
   indexBytes = 0;
-  /** What a merge's output leaves of them. Its flush borrows the room to compact until its input goes. */
+  /**
+   * The part of `indexBytes` that a merge's output file must not use, so that the index can still
+   * flush.
+   */
   keptFromMerges = 0;
   /** The space that a disk index needs to compact. It is reserved once the disk is nearly full. */
   compactionBytes: () => number = () => 0;

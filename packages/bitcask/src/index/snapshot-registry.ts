@@ -1,3 +1,7 @@
+// Tracks the open snapshots of a key index, and limits their number. A snapshot is identified by the
+// last sequence number that it sees. Its *companion* is a resource, such as pinned files, that is
+// released with it.
+
 import { BitcaskError } from "../model/errors.js";
 import type { IndexSnapshot } from "./key-index.js";
 
@@ -32,7 +36,9 @@ export class SnapshotRegistry {
   size = 0;
   #first: Entry | undefined;
   #last: Entry | undefined;
-  /** The scans as of some earlier time, the idlest last. Those unused since are still the idlest. */
+  /**
+   * A cached list of scans with the least recently used last. An item is skipped if it was used since.
+   */
   #idle: { readonly entry: Entry; readonly usedAt: number }[] = [];
   readonly #leaked: FinalizationRegistry<Entry>;
   readonly #maxSnapshots: number;

@@ -1,3 +1,6 @@
+// Cooperative time slicing for long synchronous work. The work runs for a *slice* of a few
+// milliseconds, and then yields to the event loop. A *turn* is one iteration of that loop.
+
 import { type Clock, yieldToEventLoop } from "@titan/platform";
 
 /** Two slices and a garbage collection can fall into one turn, which should stay below 20 ms. */

@@ -1,7 +1,8 @@
 /**
- * Keeps calls off connections that have died while they were idle. `fetch` hides its pool, so the
- * only way to remove a dead connection is to send a request on it that fails or is aborted. Probes
- * do that, in growing numbers, until one is answered.
+ * Keeps calls from being sent on pooled connections that died while idle. `fetch` does not expose its
+ * pool, so the only way to remove a dead connection is to send a request on it that fails or is
+ * aborted. A *probe* is a harmless request for that purpose. A *sweep* sends probes in growing rounds
+ * until one is answered.
  */
 
 import { onAbort, throwIfAborted, within } from "@titan/platform";

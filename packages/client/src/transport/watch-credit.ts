@@ -1,13 +1,14 @@
 /**
- * How much a server may send a watch ahead of its reader. The window of a watch follows the rate at
- * which it is read, so that distance does not limit a fast reader and a slow one queues little.
+ * Credit-based flow control for a watch. *Credit* is the number of bytes that the client allows the
+ * server to send, and the *window* is the most that may be unread. The window adapts to the reader's
+ * speed, so that network latency does not limit a fast reader, while little is buffered for a slow one.
  */
 
 import type { Clock } from "../model/ports.js";
 
 /** The window of a new or slow watch. It queues this much, and one frame more. */
 export const CREDIT_BYTES = 128 * 1024;
-/** What the watches of a stream may have beyond that, all together. */
+/** The credit beyond `CREDIT_BYTES` that all watches of one stream may borrow in total. */
 export const SHARED_CREDIT_BYTES = 16 * 1024 * 1024;
 /** A window doubles if it is read within this time, and halves if that takes twice as long. */
 const WINDOW_MS = 500;
@@ -19,9 +20,9 @@ export interface SharedCredit {
 
 export class WatchCredit {
   readonly #shared: SharedCredit;
-  /** Its part of the shared credit. */
+  /** How much this watch has borrowed from the shared credit. */
   #extraBytes = 0;
-  /** The part of that which it gives back as the server uses it. */
+  /** How much of `#extraBytes` is to be returned, by not renewing credit that the server has used. */
   #surplusBytes = 0;
   #owedBytes = 0;
   #readBytes = 0;

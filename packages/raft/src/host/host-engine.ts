@@ -1,9 +1,10 @@
 /**
- * A host works in passes. In each it handles all received frames, lets every group with work do it,
- * sends one frame to each peer, and then writes what all groups have for the disk in one batch.
+ * The event loop of a *host*, a process that runs many Raft groups over one log and one transport.
  *
- *     frames, ticks, calls, answers of disk and state machines
- *        → step → work of dirty groups → outbox (one frame per peer) → log writer (one write, one sync)
+ * It works in *passes*. A pass first handles all received *frames*, each of which is a batch of
+ * messages from one peer. It then runs every *dirty* group, meaning one with pending work from a
+ * message, a tick, a call or a completed write. Finally it sends one frame to each peer, and writes the
+ * log updates of all groups with one write and one sync.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -211,7 +212,7 @@ export class HostEngine implements GroupHost {
       this.#dirty.delete(group);
       group.work(nowMs);
     }
-    // A set that is kept would burden the collector; `ChurnMap` says why.
+    // A long-lived set with many deletions is costly for V8's garbage collector; see `ChurnMap`.
     this.#dirty = new Set();
     this.#isInPass = false;
     this.minority.endTurn(nowMs);

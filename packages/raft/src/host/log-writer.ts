@@ -1,12 +1,12 @@
 /**
- * Batches the writes of all groups, in order. One write and sync is in progress at a time, and the
- * next takes whatever has gathered meanwhile.
+ * Batches the log writes (*jobs*) of all Raft groups of a host, in order. Only one write and sync runs
+ * at a time, and the next one takes the jobs that were queued meanwhile.
  *
- * Jobs that find no space stay queued and are tried again. A full index defers only the jobs
- * with entries, until logs have been compacted. A job that contradicts the log is refused alone.
- * Any other failure is final.
+ * If the disk is full, jobs stay queued and are retried. If the log's in-memory entry index is full,
+ * jobs with entries are deferred until compaction has made room. An invalid job is rejected without
+ * affecting the others. Any other failure stops the writer permanently.
  *
- * Bound: the cores' limits on uncommitted and unacknowledged bytes.
+ * The queue is bounded by each group's limits on uncommitted and unacknowledged bytes.
  */
 
 import { type Entry, entryBytes } from "../core/entry.js";
@@ -28,7 +28,9 @@ export interface WriteJob {
 
 export interface LogWriterDeps {
   readonly log: GroupLogs;
-  /** A clock that stands still while the process does, so that the disk is not blamed for that. */
+  /**
+   * A clock that excludes the time for which this process was stalled, used to measure disk latency.
+   */
   readonly livedMs: () => number;
   readonly maxWriteBytes: number;
   /** Called when a write has ended, even in failure. */
@@ -331,7 +333,7 @@ function countEntries(entries: readonly Entry[], from: number, maxBytes: number)
 }
 
 export function ignore(): void {
-  // Stands in for a callback whose news nobody needs.
+  // This is a no-op callback.
 }
 
 /**

@@ -1,9 +1,15 @@
-/** Decides when the deferred appends of all groups are sent, so that they share a frame and a sync. */
+/**
+ * A Raft leader sends appends at once only to its fastest majority, and defers those for the remaining
+ * *minority* (`group/deferred-appends.ts`). This class flushes the deferred appends of all groups
+ * together, so that each peer receives them in one network message and syncs once.
+ */
 
 import type { Flushable, FlushTimer } from "./outbox.js";
 import { PeerRanking } from "./peer-ranking.js";
 
-/** After this share of the delay, deferred appends leave together with the next round. */
+/**
+ * Once this fraction of the delay has passed, deferred appends are sent along with the next new one.
+ */
 const SEND_TO_ALL_AFTER = 0.75;
 
 export class MinorityPacer {
@@ -26,8 +32,8 @@ export class MinorityPacer {
   }
 
   /**
-   * Periodically a round goes to all members at once, which shows who is fastest. The first round
-   * after a pause always does.
+   * Called after each round of the host's work. Periodically, and always after an idle period, it sends
+   * the new appends to all members at the same time, which shows which of them are fastest.
    */
   endTurn(nowMs: number): void {
     if (this.#hasDeferred && nowMs - this.#sentToAllMs >= SEND_TO_ALL_AFTER * this.#delayMs) {

@@ -1,4 +1,7 @@
-/** Gathers the messages of all groups into one frame per peer and pass. */
+/**
+ * Batches the outgoing messages of all Raft groups into one *frame* (network message) per peer. The
+ * host flushes the outbox at the end of each *pass*, its round of work over all groups.
+ */
 
 import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
@@ -52,7 +55,7 @@ export class Outbox {
       return;
     }
     if (builder.length > this.#transport.maxFrameBytes) {
-      // The settings guarantee room for the largest message, but not for a lineage beside it.
+      // The largest message is guaranteed to fit only without the optional list of terms, so omit that.
       builder.cutTo(before);
       builder.add({ group: group.id, message, history: group.identity.own });
     }

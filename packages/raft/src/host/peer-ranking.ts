@@ -2,7 +2,11 @@ import type { NodeId } from "../core/ids.js";
 import type { ConfigState } from "../core/membership.js";
 import type { Addressed } from "../core/message.js";
 
-/** Ranks peers by how recently they answered first. Groups share it, so that they share frames. */
+/**
+ * Tracks which peers respond fastest, so that a leader can contact just a majority. A peer is
+ * *promoted* to the top whenever it is among the first to respond. All groups of a host share the
+ * ranking, so that they choose the same peers and their messages can be batched.
+ */
 export class PeerRanking {
   readonly #stamps = new Map<NodeId, number>();
   #latest = 0;

@@ -1,7 +1,7 @@
 /**
- * Turns time into ticks. A late timer gives one tick, never a burst. So a follower that has stalled
- * does not campaign before it could hear its leader, and a stalled leader is replaced by the
- * others.
+ * Generates the periodic ticks that drive Raft's timeouts. If the process stalls, it gets one tick
+ * afterwards and not all the missed ones. So a stalled follower does not start an election before it
+ * has had a chance to hear from its leader.
  */
 
 import type { Clock } from "../wal/ports.js";

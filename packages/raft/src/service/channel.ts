@@ -1,4 +1,7 @@
-/** Shares a transport between a host and the service's own packets. */
+/**
+ * Multiplexes one transport between the Raft host's messages and the service's own *packets*, such as
+ * requests that are forwarded to the leader. A packet is recognized by its first byte, `PACKET_MARK`.
+ */
 
 import type { NodeId } from "../core/ids.js";
 import type { OutgoingStream, Transport, TransportHandler } from "../transport/transport.js";

@@ -37,7 +37,7 @@ export interface ForwarderDeps {
   readonly calls: Calls;
   readonly channel: Channel;
   readonly random: Random;
-  /** The ID of the founding, once this member has applied it. */
+  /** The random ID of the service's bootstrap (its *founding*), once this member has applied it. */
   founding(): number | undefined;
   /** The leader, if it is known and is another member. */
   remoteLeader(): number | undefined;
@@ -95,8 +95,9 @@ export class Forwarder {
         this.#queued.delete(next);
       }
     }
-    // A late command only waits for its timeout. If it were sent, each timeout would send another
-    // that is about to time out, and so the whole queue at once.
+    // A queued command with too little time left is not sent, and just times out. Otherwise each
+    // timeout would release another nearly expired command, and the whole queue would be sent in a
+    // burst.
     return call.ended;
   }
 

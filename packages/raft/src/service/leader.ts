@@ -1,6 +1,10 @@
 /**
  * Serves the members' requests on the leader. A `RaftServiceError` is a final refusal; after any
  * other error the member asks again.
+ *
+ * The *roster* is the replicated list of the members' addresses and of removed IDs. To *found* the
+ * service is to commit its initial state. A joining node is first *admitted* to the roster, and then
+ * *enlisted* as a voter.
  */
 
 import { NO_BYTES } from "../core/entry.js";

@@ -2,6 +2,8 @@
  * Keeps the transport's addresses current. The replicated ones are not enough: a member that has
  * been away cannot learn them from a leader whose address it lacks. So members also greet each
  * other with their own address, on every new connection and once per election timeout.
+ *
+ * A *founding* identifies one bootstrap of the service, and a node with a different one is *foreign*.
  */
 
 import { isMember } from "../core/membership.js";

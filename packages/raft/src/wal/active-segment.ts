@@ -1,8 +1,9 @@
 /**
- * The end of the log, where frames are written and synced. It serves one caller at a time. A failed
- * write or sync poisons the log and throws a `RaftWalError`.
+ * Appends to the newest *segment* (file) of the write-ahead log, for one caller at a time. Each batch
+ * of records is written as one checksummed *frame*. A failed write or sync throws a `RaftWalError` and
+ * *poisons* the log, which then rejects all writes until it is reopened.
  *
- * Invariants: `syncedOffset <= offset`; a segment is synced before the next gets its first frame.
+ * Invariants: `syncedOffset <= offset`, and a segment is synced before the next gets its first frame.
  */
 
 import type { WalContext } from "./context.js";

@@ -1,6 +1,8 @@
 /**
- * Queues batches for the disk, in order of arrival. Batches that wait together share one write and
- * one sync, each in a frame of its own.
+ * Implements group commit for the write-ahead log. Batches are written in order of arrival, and those
+ * that wait together share one write and one sync. Each batch is still its own *frame*, the unit that
+ * survives a crash whole or not at all. A *late* batch builds its records only just before it is
+ * written.
  */
 
 import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
@@ -138,7 +140,7 @@ export class AppendQueue {
     let hasLate = false;
     for (const item of this.#items) {
       const isLate = typeof item.records === "function";
-      // Late records describe the state after all before them, and take what room there is.
+      // A late batch is written alone, since it depends on all earlier ones and may fill the segment.
       if (count > 0 && (isLate || hasLate || bytes + item.bytes > room)) break;
       if (count === 0 && item.bytes > this.#deps.active.room) break;
       hasLate = isLate;

@@ -4,7 +4,7 @@ import type { ResolvedWalOptions } from "./options.js";
 import type { WalPorts } from "./ports.js";
 import type { SegmentFiles } from "./segment-files.js";
 
-/** What all parts of an open log share. Its file system leads to the held directory. */
+/** The state that all parts of an open write-ahead log share. */
 export interface WalContext extends WalPorts {
   readonly directory: string;
   readonly options: ResolvedWalOptions;

@@ -1,10 +1,11 @@
 /**
- * Frees segments. The live records of the oldest one are copied to the end of the log and synced;
- * then a synced frame says that the log begins later; then the file is removed. So after a crash at
- * any point the segment is either still there or not needed.
+ * Deletes old *segments* (files) of the write-ahead log. It copies the live records of the oldest
+ * segment to the end of the log and syncs them. It then durably records that the log starts at the next
+ * segment, and finally removes the file. So after a crash at any point, the segment either still exists
+ * or is not needed.
  *
- * The oldest goes first so that a record is never freed before one that it overwrote or removed,
- * which would then come back.
+ * Segments are deleted oldest first. Otherwise a record could disappear before an older one that it has
+ * overwritten, and recovery would bring the older one back.
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";

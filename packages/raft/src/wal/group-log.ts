@@ -1,6 +1,7 @@
 /**
- * One group's state, and the places of its entries. Recovery and appending both apply records here,
- * so they cannot disagree.
+ * The in-memory state of one Raft group in the shared write-ahead log: its hard state, snapshot and
+ * configuration, and the *place* (segment file and offset) of each entry. Recovery and normal appends
+ * both update it through `apply`, so they cannot disagree.
  */
 
 import { type Entry, entryBytes } from "../core/entry.js";
@@ -183,15 +184,16 @@ export class GroupLog implements LogStorage {
     const isAbridged = hardState.history?.terms?.length === 0;
     const kept = isAbridged ? this.#hardState.history?.terms : undefined;
     this.#hardState = isAbridged ? withTerms(hardState, kept) : hardState;
-    // The record with the terms stays live. Its segment is freed first, which copies the whole state.
+    // If this record omits the list of terms, the earlier record with that list remains the live one.
+    // When its segment is collected, the whole current hard state is copied.
     if (kept === undefined) this.#note("hard-state", record, segment);
   }
 
   #takeSnapshot(record: WalRecord & { readonly snapshot: Snapshot }, segment: number): void {
     this.#snapshot = record.snapshot;
     this.#note("snapshot", record, segment);
-    // Garbage collection may copy a config record past this one or the other way round, so the later
-    // change wins, not the later record; between equals the explicit one.
+    // Garbage collection can reorder snapshot and config records. So the configuration with the higher
+    // `changedAt` wins regardless of record order, and the config record wins a tie.
     const { config } = record.snapshot.meta;
     const isLater = config.changedAt > this.#config.changedAt || !this.#places.has("config");
     if (record.kind === "install" || isLater) this.#config = config;

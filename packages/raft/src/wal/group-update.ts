@@ -1,6 +1,7 @@
 /**
- * Validates a host's updates and turns them into records. They are checked against the accepted
- * state, which may be ahead of the disk: batches are written in the order of their acceptance.
+ * Validates updates of a Raft group and converts them to records of the write-ahead log. They are
+ * checked against the *accepted* state, which is the state that the log will have once all queued
+ * batches are written.
  */
 
 import type { Entry } from "../core/entry.js";

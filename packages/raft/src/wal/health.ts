@@ -1,4 +1,7 @@
-/** Whether the log may still be written. Once poisoned it stays so until it is opened again. */
+/**
+ * Tracks whether the write-ahead log is writable. A failed write or sync *poisons* it, and it then
+ * rejects all writes until it is reopened.
+ */
 
 import { findDisplacement, reasonOf } from "@titan/platform";
 import { RaftWalError } from "./errors.js";

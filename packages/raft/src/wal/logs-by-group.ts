@@ -5,7 +5,9 @@ import { LiveBytes } from "./live-bytes.js";
 import type { ReadFrame } from "./recovery/segment-reader.js";
 import type { SegmentFiles } from "./segment-files.js";
 
-/** The logs of all groups as they are known in memory, and what they share. */
+/**
+ * Holds the in-memory state of each Raft group in the write-ahead log, and their shared entry cache.
+ */
 export class LogsByGroup {
   readonly byGroup = new Map<number, GroupLog>();
   readonly live = new LiveBytes();

@@ -1,6 +1,6 @@
 /**
  * Divides a memory budget (`IndexMemory`) among the disk indexes of one or more stores, its *members*.
- * Memtables, open scans and cached empty ranges (*spans*) each get a fixed fraction at most, and the
+ * Memtables, open scans and cached empty ranges (*spans*) are each allotted a fraction, and the
  * block cache gets the rest. When scans exceed their fraction, the oldest are *parked*: they free their
  * blocks and seek again when they resume.
  */

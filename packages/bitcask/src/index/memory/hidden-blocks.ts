@@ -1,7 +1,8 @@
 /**
- * Remembers blocks of the order in which a cursor finds no key, so that later cursors pass them in
- * one step. Their keys are expired and not yet swept, deleted but kept for an older snapshot, or
- * newer than the cursor's snapshot.
+ * Lets scans of the in-memory index skip long stretches of invisible keys. The index keeps its keys in
+ * sorted arrays (*leaves*), and a *block* is `BLOCK_RECORDS` consecutive records of a leaf. This class
+ * caches the blocks that are *hidden*: all their keys are expired, deleted, or newer than the scan's
+ * snapshot.
  */
 
 import type { KeyWords } from "../keys/key-words.js";

@@ -1,14 +1,15 @@
 /**
- * The order over keys: leaves of up to 8192 records, each the records of one range of keys.
+ * Keeps the keys of the in-memory index in order, for range scans. It resembles a two-level B-tree:
+ * each *leaf* is an array of up to 8,192 record numbers that belong to one key range.
  *
- * Records are put into the right leaf but sorted within it only when a scan comes by: a fresh key
- * costs one search among a few thousand bounds and one append, a scan sorts the one or two leaves
- * it begins in (about 1 ms each), and reads and overwrites of a key that is there cost nothing at
- * all. Fresh records wait until there are 4096 of them, because the cache misses of a batch
- * overlap. A leaf that is full is divided at the quartiles of a sample, without sorting it.
+ * Sorting is lazy. An insert only finds its leaf by binary search and appends to it. A leaf is sorted
+ * when a scan reaches it, which takes about 1 ms. Point reads and overwrites do not touch this
+ * structure. New (*fresh*) records are placed in batches of 4,096, so that their CPU cache misses
+ * overlap. A full leaf is split at the quartiles of a sample, without being sorted.
  *
- * Deleted records are marked dead and swept out when they are a third of their leaf. Leaves that
- * have become small join a neighbour.
+ * Deleted records are marked *dead*, and are removed (*swept*) when they make up a third of their leaf.
+ * A small leaf is merged with a neighbour. An *image* is a saved copy of the index, from which leaves
+ * are loaded lazily.
  */
 
 import { bytesOf } from "../../model/bytes.js";

@@ -1,3 +1,7 @@
+// Bulk-loads the *keydir*, the in-memory key index, when a store is opened. It fills the hash table
+// first, and then builds the *order*, which divides the records by key range into arrays called
+// *leaves*. A *run* is a series of records that arrived in ascending key order.
+
 import type { BulkLoad, IdRange } from "../key-index.js";
 import { KeySlice } from "../keys/key-probe.js";
 import { compareKeyWords, type KeyWords, shortestBetween } from "../keys/key-words.js";

@@ -1,8 +1,10 @@
 /**
- * Sorts record numbers by key. Of each key 39 bits that tell it from the others go, with the
- * record's index, into one double; `Float64Array.sort` then runs in native code without a
- * comparator. Runs of equal heads are sorted again by what follows, so shared prefixes cost a
- * round, not a compare of whole keys for each step.
+ * Sorts the record numbers of a *leaf* (one key range of the in-memory index) by key.
+ *
+ * For each record, it packs the key's *head*, 39 bits that follow the common prefix, and the record's
+ * array index into one double. `Float64Array.sort` then sorts these natively, without a comparator.
+ * Each *run* of equal heads is sorted again by the following bits, so long common prefixes are not
+ * compared repeatedly.
  */
 import { LEAF_RECORDS } from "./leaf.js";
 import { gatherHeads } from "./record-batch.js";

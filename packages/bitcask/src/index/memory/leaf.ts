@@ -1,3 +1,8 @@
+// A *leaf* of the in-memory index is an array of the record numbers in one key range (see
+// `key-order.ts`). A *dead* record is deleted but not yet removed from its leaf. A key's *head* is its
+// first 52 bits after the common prefix, as a number. An *image* is a saved copy of the index, from
+// which leaves are loaded lazily.
+
 import type { IdRange } from "../key-index.js";
 import { headOf, type KeyWords, wordAt } from "../keys/key-words.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";

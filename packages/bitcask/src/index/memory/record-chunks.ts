@@ -1,6 +1,7 @@
 /**
- * The memory of the record table: chunks of 32,768 records. Those of a table that was restored from
- * an image are made, and read, when one of their records is first needed.
+ * Allocates the fixed-size records of the in-memory index, in *chunks* of 32,768. If the index was
+ * restored from an *image* (its saved copy on disk), a chunk is allocated on first use, and is read in
+ * small *pieces* as its records are needed.
  */
 
 import { bytesOf } from "../../model/bytes.js";

@@ -11,9 +11,10 @@ const PIECE_BYTES = 8 << PIECE_BITS;
 const PIECE_MASK = (1 << PIECE_BITS) - 1;
 
 /**
- * A column of numbers beside the record table, for facts that few records have. A block of rows
- * takes memory once one of them is set, so a store without expiries pays nothing for them, and
- * nothing is ever rehashed or moved.
+ * A sparse array of numbers, indexed by record number, for attributes that few records of the in-memory
+ * index have. A block of rows is allocated only when one of them is set, so a store without expiries
+ * uses no memory for them. After a restore, blocks are loaded lazily from the *image*, the index's
+ * saved copy.
  */
 export class SparseColumn {
   readonly #blocks: (Float64Array | undefined)[] = [];

@@ -1,4 +1,7 @@
-/** Turns pages into rows. It is written by hand, since a generator costs each row three promises. */
+/**
+ * An async iterator over the decoded rows of a scan's pages. It is written by hand, because an async
+ * generator would allocate three promises for each row.
+ */
 import { isThenable, SKIPPED } from "@titan/kv-common";
 import { nothing } from "../../model/call-scope.js";
 
@@ -88,7 +91,7 @@ export class PageRows<Item, Row> implements AsyncIterableIterator<Row> {
     };
     const waiting = answer.then(forget, forget);
     this.#waiting = waiting;
-    // A promise of its own, so that a rejection which the caller ignores is still reported.
+    // Return a derived promise, so that a rejection which the caller ignores is reported as unhandled.
     return answer.then((result) => result);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Takes with `waitMs`. A client's takes of one range share a watch. A put wakes one of them, and
- * each wakes another when it leaves, so the calls per key do not grow with the number of waiters.
+ * Implements the waiting of `take` with `waitMs`. A client's waiting calls for one range share a watch.
+ * A put wakes one of them, which wakes the next when it returns, so the requests per key do not grow
+ * with the number of waiters.
  */
 import { WaitingTake } from "@titan/kv-common";
 import { Deadline } from "@titan/platform";
@@ -9,7 +10,9 @@ import type { Clock } from "../../model/ports.js";
 import type { View } from "../view/view.js";
 import { EventWatch } from "../watch/watch.js";
 
-/** No watch reports the end of a hold, so one take of each range also polls this often. */
+/**
+ * A watch does not report when an entry's `holdMs` ends, so one call per range also polls this often.
+ */
 const RETAKE_MS = 1_000;
 
 const groupsByCaller = new WeakMap<object, Map<string, WaitGroup>>();

@@ -1,12 +1,11 @@
 /**
- * Sessions of one group: which requests of which clients have been applied, and what the answers
- * were, so that one that is proposed twice is applied once (Raft thesis §6.3).
+ * The client sessions of one Raft group. The table records which requests have been applied, and their
+ * results (*answers*), so that a request that is proposed twice is applied once (Raft thesis §6.3).
  *
- * The table is part of the replicated state: every member makes the same changes in the same order,
- * and all limits are constants, or members would come to differ. Only answers may be missing on
- * some: after a restart a state machine on disk is not asked again for what it has applied.
- *
- * The constants below bound it. That a request was applied stays known when its answer is dropped.
+ * The table is part of the replicated state. Every member must make the same changes, which is why the
+ * limits are constants and not options. Only the answers may differ between members: after a restart,
+ * an on-disk state machine does not rerun the commands that it has applied, so their answers are lost.
+ * A request whose answer is lost or evicted is still known to have been applied.
  */
 
 import type { SessionRequest } from "../envelope.js";
