@@ -45,7 +45,7 @@ export {
   type OptionNames,
   unknownOption,
 } from "./option-names.js";
-export { PageGrowth } from "./page-growth.js";
+export { NEAR_MS, PageGrowth } from "./page-growth.js";
 export type {
   BasicClock,
   BasicFileHandle,

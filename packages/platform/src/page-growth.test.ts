@@ -4,7 +4,7 @@ import { PageGrowth } from "./page-growth.js";
 /** @returns the sizes of ten steps that take `msOf` each */
 async function stepsOf(msOf: (pages: number, step: number) => number, pageBytes = 65_536) {
   const time = { nowMs: 0 };
-  const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 16);
+  const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 65_536, 16);
   const sizes: number[] = [];
   const run = async (pages: number) => {
     time.nowMs += msOf(pages, sizes.push(pages));
@@ -26,6 +26,21 @@ test("a near peer, a slow link and small pages stay at one page", async () => {
   expect(Math.max(...(await stepsOf(() => 2)))).toBe(1);
   expect(Math.max(...(await stepsOf(() => 500)))).toBe(1);
   expect(Math.max(...(await stepsOf(() => 30, 1_000)))).toBe(1);
+});
+
+test("partly filled steps allow only what their rate can carry, and a failure starts over", async () => {
+  const time = { nowMs: 0 };
+  const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 65_536, 64);
+  for (let step = 0; step < 10; step += 1)
+    await growth.step(
+      async () => (time.nowMs += 110),
+      () => 40_000,
+    );
+  expect(growth.pages).toBe(4);
+  await expect(growth.step(() => Promise.reject(new Error("late")), Number)).rejects.toThrow(
+    "late",
+  );
+  expect(growth.pages).toBe(1);
 });
 
 test("steps shrink when the link slows down", async () => {

@@ -6,7 +6,7 @@
 import type { Clock } from "./ports.js";
 
 /** A peer that answers this quickly gains too little from larger steps, which delay other calls. */
-const NEAR_MS = 8;
+export const NEAR_MS = 8;
 /** Steps grow while they take less than this many of the shortest, and shrink at twice as many. */
 const ROUND_TRIPS = 3;
 /** The same in milliseconds, so that a slow link stays far from its timeouts. */
@@ -18,12 +18,14 @@ const SHORT_STEPS = 2;
 
 export class PageGrowth {
   readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #pageBytes: number;
   readonly #maxPages: number;
   #pages = 1;
   #bulkSteps = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Pick<Clock, "monotonicMs">, maxPages: number) {
+  constructor(clock: Pick<Clock, "monotonicMs">, pageBytes: number, maxPages: number) {
+    this.#pageBytes = pageBytes;
     this.#clock = clock;
     this.#maxPages = Math.max(1, Math.floor(maxPages));
   }
@@ -40,19 +42,26 @@ export class PageGrowth {
   ): Promise<Answer> {
     const pages = this.#pages;
     const startMs = this.#clock.monotonicMs();
-    const answer = await run(pages);
+    const answer = await run(pages).catch((error: unknown) => {
+      this.#pages = 1;
+      throw error;
+    });
     const elapsedMs = this.#clock.monotonicMs() - startMs;
     this.#shortestMs = Math.min(this.#shortestMs, elapsedMs);
     if (this.#shortestMs < NEAR_MS) this.#pages = 1;
-    else if (bytesOf(answer) >= BULK_BYTES) this.#resize(pages, elapsedMs);
+    else this.#resize(pages, bytesOf(answer), elapsedMs);
     return answer;
   }
 
-  #resize(pages: number, elapsedMs: number): void {
+  #resize(pages: number, bytes: number, elapsedMs: number): void {
+    if (bytes < BULK_BYTES) return;
     this.#bulkSteps += 1;
     if (this.#bulkSteps <= SHORT_STEPS) return;
     const targetMs = Math.min(LONG_MS, ROUND_TRIPS * this.#shortestMs);
     if (elapsedMs < targetMs) this.#pages = Math.min(this.#maxPages, 2 * pages);
     else if (elapsedMs > 2 * targetMs) this.#pages = Math.ceil(pages / 2);
+    // This step may not have filled its pages, and the next one may.
+    const provenPages = Math.floor((2 * LONG_MS * bytes) / elapsedMs / this.#pageBytes);
+    this.#pages = Math.max(1, Math.min(this.#pages, provenPages));
   }
 }

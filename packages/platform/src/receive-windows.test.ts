@@ -89,6 +89,7 @@ test("a busy receiver slows a connection to the base window, and a nearly full o
   expect(receive(1).connection).toBe(BASE);
   world.load = "nearly-full";
   expect(receive(1).connection).toBe(8 * 1024);
+  expect(open().receive(MIB).connection).toBe(BASE);
   world.load = "light";
   expect(receive(1).connection).toBe(2 * MIB);
 });

@@ -9,7 +9,7 @@
  *   to that window. The sender learns of this before it gets any further credit, so all its streams
  *   together pile up at most one wide window more than they could without it.
  * - While the receiver is busy, the whole connection returns to the base window. Close to its limit,
- *   it gets even less, which makes up for the data that wide windows have let in early.
+ *   a connection that has had a wide window gets even less, to make up for what it sent early.
  */
 
 import type { Http2Session, Http2Stream } from "node:http2";
@@ -110,6 +110,8 @@ class ConnectionWindow {
   #heldBytes = 0;
   #widestBytes: number;
   #unconfirmed = 0;
+  /** Whether its window was wide when the receiver last had a light load. */
+  #wasWide = false;
   /** The windows that are in force, or on their way to the sender. */
   readonly #announced: { stream: number; connection: number };
 
@@ -206,8 +208,11 @@ class ConnectionWindow {
 
   #connectionBytes(): number {
     const load = this.#options.load?.() ?? "light";
-    if (load === "light") return this.#bytes;
-    return load === "busy" ? this.#options.baseBytes : NARROW_WINDOW_BYTES;
+    const { baseBytes } = this.#options;
+    if (load === "nearly-full" && this.#wasWide) return NARROW_WINDOW_BYTES;
+    if (load !== "light") return baseBytes;
+    this.#wasWide = this.#bytes > baseBytes;
+    return this.#bytes;
   }
 
   /** A sender keeps the unused credit of an earlier, wider window. */

@@ -16,7 +16,8 @@ export function scanBytesOf({ scanBytes = SCAN_BYTES }: KvLimits): number {
 /** Gives `fetch` the option `pages`. */
 export function growing(
   clock: Pick<Clock, "monotonicMs">,
-  maxPages: number,
+  pageBytes: number,
+  maxBytes: number,
   fetch: FetchPage,
 ): FetchPage {
   let growth: PageGrowth | undefined;
@@ -24,7 +25,7 @@ export function growing(
     if (growth !== undefined)
       return growth.step((pages) => fetch(range, { ...options, pages }), bytesOf);
     // Most scans end with their first fetch, so it is not timed.
-    growth = new PageGrowth(clock, maxPages);
+    growth = new PageGrowth(clock, pageBytes, maxBytes / pageBytes);
     return fetch(range, options);
   };
 }

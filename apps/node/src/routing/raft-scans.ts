@@ -168,7 +168,7 @@ export class RaftScans {
     });
     const { clock, view } = this.#deps;
     if (group.node === view.nodeNumber) return fetch;
-    return growing(clock, (this.#scanBytes * count) / scan.shards.length / laterBytes, fetch);
+    return growing(clock, laterBytes, (this.#scanBytes * count) / scan.shards.length, fetch);
   }
 
   #shardFetcher(
@@ -198,7 +198,7 @@ export class RaftScans {
       checkAtLeast(scan.level, shard, fetched.shardRevision);
       return fetched;
     };
-    return growing(clock, this.#scanBytes / scan.shards.length / share.maxBytes, fetch);
+    return growing(clock, share.maxBytes, this.#scanBytes / scan.shards.length, fetch);
   }
 
   /** The size of one fetch from `count` of the scan's shards. */

@@ -26,7 +26,8 @@ export class PinReader {
   read(request: ReadPinRequest): Promise<ReadPinResponse & { readonly isJoined: boolean }> {
     const calls = this.#calls;
     const node = request.pin?.node;
-    const growth = this.#growths.get(node) ?? new PageGrowth(calls.clock, this.#maxPages);
+    const growth =
+      this.#growths.get(node) ?? new PageGrowth(calls.clock, PAGE.bytes, this.#maxPages);
     this.#growths.set(node, growth);
     const ask = async (pages: number) => {
       const response = await calls.read("readPin", { ...request, pages });

@@ -1,7 +1,7 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
 import type { CallOptions } from "@titan/kv-common";
-import { sleep, waitFor } from "@titan/platform";
+import { NEAR_MS, sleep, waitFor } from "@titan/platform";
 import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
 import {
   type ClusterConnection,
@@ -20,6 +20,8 @@ export class ClusterCalls {
   readonly clock: ClusterConnection["clock"];
   readonly random: ClusterConnection["random"];
   readonly options: CallOptions & { readonly timeoutMs: number };
+  /** Whether a read has been answered so quickly that round trips do not matter. */
+  isNear = false;
 
   constructor(
     connection: ClusterConnection,
@@ -35,12 +37,15 @@ export class ClusterCalls {
     return Math.floor(this.clock.wallMs?.() ?? Date.now());
   }
 
-  read<M extends Method>(
+  async read<M extends Method>(
     method: M,
     request: RequestOf<M>,
     options: CallOptions = this.options,
   ): Promise<ResponseOf<M>> {
-    return this.connection.call(method, request, options, "read");
+    const startMs = this.clock.monotonicMs();
+    const response = await this.connection.call(method, request, options, "read");
+    this.isNear ||= this.clock.monotonicMs() - startMs < NEAR_MS;
+    return response;
   }
 
   /** Makes a write that may safely happen twice. */

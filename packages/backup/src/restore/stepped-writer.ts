@@ -151,16 +151,16 @@ export interface Write {
 
 /** Sends a few writes at a time, and reports them in order. None is in flight when it settles. */
 export async function sendAll(
-  { clock }: ClusterCalls,
+  { clock, isNear }: ClusterCalls,
   writes: AsyncIterable<Write>,
 ): Promise<void> {
   const { near, most } = BATCHES_IN_FLIGHT;
-  const growth = new PageGrowth(clock, most / near);
+  const growth = new PageGrowth(clock, BATCH.batchBytes, isNear ? 1 : most / near);
   const inFlight: Promise<Write>[] = [];
   const settleOldest = async () => (await inFlight.shift())?.onWritten?.();
   try {
     for await (const write of writes) {
-      const sent = growth.step(write.send, () => write.bytes).then(() => write);
+      const sent = growth.step(write.send, () => growth.pages * write.bytes).then(() => write);
       sent.catch(() => {});
       inFlight.push(sent);
       while (inFlight.length >= near * growth.pages) await settleOldest();

@@ -130,8 +130,8 @@ export class QuorumReplication implements Replication {
     };
     const { clock, map } = this.#parts;
     // Every replica sends its own copy of the pages.
-    const maxPages = scanBytesOf(this.#limits) / map.current.replicationFactor / pageBytes;
-    const fetchers = [growing(clock, maxPages, fetch)];
+    const maxBytes = scanBytesOf(this.#limits) / map.current.replicationFactor;
+    const fetchers = [growing(clock, pageBytes, maxBytes, fetch)];
     return mergeScan(toShardRange(request), fetchers, { limit, pageKeys, pageBytes }, scope);
   }
 

@@ -8,7 +8,6 @@ import { layoutOf } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { acrossEpochs } from "../../quorum/replication/tally.js";
 import { withUnknownOutcome } from "../../routing/attempts.js";
-import { joined } from "../../routing/growing-fetches.js";
 import type { Router } from "../../routing/router.js";
 import { behind, toShardRange } from "../../routing/scan-range.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
@@ -81,9 +80,7 @@ export async function readQuorumPage(
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
   const refused = new Set(forked);
   const onForked = (node: number): void => void refused.add(node);
-  // Every replica sends its own copy of the pages.
-  const pages = Math.ceil((request.pages ?? 1) / map.replicationFactor);
-  const listing = { range, page: joined(PAGE, pages, Infinity), shard, shardCount, onForked };
+  const listing = { range, page: PAGE, shard, shardCount, onForked };
   let page: Awaited<ReturnType<typeof router.quorum.list>>;
   try {
     page = await router.quorum.list(strict, listing, scope);

@@ -19,6 +19,8 @@ type HandleRef = Pick<WeakRef<SnapshotHandle>, "deref">;
 const RENEWALS_PER_LEASE = 3;
 const RETRY_MS = 1_000;
 const RELEASE: CallOptions = { timeoutMs: 1_000 };
+/** The default size of a node's pages. */
+const PAGE_BYTES = 64 * 1024;
 const MAX_PAGES = 64;
 /** A client that accepts only smaller responses reads one page at a time. */
 const JOINED_MESSAGE_BYTES = 64 * 1024 * 1024;
@@ -91,7 +93,7 @@ export class SnapshotLease implements HeldLease {
     this.snapshotId = snapshotId;
     this.takenAtMs = takenAtMs;
     const maxPages = caller.options.maxMessageBytes < JOINED_MESSAGE_BYTES ? 1 : MAX_PAGES;
-    this.growth = new PageGrowth(caller.context.clock, maxPages);
+    this.growth = new PageGrowth(caller.context.clock, PAGE_BYTES, maxPages);
     this.#leaseMs = Math.max(leaseMs, RETRY_MS);
     this.#renewedMs = caller.context.clock.monotonicMs();
     // A serverless runtime may discard a request and its timers, which would leak this entry.
