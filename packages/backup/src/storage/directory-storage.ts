@@ -121,16 +121,7 @@ export class DirectoryStorage implements BackupStorage {
   }
 
   create(name: string, bytes: Uint8Array): Promise<boolean> {
-    return this.#publish(name, bytes, async (temporary, path) => {
-      try {
-        await link(temporary, path);
-        return true;
-      } catch (error) {
-        if (posixCode(error) === "EEXIST") return false;
-        if (!NO_HARD_LINKS.has(posixCode(error) ?? "")) throw error;
-        return nameWithoutLink(temporary, path);
-      }
-    });
+    return this.#publish(name, bytes, nameIfFree);
   }
 
   #publish<Result>(
@@ -194,6 +185,23 @@ export class DirectoryStorage implements BackupStorage {
     if (owner === undefined || owner.uid === 0) return;
     // Some file systems have no owners.
     for (const path of paths) await lchown(path, owner.uid, owner.gid).catch(() => {});
+  }
+}
+
+/** Gives the file `temporary` the name `path`. @returns false if another file has that name */
+async function nameIfFree(temporary: string, path: string, isRetry = false): Promise<boolean> {
+  try {
+    await link(temporary, path);
+    return true;
+  } catch (error) {
+    const code = posixCode(error) ?? "";
+    if (code === "EEXIST") return false;
+    if (!NO_HARD_LINKS.has(code)) throw error;
+    if (code !== "EIO" || isRetry) return nameWithoutLink(temporary, path);
+    // On NFS, this error may be transient, and the link may have been made. If the name is taken
+    // now, it is therefore unknown whose file has it.
+    if (await nameIfFree(temporary, path, true)) return true;
+    throw error;
   }
 }
 

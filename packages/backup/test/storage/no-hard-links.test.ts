@@ -1,5 +1,6 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, linkSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import type * as fs from "node:fs/promises";
+import { link } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -15,7 +16,11 @@ vi.mock("node:fs/promises", async (original) => {
   const real = await original<typeof fs>();
   return {
     ...real,
-    link: () => Promise.reject(Object.assign(new Error("no hard links"), { code: refusal.code })),
+    link: vi.fn((_from: string, to: string) => {
+      // The kernel reports a taken name before it asks an rclone mount for the link.
+      const code = refusal.code === "EIO" && existsSync(to) ? "EEXIST" : refusal.code;
+      return Promise.reject(Object.assign(new Error("no hard links"), { code }));
+    }),
     rename: (from: string, to: string) => {
       crash.atRename -= 1;
       return crash.atRename === 0 ? new Promise(() => crash.onCrash()) : real.rename(from, to);
@@ -61,4 +66,21 @@ test("an object is created once on an rclone mount, which refuses a link with EI
   expect(await storage.create("k", Buffer.from("first"))).toBe(true);
   expect(await storage.create("k", Buffer.from("second"))).toBe(false);
   expect(await read()).toBe("first");
+});
+
+const IO_ERROR = Object.assign(new Error("i/o error"), { code: "EIO" });
+
+test("a link that was made despite EIO is not reported as another writer's object", async () => {
+  vi.mocked(link).mockImplementationOnce((from, to) => {
+    linkSync(from, to);
+    return Promise.reject(IO_ERROR);
+  });
+  await expect(newStorage().storage.create("k", Buffer.from("first"))).rejects.toThrow("i/o error");
+});
+
+test("a link is retried after a transient EIO", async () => {
+  const retry = vi.fn<typeof link>(async (from, to) => linkSync(from, to));
+  vi.mocked(link).mockRejectedValueOnce(IO_ERROR).mockImplementationOnce(retry);
+  expect(await newStorage().storage.create("k", Buffer.from("first"))).toBe(true);
+  expect(retry).toHaveResolved();
 });

@@ -1,3 +1,4 @@
+import { linkSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,5 +21,21 @@ test.runIf(process.platform === "linux")(
     await db.checkpoint(join(root, "copy"));
     await using copy = await Bitcask.open(join(root, "copy"));
     expect(copy.has("key")).toBe(true);
+  },
+);
+
+test.runIf(process.platform === "linux").each([false, true])(
+  "the link of a lock is retried after one EIO (link made: %s)",
+  async (isMade) => {
+    const root = await mkdtemp(join(tmpdir(), "titan-links-"));
+    onTestFinished(() => rm(root, { recursive: true }));
+    using link = vi.spyOn(NodeFileSystem.prototype, "link").mockImplementationOnce((from, to) => {
+      if (isMade) linkSync(from, to);
+      return Promise.reject(Object.assign(new Error("i/o error"), { code: "EIO" }));
+    });
+    await using _db = await Bitcask.open(root);
+    const [first] = link.mock.calls;
+    expect(link.mock.calls).toEqual([first, first]);
+    await expect(Bitcask.open(root)).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
   },
 );

@@ -258,15 +258,16 @@ class LockAttempt {
     const record: LockRecord = { ...this.#processes.self(), nonce, ...marked };
     await createSyncedFile(fileSystem, aside, encodeRecord(record, this.subject.isChecked));
     try {
-      return await this.#publish(aside, this.#pathOf(name));
+      return await this.#publish(aside, name, nonce);
     } finally {
       // The outcome is already decided. If this fails, the next opening removes the file.
       await fileSystem.unlink(aside).catch(() => undefined);
     }
   }
 
-  /** Gives the file `aside` the name `path` unless that is taken. */
-  async #publish(aside: string, path: string): Promise<boolean> {
+  /** Gives the file `aside` the name `name` unless that is taken. */
+  async #publish(aside: string, name: string, nonce: string, isRetry = false): Promise<boolean> {
+    const path = this.#pathOf(name);
     const { fileSystem } = this;
     try {
       await fileSystem.link(aside, path);
@@ -276,6 +277,11 @@ class LockAttempt {
       const code = posixCode(error);
       if (code === "EEXIST" || code === "ENOENT") return false;
       if (code === undefined || !HAS_NO_LINKS.has(code) || this.guard === undefined) throw error;
+      if (code === "EIO" && !isRetry) {
+        // On NFS, this error may be transient, and the link may have been made.
+        if (await this.#publish(aside, name, nonce, true)) return true;
+        return (await this.#holderOf(name))?.nonce === nonce;
+      }
     }
     // No other process can take the name between the check and the rename without the guard.
     if ((await fileSystem.stat(path)) !== undefined) return false;
