@@ -1,5 +1,6 @@
 /** `bitcask load`: stores the entries of a file in atomic batches. */
 
+import { toLatin1 } from "@titan/kv-common";
 import {
   type ImportEntry,
   InputError,
@@ -16,6 +17,7 @@ import type { BatchOperation } from "../model/options.js";
 /** Bytes of keys and values at which a batch is written before it has all its entries. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 const PROGRESS_INTERVAL_MS = 200;
+const CONCURRENT_LOOKUPS = 256;
 
 export interface LoadTarget extends Pick<Bitcask, "batch"> {
   /** A shared store answers asynchronously. */
@@ -54,21 +56,22 @@ export async function load(
   const result = { entries: 0, batches: 0, expired: 0 };
   let batch: BatchOperation[] = [];
   let batchBytes = 0;
-  /** The stored keys for which the batch has an expired entry. */
-  const expiring: Uint8Array[] = [];
+  /** The keys whose last entry in the batch has expired. */
+  const expiring = new Map<string, Uint8Array>();
   let deleted = 0;
   let last: Position = { line: 0 };
   let loaded = last;
   let shownAtMs = clock.monotonicMs();
   const write = async (): Promise<void> => {
     if (batch.length === 0) return;
+    const stored = db === undefined ? 0 : await countStored(db, [...expiring.values()]);
     await db?.batch(batch);
+    deleted += stored;
+    expiring.clear();
     result.batches += 1;
     batch = [];
     batchBytes = 0;
     if (db !== undefined) loaded = last;
-    // A later entry of the batch may have written the key again.
-    for (const key of expiring.splice(0)) if (!(await db?.has(key))) deleted += 1;
   };
   try {
     for await (const entry of entries) {
@@ -77,9 +80,10 @@ export async function load(
       last = entry;
       if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) {
         result.expired += 1;
-        if (await db?.has(key)) expiring.push(key);
+        expiring.set(toLatin1(key), key);
       } else {
         result.entries += 1;
+        if (expiring.size > 0) expiring.delete(toLatin1(key));
       }
       // An expired entry is written too, so that an older value of its key does not survive.
       batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
@@ -98,6 +102,15 @@ export async function load(
     showStatus?.("");
     if (deleted > 0) warn?.(`entries that had expired have deleted ${deleted} of the store's keys`);
   }
+}
+
+async function countStored(db: LoadTarget, keys: readonly Uint8Array[]): Promise<number> {
+  let count = 0;
+  for (let at = 0; at < keys.length; at += CONCURRENT_LOOKUPS) {
+    const lookups = keys.slice(at, at + CONCURRENT_LOOKUPS).map(async (key) => await db.has(key));
+    count += (await Promise.all(lookups)).filter(Boolean).length;
+  }
+  return count;
 }
 
 /** The store checks this too, but for a whole batch, and not in a dry run. */

@@ -27,3 +27,23 @@ test.each([
     expect(warn.mock.calls).toEqual([[expect.stringContaining("deleted 1 of the store's keys")]]);
   },
 );
+
+test("a batch counts each deleted key once, and looks its keys up together", async () => {
+  await using db = await Bitcask.open(":memory:");
+  for (const key of "abc") await db.put(key, "value");
+  const lines = [..."aabc"].map((key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`);
+  lines.push('{"key":"c","value":"new"}\n');
+  const entries = new EntryReader().read(Readable.from([Buffer.from(lines.join(""))]));
+  const events: string[] = [];
+  const has = async (key: Uint8Array) => {
+    events.push("request");
+    await Promise.resolve();
+    events.push("answer");
+    return db.has(key);
+  };
+  const warn = vi.fn();
+  const options = { batchEntries: 10, clock: new SystemClock(), warn };
+  await load({ batch: db.batch.bind(db), has }, entries, options);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("deleted 2 of")]]);
+  expect(events).toEqual(["request", "request", "answer", "answer"]);
+});
