@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { createLocation } from "../../src/index/key-index.js";
+import { resolveOptions } from "../../src/model/options.js";
 import { TUNING_NAMES, TUNINGS } from "../disk-index/tunings.js";
 import { assertHolds, type Entries, nameOf, numbered, Rig, seed } from "./rig.js";
 
@@ -97,6 +98,43 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     await rig.reopen();
     expect(rig.tree.pressure).toBeLessThan(1);
     await assertSettles(rig);
+  });
+
+  it("serves flushes first while a level that has become too small is drained", async () => {
+    const rig = await Rig.open({ tuning: TUNINGS["steep levels"] });
+    await rig.flush(numbered(600));
+    await rig.tree.compactAll();
+    await rig.flush(numbered(4));
+    await rig.tree.close();
+    const [newest = [], full = []] = rig.layout;
+    rig.layout = [[], full, newest];
+    rig.tuning = { ...TUNINGS.levelled, indexMaxLevels: 3 };
+    await rig.reopen();
+    expect(rig.tree.pressure).toBe(0);
+    let entriesLeft = 0;
+    await write(rig, 2);
+    rig.onProgress = () => {
+      const [first, second] = rig.tree.stats().levels;
+      if (first?.tiers === 0) entriesLeft ||= second?.entries ?? 0;
+    };
+    await assertSettles(rig);
+    expect(entriesLeft).toBeGreaterThan(300);
+  });
+
+  it("merges nothing at an open without a strategy or level setting", async () => {
+    const rig = await Rig.open({ tuning: TUNINGS.levelled });
+    await rig.flush(numbered(4));
+    await rig.tree.close();
+    const layout = [[], [], [], [], ...rig.layout];
+    rig.layout = layout;
+    rig.tuning = resolveOptions();
+    await rig.reopen();
+    await assertSettles(rig);
+    expect(rig.layout).toEqual(layout);
+    rig.tuning = resolveOptions(TUNINGS.mixed);
+    await rig.reopen();
+    await assertSettles(rig);
+    expect(rig.layout).toHaveLength(3);
   });
 
   it("removes the levels that a higher growth makes unnecessary", async () => {

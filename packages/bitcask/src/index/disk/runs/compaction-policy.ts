@@ -19,11 +19,26 @@ function fillOf(levels: Levels, level: number, sizes: RunSizes): number {
   return sumOf(tiers.flat(), "entries") / (levelCapacity(level, sizes) + 1);
 }
 
+/**
+ * For each levelled level, the fill above 1 that it had when the sizes took effect and has had ever
+ * since. Writers did not cause it, so it adds neither pressure nor urgency.
+ */
+export type Excess = readonly number[];
+
+/** @param previous the excess before the last change of the levels, if the sizes are the same */
+export function excessOf(levels: Levels, sizes: RunSizes, previous?: Excess): Excess {
+  return levels.map((_, level) => {
+    if (level < sizes.tieredLevels) return 0;
+    const excess = Math.max(0, fillOf(levels, level, sizes) - 1);
+    return previous === undefined ? excess : Math.min(excess, previous[level] ?? 0);
+  });
+}
+
 /** The levels that are due, the most urgent first. */
-export function dueLevels(levels: Levels, sizes: RunSizes): number[] {
-  const fill = (level: number): number => fillOf(levels, level, sizes);
-  const due = [...levels.keys()].filter((level) => fill(level) >= 1);
-  if (due.length > 0) return due.sort((a, b) => fill(b) - fill(a));
+export function dueLevels(levels: Levels, sizes: RunSizes, excess: Excess): number[] {
+  const urgency = (level: number): number => fillOf(levels, level, sizes) - (excess[level] ?? 0);
+  const due = [...levels.keys()].filter((level) => fillOf(levels, level, sizes) >= 1);
+  if (due.length > 0) return due.sort((a, b) => urgency(b) - urgency(a));
   const tombstones = levels.map((level) => sumOf(level.flat(), "tombstones"));
   const runs = levels.flat(2);
   if (sumOf(runs, "tombstones") <= MAX_TOMBSTONE_SHARE * sumOf(runs, "entries")) return [];
@@ -44,7 +59,7 @@ export function backlogBytes(levels: Levels, sizes: RunSizes, surplus: number | 
 }
 
 /** Rises from 0, when a level holds twice its share, to 1, when it holds three times. */
-export function pressureOf(levels: Levels, sizes: RunSizes): number {
-  const fills = levels.map((_, level) => fillOf(levels, level, sizes));
+export function pressureOf(levels: Levels, sizes: RunSizes, excess: Excess): number {
+  const fills = levels.map((_, level) => fillOf(levels, level, sizes) - (excess[level] ?? 0));
   return Math.max(0, Math.max(...fills) - (STALLING_FILL - 1));
 }

@@ -39,6 +39,7 @@ export function effectiveSizes(levels: Levels, configured: RunSizes): RunSizes {
 
 /** The next level that has to be emptied because the settings have no place for it, if any. */
 export function surplusLevel(levels: Levels, configured: RunSizes): number | undefined {
+  if (!configured.isShapeExplicit) return undefined;
   const target = targetSizes(levels, configured);
   const { tieredLevels } = effectiveSizes(levels, configured);
   if (tieredLevels > target.tieredLevels) return tieredLevels - 1;
@@ -46,7 +47,7 @@ export function surplusLevel(levels: Levels, configured: RunSizes): number | und
   return levels.length - 1 > lastNeeded ? levels.length - 2 : undefined;
 }
 
-/** Inserts empty levels above each level that is so full by `sizes` that it would stop flushes. */
+/** Inserts empty levels above each level that is far too full by `sizes`, which saves moving its runs. */
 export function spreadLevels(levels: Levels, sizes: RunSizes): Levels {
   const spread = [...levels];
   for (let level = sizes.tieredLevels; level < spread.length; level++) {

@@ -28,6 +28,8 @@ export interface RunSizes {
   readonly maxLevels: number;
   /** Whether more levels become tiered as the index grows. */
   readonly isSizeTiered: boolean;
+  /** Whether a strategy or level setting was given. Only then are levels merged to fit it. */
+  readonly isShapeExplicit: boolean;
 }
 
 /**
@@ -60,6 +62,7 @@ export function runSizes(
     growth: tuning.indexLevelGrowth ?? (isTiny ? 2 : 10),
     maxLevels: indexMaxLevels,
     isSizeTiered: strategy === "size-tiered",
+    isShapeExplicit: (strategy ?? tuning.indexLevelGrowth ?? tuning.indexMaxLevels) !== undefined,
   };
 }
 

@@ -22,7 +22,7 @@ import {
   chooseInputs,
   type RunChange,
 } from "./compaction.js";
-import { backlogBytes, dueLevels, pressureOf } from "./compaction-policy.js";
+import { backlogBytes, dueLevels, type Excess, excessOf, pressureOf } from "./compaction-policy.js";
 import { effectiveSizes, spreadLevels, surplusLevel } from "./reshaping.js";
 import { Run, sumOf, type Tier } from "./run.js";
 import type { LookupCounters, RunFiles } from "./run-files.js";
@@ -61,6 +61,7 @@ export class RunTree {
   readonly #jobs = new Map<number, Promise<void>>();
   /** New runs of failed commits. The manifest may name them until another commit succeeds. */
   readonly #inDoubt: RunInfo[] = [];
+  #excess: Excess;
   #commits: Promise<unknown> = Promise.resolve();
   #fullCompaction: Promise<void> | undefined;
   /** A full compaction has this lane and the deeper ones to itself. */
@@ -77,7 +78,8 @@ export class RunTree {
     this.sizes = effectiveSizes(stored.levels, files.options.sizes);
     this.current = new RunSet(files, spreadLevels(stored.levels, this.sizes));
     stored.release();
-    this.pressure = pressureOf(this.current.levels, this.sizes);
+    this.#excess = excessOf(this.current.levels, this.sizes);
+    this.pressure = pressureOf(this.current.levels, this.sizes, this.#excess);
     this.#host = {
       files,
       slices: new WorkSlices(files.options.clock, INDEX_SLICE_MS),
@@ -160,7 +162,7 @@ export class RunTree {
     if (this.#hasFailed || this.#closing !== undefined) return;
     const { levels } = this.current;
     const areSizesCurrent = this.#updateSizes();
-    const due = dueLevels(levels, this.sizes);
+    const due = dueLevels(levels, this.sizes, this.#excess);
     const surplus = surplusLevel(levels, this.#files.options.sizes);
     if (surplus !== undefined && areSizesCurrent) due.push(surplus);
     // A lane runs one compaction at a time. Each tiered level has its own lane, but the last one
@@ -182,7 +184,8 @@ export class RunTree {
     const isInUse = [...this.#jobs.keys()].some((lane) => lane >= firstAffectedLane);
     if (isInUse || this.#firstReservedLane !== Infinity) return false;
     this.sizes = next;
-    this.pressure = pressureOf(levels, next);
+    this.#excess = excessOf(levels, next);
+    this.pressure = pressureOf(levels, next, this.#excess);
     return true;
   }
 
@@ -273,7 +276,8 @@ export class RunTree {
     if (level > 0) this.#entriesRewritten += sumOf(written, "entries");
     this.current.release();
     this.current = next;
-    this.pressure = pressureOf(next.levels, this.sizes);
+    this.#excess = excessOf(next.levels, this.sizes, this.#excess);
+    this.pressure = pressureOf(next.levels, this.sizes, this.#excess);
     void this.#files.remove(this.#inDoubt.splice(0));
     this.#hooks.onProgress?.();
   }
