@@ -40,6 +40,7 @@ describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
     ["zod", z, role.catch("user").optional(), "owner", "user"],
     ["zod3", z3, z3.enum(["user"]).catch("user"), "owner", "user"],
     ["valibot", v, v.fallback(v.picklist(["user"]), "user"), "owner", "user"],
+    ["pipe", v, v.pipe(v.fallback(v.picklist(["user"]), "user"), v.trim()), "owner", "user"],
     ["array", z, z.array(role.catch("user")), ["owner"], ["user"]],
     ["object", z, z.object({ role }).catch({ role: "user" }), { role: "owner" }, { role: "user" }],
   ])(
@@ -63,6 +64,31 @@ describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
       }
     },
   );
+
+  test.each<[string, Library, unknown]>([
+    ["zod", z, z.string().trim().catch("")],
+    ["valibot", v, v.fallback(v.pipe(v.string(), v.trim()), "")],
+  ])(
+    "does not warn of a valid value that reads like the fallback: %s",
+    async (title, library, field) => {
+      const name = `${kind}_${title}_blank`;
+      const schema = library.object({ id: library.number(), age: library.number(), [name]: field });
+      await update(schema, { age: 1, [name]: " " }, (old) => ({ ...old, age: 2 }));
+      expect(warnings()).toEqual([]);
+    },
+  );
+
+  test("does not validate other fields to find out whether a fallback was used", async () => {
+    const validations = async (name: z.ZodType) => {
+      const check = vi.fn(() => true);
+      const age = z.number().refine(check).catch(0);
+      const schema = z.object({ id: z.number(), age, name });
+      await update(schema, { age: 1, name: " Ada " }, (old) => ({ ...old, age: 2 }));
+      return check.mock.calls.length;
+    };
+    const name = z.string().trim();
+    expect(await validations(name.catch(""))).toBe(await validations(name));
+  });
 
   test("does not warn of a valid value that the schema only transforms", async () => {
     const schema = z.object({ id: z.number(), age: z.number(), name: z.string().trim().catch("") });

@@ -12,7 +12,7 @@
 import { isRecord } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "../values/json-path.js";
-import { hasFallbackAt } from "../values/schema-fields.js";
+import { hasFallbackAt, usesFallbackAt } from "../values/schema-fields.js";
 import type { StandardSchema } from "../values/standard-schema.js";
 import { attempt, isSameJson } from "../values/value-parts.js";
 import { Prober } from "./guesses/schema-probes.js";
@@ -123,15 +123,16 @@ const reportedGroups = new Set<string>();
 const MAX_REPORTED_GROUPS = 32;
 
 /** Whether the function saw a fallback in place of a stored value, which no warning has reported yet. */
-function isBehindFallback(group: Group, { schema, stored, read, shown, trace }: Update): boolean {
+function isBehindFallback(group: Group, { schema, stored, shown, trace }: Update): boolean {
   const [effect] = group;
   // A collection also merges records for its own maintenance, where no function has run.
   const hasFunction = shown !== undefined || trace !== undefined;
   if (effect.kind !== "replaced" || schema === undefined || !hasFunction) return false;
-  if (reportedGroups.has(nameOf(effect))) return false;
-  // The structure is checked first, because a probe runs the schema with its default functions.
+  if (reportedGroups.size === MAX_REPORTED_GROUPS || reportedGroups.has(nameOf(effect)))
+    return false;
+  // The structure is checked first, because validating a field runs the program's functions.
   const check = (): boolean =>
-    hasFallbackAt(schema, effect.path) && new Prober(stored, read).ignoresAny(group);
+    hasFallbackAt(schema, effect.path) && usesFallbackAt(schema, stored, effect.path);
   return attempt(check) === true;
 }
 

@@ -9,6 +9,7 @@ import {
   isPlaceholder,
   partOf,
   sideWithFields,
+  usesOwnFallback,
 } from "./libraries/structure.js";
 import type { StandardSchema } from "./standard-schema.js";
 import { attempt, hasParts, mapParts } from "./value-parts.js";
@@ -77,6 +78,29 @@ export function hasFallbackAt(schema: StandardSchema, path: JsonPath): boolean {
   const steps = path.map((step) => (typeof step === "number" ? "[]" : step));
   if (schemasAt(schema, steps).some(hasOwnFallback)) return true;
   return path.length > 0 && hasFallbackAt(schema, path.slice(0, -1));
+}
+
+/**
+ * Whether a fallback replaces the field at `path` of `value`, or an object or array around it. An
+ * index in the path stands for all items.
+ */
+export function usesFallbackAt(
+  schema: StandardSchema | undefined,
+  value: unknown,
+  path: JsonPath,
+): boolean {
+  if (schema === undefined || value === undefined) return false;
+  if (usesOwnFallback(schema, value)) return true;
+  const [step, ...rest] = path;
+  if (step === undefined || !hasParts(value)) return false;
+  const container = containerOf(schema, value);
+  const inner =
+    branchesOf(container).find((branch) => outputOf(branch, value)) ?? sideWithFields(container);
+  if (inner !== undefined) return usesFallbackAt(inner, value, path);
+  const isItem = typeof step === "number";
+  return (isItem ? Object.keys(value) : [step]).some((name) =>
+    usesFallbackAt(partOf(container, name, isItem), Object(value)[name], rest),
+  );
 }
 
 /** Those schemas of the field at `steps` that have a codec. */

@@ -29,6 +29,7 @@ export interface Definition extends Partial<Record<Link | Content, Schema>> {
   readonly default?: unknown;
   readonly fallback?: unknown;
   readonly pipe?: readonly { readonly kind: string }[];
+  "~run"?(input: { value: unknown }, config: object): { readonly value: unknown };
 }
 
 export interface Schema extends StandardSchema {

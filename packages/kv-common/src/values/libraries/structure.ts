@@ -5,7 +5,7 @@
  * A *codec* here is a two-way transform of zod, such as between milliseconds and a `Date`. A
  * *fallback* is what a schema returns in place of an invalid value, as zod's `catch` does.
  */
-import { isStandardSchema, type StandardSchema } from "../standard-schema.js";
+import { conform, isStandardSchema, type StandardSchema } from "../standard-schema.js";
 import { attempt } from "../value-parts.js";
 import { type Definition, definitionOf, isFrom, isZod4, type Schema } from "./definitions.js";
 
@@ -56,6 +56,26 @@ export function hasOwnFallback(schema: Schema): boolean {
   if ("catchValue" in def || "fallback" in def) return true;
   const inner = [def.innerType, def.wrapped, def.schema, def.in, def.out, ...branchesOf(schema)];
   return inner.filter(isStandardSchema).some(hasOwnFallback);
+}
+
+/** Whether the schema returns such a fallback for `value`. It may throw if it refuses the value. */
+export function usesOwnFallback(schema: Schema | undefined, value: unknown): boolean {
+  if (schema === undefined || !hasOwnFallback(schema)) return false;
+  const def = definitionOf(schema);
+  // A program's transform may change its argument, so each validation gets a copy.
+  const read = (one: Schema): unknown => conform(one, structuredClone(value));
+  const accepts = (one: Schema): boolean => attempt(() => [read(one)]) !== undefined;
+  if (value === null && (def.type === "nullable" || def.type === "nullish")) return false;
+  if ("catchValue" in def && def.innerType && !accepts(def.innerType)) return true;
+  if ("fallback" in def) {
+    // Valibot does not expose the schema without its fallback, so a marker takes that one's place.
+    const marker = Symbol();
+    const marked: Definition = { ...def, fallback: marker };
+    if (marked["~run"]?.({ value: structuredClone(value) }, {}).value === marker) return true;
+  }
+  if (def.in && def.out && usesOwnFallback(def.out, read(def.in))) return true;
+  const inner = [def.innerType, def.wrapped, def.schema, def.in, def.pipe?.[0]] as unknown[];
+  return usesOwnFallback(inner.find(isStandardSchema) ?? branchesOf(schema).find(accepts), value);
 }
 
 /** Whether this is the schema that an object of zod 3 has for all fields that it does not declare. */
