@@ -1,4 +1,6 @@
-/** Opens the path that every call takes, with its admission and memory budgets. */
+/**
+ * Creates the request handling that all protocols share, with admission control and memory budgets.
+ */
 
 import { randomHex } from "@titan/platform";
 import { ClientRates } from "../cluster/limits/rates.js";

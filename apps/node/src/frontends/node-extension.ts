@@ -1,4 +1,6 @@
-/** How `--compat` attaches to a node. */
+/**
+ * The interface through which a compatibility mode (`--compat`) adds another store's API to a node.
+ */
 
 import type { OpenCalls } from "../calls/open-calls.js";
 import type { ContractHandlers } from "../calls/rpc/calls.js";
@@ -7,7 +9,7 @@ import type { KvCalls, Shards } from "../calls/rpc/kv-calls.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { Logger } from "../model/logger.js";
 
-/** The path that every call takes. */
+/** The node's shared request handling, through which an extension makes its calls. */
 export interface CallPath extends Pick<OpenCalls, "settings" | "ports" | "calls" | "adminCalls"> {
   readonly handlers: ContractHandlers;
   readonly kvCalls: KvCalls;

@@ -15,7 +15,10 @@ import {
 } from "../model/memory-budget.js";
 import { HttpError } from "./http-failure.js";
 
-/** In checks of the budget, at four per second. They apply only while others wait for memory. */
+/**
+ * The limits on a slow upload are counted in checks, which the memory budget runs four times per
+ * second. They apply only while other requests wait for memory.
+ */
 const SILENT_CHECKS = 4;
 const INCOMPLETE_CHECKS = 40;
 /** An upload that has sent less than this counts as silent. */
@@ -37,7 +40,10 @@ interface BodySource {
   readonly peer: string;
   readonly signal: AbortSignal;
   readonly expectation?: string | undefined;
-  /** With HTTP/2, all bodies that wait for memory. They take some meanwhile, so few may wait. */
+  /**
+   * The HTTP/2 bodies that wait for memory. Their number is limited, since each still buffers some
+   * data.
+   */
   readonly pausedBodies?: Set<RequestBody> | undefined;
   invite?(): void;
 }

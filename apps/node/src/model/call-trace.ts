@@ -1,6 +1,9 @@
 /** How routing, peers and replicas report where a call spends its time. */
 
-/** `key.wait` is a wait for a lock or for a turn. It may lie within a `store.read`. */
+/**
+ * The timed parts of a call. `key.wait` is a wait for a lock or in the queue of a contended key, and
+ * may be nested in a `store.read`.
+ */
 export type StepName = "key.wait" | "peer.call" | "raft.propose" | "raft.read" | "store.read";
 
 /** The subject of a step that concerns no single shard. */

@@ -7,13 +7,13 @@ import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Logger } from "./logger.js";
 
-/** For the runtime, the log, snapshots, probes and handshakes of peers. */
+/** The descriptors reserved for the runtime, the log, snapshots, probes and handshakes of peers. */
 const BASE_RESERVE = 160;
-/** Kept free beside the descriptors in use, where those can be counted. */
+/** The descriptors to keep free, on systems where those in use can be counted. */
 const BASE_HEADROOM = 128;
-/** A store's lock and directory, and a shard's journal, beside `--max-open-files`. */
+/** Each store needs these in addition to `--max-open-files`, for its lock, directory and journal. */
 const EXTRA_PER_STORE = 4;
-/** Four connections, and as many streams. */
+/** Each peer needs descriptors for four connections and four streams. */
 const PER_PEER = 8;
 /** Stores close idle files when descriptors run out, so clients get at least this share. */
 const MIN_CLIENT_SHARE = 1 / 4;
@@ -107,7 +107,7 @@ export class ClientConnections {
     return this.#sockets.size;
   }
 
-  /** Once files and peers have taken half of the headroom, the newest connections give it back. */
+  /** Closes the newest connections once files and peers have used half of the headroom. */
   #shed(): void {
     if (this.#open <= this.#openFileLimit * MIN_CLIENT_SHARE) return;
     this.#compute(performance.now());

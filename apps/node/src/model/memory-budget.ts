@@ -4,17 +4,26 @@
  * Reads learn their size only from the data. They take memory as they find values, and if there is
  * none they give back all that they hold, wait for their size and start again. So nobody waits
  * while holding memory, and reservations cannot deadlock.
+ *
+ * Each call holds a `Reservation`, whose *owner* is the connection that it is charged to. The
+ * *reserve* is extra room above the limit, which keeps small calls moving while the budget is full.
+ * To *evict* a call is to abort it because its client has stalled while other calls need its memory.
  */
 
 import { KvError } from "./kv/kv-error.js";
 import { type Timers, waitFor } from "./waiting.js";
 
-/** A value this small costs less than the call that reads it, and calls are counted. */
+/**
+ * Values up to this size are not tracked, because the limit on concurrent calls already bounds them.
+ */
 export const UNCOUNTED_BYTES = 256;
 /** Reservations up to this size may use a reserve, so that they do not queue behind large ones. */
 export const SMALL_BYTES = 16 * 1024;
 const RESERVE = 0.25;
-/** An owner that holds almost nothing may use this part of it, so as not to wait for stalled ones. */
+/**
+ * An owner that holds almost no memory may use this part of the reserve, so that it does not wait for
+ * stalled owners.
+ */
 const FIRST_RESERVE = RESERVE / 2;
 const CHECK_MS = 250;
 
@@ -163,7 +172,8 @@ export class MemoryBudget {
     const victims = [...this.#stallable].filter((call) => {
       if (!call.isStalled()) return false;
       if (call.isSlow !== true) return isFull || this.#waiting.has(call.owner);
-      // Its own calls, or those of an equal, would only take its place and be evicted in turn.
+      // Evicting a call helps only if a waiting owner holds much less memory. Otherwise, similar
+      // calls would take its place and be evicted too.
       return isFull && 2 * least < this.#takenBy(call.owner);
     });
     this.#hasEvicted = victims.length > 0;
@@ -187,8 +197,9 @@ export class MemoryBudget {
   }
 
   /**
-   * The waiting owner that holds least, in turn among equals. After an eviction the newest comes
-   * first, since those that have waited as long as the evicted ones may have stalled with them.
+   * Chooses the waiting owner that holds the least memory, round-robin among equals. After an
+   * eviction the newest goes first, because older ones may have stalled together with the evicted
+   * call.
    */
   #next(): string | undefined {
     if (this.#total >= this.#limit) return undefined;

@@ -1,4 +1,7 @@
-/** Metrics of the cuts behind snapshots and continuous backups. */
+/**
+ * Metrics of *cuts*: the consistent points across all shards from which snapshots and continuous
+ * backups read. Taking a cut briefly pauses writes, which the metrics call a *hold*.
+ */
 
 import type { Registry } from "prom-client";
 import type { CutStats } from "../recovery/cuts/cut-stats.js";

@@ -1,4 +1,7 @@
-/** The lag of a standby. */
+/**
+ * Reports the replication lag of a standby, which is a cluster that replays another's backup. Its
+ * *moment* is the time up to which it has applied the other cluster's changes.
+ */
 
 import type { Registry } from "prom-client";
 import type { WatchedParts } from "./probes.js";

@@ -21,7 +21,10 @@ interface DepartedDeps {
 /** The time for a scale-down to stop a node that was restarted while it was draining. */
 const REJOIN_DELAY_MS = 30_000;
 
-/** Clears a departed member's directory. Its marker goes last, so a crash only repeats the work. */
+/**
+ * Clears the data directory of a node that has left. The marker file that records the departure is
+ * deleted last, so after a crash the next start repeats the cleanup.
+ */
 export async function discardDepartedData(
   directory: NodeDirectory,
   { ports, logger }: DepartedDeps,
@@ -58,9 +61,10 @@ export async function discardDepartedData(
 }
 
 /**
- * A replica is deleted once its history is known to be the cluster's, so any that remain may hold
- * lost writes. They move to the data directory `departed`, which replaces the previous one.
- * @returns its path, if there was anything to keep
+ * Moves the remaining replicas to the subdirectory `departed`, replacing its contents. A node deletes
+ * a replica once it has verified that its history matches the cluster's, so any that remain may hold
+ * writes that the cluster has lost.
+ * @returns the path of the subdirectory, if there was anything to keep
  */
 async function keepReplicas(
   directory: NodeDirectory,

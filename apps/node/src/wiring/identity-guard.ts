@@ -1,4 +1,8 @@
-/** Takes a running node out of service when its data is an outdated copy or a second cluster's. */
+/**
+ * Takes a running node out of service if its data directory turns out to be an outdated copy, or to
+ * belong to a second cluster that was created by mistake. Copies are detected by a *claim*: a token
+ * that the node stores in its directory and in the cluster map, and replaces when it restarts.
+ */
 
 import type { Clock, Random } from "@titan/platform";
 import type { HelloRequest } from "@titan/proto";
@@ -21,7 +25,7 @@ interface IdentityGuardDeps {
   readonly logger: Logger;
 }
 
-/** A member dials a lost peer every two seconds. */
+/** How long a connection from another cluster is remembered. Its nodes redial every two seconds. */
 const FOREIGN_CALLER_MS = 30_000;
 
 export class IdentityGuard {
@@ -51,7 +55,10 @@ export class IdentityGuard {
     this.#foreignCallMs = this.#deps.clock.monotonicMs();
   }
 
-  /** Any client may say Hello, so it counts only while another cluster also dials the Raft port. */
+  /**
+   * Checks whether a Hello request shows that this node belongs to a second cluster. Any client can
+   * send Hello, so it is trusted only if another cluster has recently dialed the Raft port too.
+   */
   hear(request: HelloRequest): void {
     const { self, directory, failure, clock, logger } = this.#deps;
     const cluster = this.#running?.cluster;
@@ -78,7 +85,7 @@ export class IdentityGuard {
     const { cluster, claim } = this.#running;
     claim.stop();
     if (failure.hasFailed || presentNodes(cluster.map.current).length === 1) return;
-    // Without the marker, a start at another address is treated as one after a crash.
+    // Without this marker file, a later start at another address assumes that the node has crashed.
     await directory.mark("stopped").catch(() => undefined);
   }
 

@@ -9,13 +9,13 @@ import type { DataKeys } from "../security/encryption/data-keys.js";
 import { SEALED_GROWTH, type SyncableLog, sealedLog } from "../security/encryption/sealed-log.js";
 
 const MIB = 1024 * 1024;
-/** A segment takes four batches, and a batch the largest entry with room to spare. */
+/** A segment must hold four batches, and a batch must hold the largest entry with room to spare. */
 const LEAST_SEGMENT_BYTES = 16 * MIB;
 const BATCHES_PER_SEGMENT = 4;
 const BATCH_ROOM_BYTES = 64 * 1024;
 /** Entries that are kept longer reach V8's old generation, which costs more than reading a few. */
 const CACHED_ENTRIES = 8192;
-/** Low, because checkpoints soon cut what busy shards have left in the oldest segment. */
+/** The threshold is low, because checkpoints soon discard the oldest entries of busy shards anyway. */
 const REWRITE_LIVE_SHARE = 1 / 32;
 
 export interface OpenLogDeps {

@@ -85,7 +85,9 @@ export async function lockDataDirectory({
   });
 }
 
-/** As long as `log.old` exists it is the log that counts. `log.next` never is. */
+/**
+ * Rewrites the Raft log. After a crash, `log.old` is authoritative if it exists; `log.next` never is.
+ */
 async function rewriteLog(job: Job, used: readonly number[]): Promise<void> {
   const { directory, keys } = job;
   const { fileSystem } = job.ports;

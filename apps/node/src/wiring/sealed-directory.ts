@@ -1,4 +1,7 @@
-/** Keeps the secret of quorum contexts encrypted in the saved cluster map. */
+/**
+ * A data directory that encrypts ("seals") one field of the saved cluster map: the secret that
+ * authenticates the causal contexts which clients of quorum keyspaces receive.
+ */
 
 import type { FileSystem } from "@titan/platform";
 import { NodeDirectory } from "../cluster/join/node-identity.js";
@@ -39,7 +42,11 @@ class SealedDirectory extends NodeDirectory {
     );
   }
 
-  /** Below the level, a node may be downgraded to a release that would use the sealed text. */
+  /**
+   * The secret is saved in plaintext until the cluster reaches the feature level `sealedSecret`.
+   * Before that, the node may be downgraded to a release that would mistake the ciphertext for the
+   * secret.
+   */
   override writeMap(map: ClusterMap): Promise<void> {
     if (map.quorumSecret === undefined || featureLevelOf(map) < FEATURE_LEVELS.sealedSecret)
       return super.writeMap(map);

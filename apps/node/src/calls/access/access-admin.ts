@@ -20,7 +20,10 @@ import { MapRefusal } from "../../model/map/map-command.js";
 import { throwSaveFailure } from "../../model/map/save-failure.js";
 import type { Authorizer } from "./authorizer.js";
 
-/** A node that takes longer learns of a change through Raft, or loses its lease. */
+/**
+ * How long a change waits for each node. A slower node learns of the change through Raft, or stops
+ * trusting its access rules when their lease expires.
+ */
 const SPREAD_MS = 1_000;
 const SWITCH_ON_MS = 4_000;
 

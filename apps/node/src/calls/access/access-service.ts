@@ -1,4 +1,6 @@
-/** AccessService: translates between the contract and the users and roles of the map. */
+/**
+ * Implements the gRPC AccessService, which reads and changes the users and roles in the cluster map.
+ */
 
 import { isDeepStrictEqual } from "node:util";
 import type {
@@ -33,7 +35,10 @@ import { CheckedCaller } from "./checked-caller.js";
 const EXPORT_VERSION = 1;
 const exportSchema = accessSchema.extend({ version: z.literal(EXPORT_VERSION) });
 
-/** A standby serves all of these, since it has users of its own, such as the restorer's. */
+/**
+ * A standby (a read-only copy of another cluster) serves all of these calls, because it has its own
+ * users, such as the one that restores backups into it.
+ */
 export function createAccessService(
   authorizer: Authorizer,
   admin: AccessAdmin,

@@ -1,6 +1,9 @@
 /**
  * Holds the state for authorizing calls: the current rules, whether they are recent enough to
  * trust, and the running streams, which are checked again when the rules change or time passes.
+ *
+ * The rules are the users and roles in the cluster map. A node trusts its copy of the map only for a
+ * limited time (a lease) after the meta group, the Raft group that stores the map, has confirmed it.
  */
 import type { Clock } from "@titan/platform";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
@@ -25,7 +28,7 @@ export interface AuthorizerDeps {
 interface AuthorizerOptions {
   readonly rootToken: string | undefined;
   readonly maxStalenessMs: number;
-  /** The map of the node's last run. */
+  /** The cluster map that the node saved before it was last stopped. */
   readonly savedMap: ClusterMap | undefined;
 }
 
@@ -195,7 +198,7 @@ class MapLease {
     return this.#round;
   }
 
-  /** As {@link MapLease.renew}, by a round that starts after this call. */
+  /** Like {@link MapLease.renew}, but waits for a confirmation that starts after this call. */
   async catchUp(): Promise<boolean> {
     return (await this.#round) !== false && this.renew();
   }

@@ -52,7 +52,7 @@ export class Policy {
   }
 }
 
-/** A change of the rules costs nothing for users who do not call this node. */
+/** Computes a user's rights on first use, so that a rule change costs nothing for inactive users. */
 function lazyRights(state: AccessState, roles: readonly string[]): () => Rights {
   let rights: Rights | undefined;
   return () => {

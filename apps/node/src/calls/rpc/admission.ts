@@ -1,4 +1,9 @@
-/** Bounds the work that is in flight at once, and shares it fairly among clients. */
+/**
+ * Bounds the work that is in flight at once, and shares it fairly among clients.
+ *
+ * A *pipeline* is a bidirectional stream that carries many calls of one client. A scan may read its
+ * first page in a pipeline, and the remaining pages in a separate stream.
+ */
 
 import { setMaxListeners } from "node:events";
 import type { ScanRequest, ScanResponse } from "@titan/proto";
@@ -154,7 +159,10 @@ export class Admission {
     (kind === "scan" ? this.#scans : this.#watches).add(client, -1);
   }
 
-  /** The client's own rate comes first, so that its excess takes nothing from the keyspace. */
+  /**
+   * Checks the client's rate limit first, so that calls which it rejects use none of the keyspace's
+   * quota.
+   */
   #checkRates(client: string, request: unknown): void {
     this.#limits.clientRates?.admit(client);
     this.quotas?.admitCall(request as { readonly keyspace?: string });

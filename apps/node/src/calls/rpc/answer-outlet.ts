@@ -1,11 +1,16 @@
 /**
- * Keeps the memory of answers reserved until the client has read them, and lets the budget cut off
- * a client that does not. Each protocol supplies the state of its connection.
+ * Keeps the memory of a response reserved until the client has read it. The node's memory budget
+ * calls `isStalled` four times per second (a *check*), and may call `evict` to abort the response of
+ * a client that has stopped reading. Each protocol has a subclass that reports the state of its
+ * connection.
  */
 import type { Reservation, Stallable } from "../../model/memory-budget.js";
 import type { StreamOutlet } from "./calls.js";
 
-/** How many checks of the budget, at four per second, a message may stay unread. */
+/**
+ * The number of checks after which an unread message counts as stalled. `silent` applies if the
+ * connection makes no progress, and the other limits apply even if it does.
+ */
 const MAX_UNREAD_CHECKS = { silent: 8, stream: 16, unary: 80 };
 /** A connection that sends less between two checks carries only pings and small answers. */
 export const MOVING_BYTES = 16 * 1024;
@@ -26,7 +31,7 @@ export abstract class AnswerOutlet<Stream extends Closable = Closable>
   #maxUnreadChecks = MAX_UNREAD_CHECKS.unary;
   #checks = 0;
   #silentChecks = 0;
-  /** The checks at which the connection could have carried more. */
+  /** Counts the checks at which the message was unread although the connection had spare capacity. */
   #ignoredChecks = 0;
   #writtenBytes = 0;
   #evictedAt: number | undefined;
@@ -95,11 +100,14 @@ export abstract class AnswerOutlet<Stream extends Closable = Closable>
     this.cutOff(this.#checks - this.#evictedAt >= MAX_UNREAD_CHECKS.silent / 2);
   }
 
-  /** How much the connection has carried. */
+  /** Returns the total number of bytes that have been written to the connection. */
   protected abstract writtenBytes(): number;
   /** Whether the connection could carry no more. */
   protected abstract isSaturated(): boolean;
-  /** @param isOverdue an earlier attempt has had no effect */
+  /**
+   * Aborts the response.
+   * @param isOverdue whether an earlier attempt to abort it has had no effect
+   */
   protected abstract cutOff(isOverdue: boolean): void;
 
   /** @returns false if the stream has closed already */

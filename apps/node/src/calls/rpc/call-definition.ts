@@ -1,6 +1,9 @@
 /**
  * What each client call declares, next to its handler. Access control, standbys, admission, the
  * memory budget and monitoring read these fields, and keep no list of methods.
+ *
+ * A *standby* is a read-only cluster that applies another cluster's continuous backup, one *delta*
+ * (batch of changes) at a time.
  */
 
 import type { RequestScope } from "../../model/request-scope.js";
@@ -48,7 +51,7 @@ export interface StreamCall<Request, Response> extends CallRules<Request> {
   readonly responseBytes: ResponseSize<Request, Response>;
 }
 
-/** Administration that a standby needs too. */
+/** The rules of an administrative call that is also allowed on a standby. */
 export const ADMIN_CALL: CallRules = { access: ADMIN, onStandby: "allow" };
 export const ADMIN_STEP_CALL: CallRules = { access: ADMIN_STEP, onStandby: "allow" };
 export const PUBLIC_CALL: CallRules = { access: ANYBODY, onStandby: "allow" };

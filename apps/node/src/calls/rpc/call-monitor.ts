@@ -1,4 +1,8 @@
-/** Times each call once, for the metrics, the slow log and traces alike. */
+/**
+ * Times each call once, for the metrics, the slow log and traces alike.
+ *
+ * A *step* is a timed part of a call, such as a Raft proposal, a store read or a call to a peer.
+ */
 import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
 import {

@@ -1,5 +1,6 @@
 /**
- * Describes the running cluster to a backup, so that it can distinguish a copy from the original.
+ * Builds the `ClusterSite` message, which identifies this running instance of the cluster. A backup
+ * uses it to distinguish the original cluster from one that was started on a copy of its data.
  */
 
 import type { Clock } from "@titan/platform";
@@ -7,15 +8,16 @@ import type { ClusterSite } from "@titan/proto";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import { NO_CLAIM, presentNodes } from "../../model/map/cluster-map.js";
 
-/** It must be called when the node starts. */
+/** Records the current time as the node's start time, so it must be called during startup. */
 export function siteReader(clock: Clock): (cluster: ClusterParts) => ClusterSite {
   const started = { wallMs: Math.floor(clock.wallMs()), monotonicMs: clock.monotonicMs() };
   return ({ self, map: { current: map } }) => {
     const wallMs = Math.floor(clock.wallMs());
-    // Each restart renews a node's claim, unless it has always been alone.
+    // A claim is a token in the cluster map that a node replaces at each restart. The node of a
+    // cluster that has never had a second member does not replace it.
     const claimants = map.nodes.length > 1 ? presentNodes(map) : [];
     const claims = claimants.map(({ number, claim = NO_CLAIM }) => `${number}:${claim.token}`);
-    // A clock that was set must not make the start seem earlier.
+    // The smaller value is used, so that a jump of the wall clock cannot inflate the uptime.
     const uptimeMs = Math.min(wallMs - started.wallMs, clock.monotonicMs() - started.monotonicMs);
     return {
       runs: [`${self}@${started.wallMs}`, ...claims],

@@ -1,8 +1,11 @@
-/** A distant client asks for several pages in one response. It gets them while memory is plentiful. */
+/**
+ * Decides how many pages of a scan one response may contain. A client with high latency asks for
+ * several pages to save round trips, and gets them if the node's memory budget has enough room.
+ */
 
 import { type ReadMemory, Reservation } from "../../model/memory-budget.js";
 
-/** Further pages are granted only within this share of the budget, so that no call waits for them. */
+/** Extra pages may fill the budget only up to this fraction, so that they never delay other calls. */
 const BUDGET_SHARE = 0.25;
 
 /**

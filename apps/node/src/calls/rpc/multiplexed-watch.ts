@@ -1,6 +1,7 @@
 /**
- * One watch of a WatchService stream. It is authorized, admitted, supervised and monitored as a
- * call of KvService.Watch is, and has its own memory and credit.
+ * One of the watches that share a WatchService stream. It gets the same authorization, admission
+ * control and monitoring as a KvService.Watch call, and has its own memory reservation and
+ * flow-control credit. A *frame* is one message that the watch sends to its client.
  */
 
 import { WatchRequest, type WatchStart } from "@titan/proto";
@@ -22,7 +23,7 @@ export interface WatchDeps {
 /** The stream that carries a watch. */
 export interface WatchCarrier {
   readonly caller: Caller;
-  /** The watch may have a frame. */
+  /** Called when the watch may have a frame to send. */
   onNews(watch: MultiplexedWatch): void;
   /** Called once. Without an error, the client may start the watch again. */
   onEnd(watch: MultiplexedWatch, error: unknown): void;

@@ -1,8 +1,9 @@
 /**
- * Serves adjacent puts of a pipeline as a run, without promises for each
- * (docs/internals/design.md#runs-of-puts). It takes the steps of `Calls.run` for every put, so each
- * is authorized, admitted, counted and answered by itself. A put that might wait in one of these
- * steps is no part of a run.
+ * A fast path for a *run*: consecutive puts with the same keyspace and timeout in a client's pipeline
+ * (a stream of calls). It avoids allocating promises for each put; see
+ * docs/internals/design.md#runs-of-puts. Each put is still authorized, admitted, counted and answered
+ * individually, as in `Calls.run`. A put that might have to wait at one of these stages takes the
+ * normal path.
  */
 
 import type { PipelineCall, PutRequest, PutResponse } from "@titan/proto";
@@ -79,7 +80,7 @@ export class PutRuns {
       try {
         admission.enter(bytes, client, request);
         isAdmitted = true;
-        // Writes are not being paced, so this only reports that there are some.
+        // Writes are not being throttled, so this call only records that there is write activity.
         void admission.memory?.pace(bytes);
         const body = router.toPutBody(request, { keyspace });
         puts.push({ body, scope: withTrace(scope, call), resolve, reject });
@@ -92,7 +93,7 @@ export class PutRuns {
   }
 }
 
-/** Where the plain puts with one keyspace and timeout end that begin at `from`; at most at `limit`. */
+/** Returns the index at which the run that begins at `from` ends, which is at most `limit`. */
 export function runEnd(messages: readonly PipelineCall[], from: number, limit: number): number {
   const first = messages[from];
   const keyspace = plainPutOf(first)?.keyspace;

@@ -10,7 +10,7 @@ export async function quorumPut(
   { key, value, ttlMs, quorum }: PutRequest,
   { keyspace, limits: scope, r, w }: WriteCall,
 ): Promise<PutResponse> {
-  // The checks of a write with a TTL go by `ttlMs`.
+  // An absolute expiry is accepted only together with `ttlMs`, because validation checks that field.
   const expiresAtMs = (ttlMs > 0 && quorum?.expiresAtMs) || undefined;
   const { context, requestId: writeId } = quorum ?? {};
   const put = { key, value, ttlMs, expiresAtMs, r, w, context, writeId };

@@ -22,7 +22,7 @@ import type { PeerCalls } from "../../peer/peer-calls.js";
 
 /** The oldest results are forgotten beyond this size. */
 const MAX_BYTES = 4 * 1024 * 1024;
-/** What an entry takes beside its answer. */
+/** The memory overhead of a cached result, in addition to the bytes of its response. */
 const ENTRY_BYTES = 512;
 const MAX_CLAIMS = 16_384;
 const WITNESSES = 2;

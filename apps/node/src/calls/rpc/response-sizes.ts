@@ -1,4 +1,4 @@
-/** How much memory the answer to a call takes, or may take. */
+/** Estimates the size of each kind of response, so that a call can reserve it in the memory budget. */
 
 import { fetchedBytes } from "@titan/kv-common";
 import type {
@@ -17,19 +17,19 @@ export interface ResponseSize<Request = unknown, Response = unknown> {
   /** Replaces `of` in a pipeline, which adds its own overhead to each response. */
   readonly inPipeline?: (response: Response) => number;
   /**
-   * What is reserved before the call starts. A write cannot start again once it knows its answer,
-   * so this is the most that it can return.
+   * The bytes to reserve before the call starts. Unlike a read, a write cannot be run again if its
+   * response turns out not to fit, so it reserves the largest response that it can return.
    */
   readonly before?: (request: Request, limits: Limits) => number;
-  /** What a read of many keys waits for, having found too little memory for some of them. */
+  /** The bytes that a multi-key read reserves for its retry after it has run out of memory. */
   readonly atMost?: (request: Request, limits: Limits) => number;
 }
 
 type Valued = Pick<KeyValue, "value" | "versions"> & { readonly key?: Uint8Array };
 
-/** What an entry takes beside its key and values. */
+/** The overhead of an entry, in addition to its key and values. */
 const ENTRY_BYTES = 48;
-/** What a result takes in a pipeline beside its value. */
+/** The overhead of a result in a pipeline (a stream of calls), in addition to its value. */
 const RESULT_BYTES = 24;
 /** A page of a backup has 1 MiB, and is held both decoded and as a peer sent it. */
 export const BACKUP_PAGE_BYTES = 2 * 1024 * 1024;

@@ -1,4 +1,4 @@
-/** Turns a scan request into pages of the contract, for a stream or a pipeline. */
+/** Runs a scan request, and converts its pages into `ScanResponse` messages. */
 
 import { fromEntry } from "@titan/kv-common";
 import type { ScanRequest, ScanResponse } from "@titan/proto";
@@ -18,7 +18,10 @@ export async function* scanResponses(
   for await (const page of pagesOf(shards, request, scope)) yield toResponse(shards, request, page);
 }
 
-/** Reads nothing ahead. @returns undefined if the page has a value that is too large for that */
+/**
+ * Reads only the first page, without prefetching.
+ * @returns undefined if a value is too large for a single-page read
+ */
 export async function firstPage(
   shards: Shards,
   request: ScanRequest,

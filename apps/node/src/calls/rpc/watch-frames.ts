@@ -1,4 +1,9 @@
-/** Turns the events of a watch into frames, and encodes a frame once for all its receivers. */
+/**
+ * Turns the events of a watch into frames, and encodes a frame once for all its receivers.
+ *
+ * A *frame* is one message to the client. A *feed* reads changes on behalf of several watches, which
+ * therefore often send identical frames.
+ */
 
 import { fromEntry } from "@titan/kv-common";
 import { yieldToEventLoop } from "@titan/platform";

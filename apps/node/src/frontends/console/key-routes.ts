@@ -87,7 +87,10 @@ async function write(edit: Edit, gateway: Gateway): Promise<WriteResult> {
   return { applied, revision, current: current && toEntry(current), warning };
 }
 
-/** Marks the collection that a write has changed, with the user's rights, and returns the warning. */
+/**
+ * If a write has changed a collection's keys directly, records that in the collection with the user's
+ * credentials, and returns a warning.
+ */
 async function noteWrite(
   gateway: Gateway,
   keyspace: string,

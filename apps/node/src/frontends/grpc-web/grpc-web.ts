@@ -1,6 +1,6 @@
 /**
- * The contract over gRPC-Web, on the API port. Its clients send a whole request before they
- * read, so the two methods with streamed requests take all their messages in one body.
+ * Serves Titan's API over gRPC-Web, on the HTTP API port. A gRPC-Web client sends its whole request
+ * before it reads, so the two client-streaming methods receive all their messages in one body.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -133,7 +133,8 @@ export class GrpcWeb implements ApiProtocol {
     };
     const { "titan-request-id": id, authorization } = exchange.request.headers;
     if (id === undefined || CALLS[route.method].kind === "read") return run();
-    // A copy skips access control, so it must have the credentials of its original.
+    // A resent request gets the original's result without being authorized again, so it matches only
+    // if it has the same credentials.
     const credentials = [authorization, this.#certificateNames(exchange.peer)];
     const timeoutMs = exchange.timeLeftMs ?? this.#timeoutMs;
     return this.#resent.once([id, route.method, credentials], message, timeoutMs, (leftMs) => {

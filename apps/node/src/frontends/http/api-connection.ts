@@ -1,4 +1,9 @@
-/** What connections of HTTP/1.1 and HTTP/2 have in common, with the time limits on a slow client. */
+/**
+ * What connections of HTTP/1.1 and HTTP/2 have in common, with the time limits on a slow client.
+ *
+ * The port calls `check` on each connection periodically. A connection is in one *phase* at a time,
+ * such as idle or receiving a body, and each phase has its own time limit.
+ */
 
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
@@ -9,21 +14,21 @@ import type { Exchange, ExchangeDeps } from "./exchange.js";
 
 /** Limits count checks, not time, so that a pause of the node is not blamed on its clients. */
 export const CHECK_MS = 500;
-/** For the request line and the headers together. */
+/** The time limit for receiving the request line and all headers. */
 export const HEAD_MS = 10_000;
 /** A body may pause for this long, and must average {@link MIN_BYTES_PER_CHECK} beyond it. */
 export const BODY_MS = 10_000;
-/** How long a client may leave a response unread, beside its credit for what it has read. */
+/** How long a client may leave a response unread. The bytes that it reads extend this time. */
 export const UNREAD_MS = 30_000;
 /** The rest of a refused request is read and dropped. It may pause for this long, as a body may. */
 export const LINGER_MS = 5_000;
-/** How long that may take in total. */
+/** The total time limit for discarding the rest of a refused request. */
 export const MAX_LINGER_MS = 60_000;
 /** Longer than the 60 s for which common proxies keep an idle connection. */
 export const IDLE_MS = 75_000;
 export const MAX_HEADERS = 2000;
 const MIN_BYTES_PER_CHECK = 512;
-/** What a buffer takes beside its bytes. */
+/** The memory overhead of a buffer, in addition to its contents. */
 const CHUNK_BYTES = 256;
 
 export type Phase = "idle" | "head" | "body" | "serving" | "unread" | "linger";
@@ -114,7 +119,7 @@ export abstract class ApiConnection {
   }
 }
 
-/** What the unread chunks of a body take beside their bytes. */
+/** Estimates the memory overhead of a body's unread chunks, excluding their contents. */
 export function unreadOverhead(input: Readable): number {
   return CHUNK_BYTES * unreadChunks(input);
 }

@@ -55,7 +55,7 @@ const SPARE_CONNECTIONS = 1024;
 const HEADER_BYTES = 32 * 1024;
 /** Node's default length of the queue of connections that are not accepted yet. */
 const BACKLOG = 512;
-/** Its HTTP server may not take connections from another listener. */
+/** In these versions of Bun, the HTTP server may not accept connections from a separate listener. */
 const IS_OLD_BUN = /^1\.[0-4]\./.test(process.versions["bun"] ?? "");
 const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: IDLE_MS };
 /** A load balancer's probe has no client certificate, and may send any host. */
@@ -163,13 +163,14 @@ export class ApiPort {
       keepAliveTimeout: 0,
       headersTimeout: 0,
       requestTimeout: 0,
-      // Node's own refusal would have no reason.
+      // Node would reject a missing Host header without telling the client why.
       requireHostHeader: false,
     });
     if (!IS_OLD_BUN) answerHalfClosed(server);
-    // Node drops further headers silently, even a condition. One more shows that there are too many.
+    // Node silently drops headers beyond its limit, even a precondition. Allowing one extra header
+    // lets us detect that a request has too many.
     server.maxHeadersCount = MAX_HEADERS + 1;
-    // Node would also close those whose last response is not sent yet.
+    // Node's implementation would also close connections whose last response is not sent yet.
     server.closeIdleConnections = () => undefined;
     for (const event of ["request", "checkContinue", "checkExpectation"]) {
       server.on(event, ({ socket }: IncomingMessage, response: ServerResponse) => {

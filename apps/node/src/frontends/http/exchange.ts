@@ -1,4 +1,7 @@
-/** One HTTP request and its response, with access to the contract's handlers. */
+/**
+ * One HTTP request and its response. Routes use it to call the handlers of the *contract*, which is
+ * Titan's API as its .proto files define it.
+ */
 
 import type { IncomingMessage } from "node:http";
 import type { Readable, Writable } from "node:stream";
@@ -114,7 +117,10 @@ export abstract class Exchange implements UnaryContext {
     return this.body.read(limit);
   }
 
-  /** Nodes make some calls on each other's gRPC ports. This port may face networks that those do not. */
+  /**
+   * Whether a method is available over HTTP. Calls between nodes are not, because this port may be
+   * exposed to more networks than the gRPC port.
+   */
   offers(name: MethodName): boolean {
     const { callers } = this.#deps.handlers[name].rules.access;
     return callers === "users" || callers === "anybody";

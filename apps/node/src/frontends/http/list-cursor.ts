@@ -1,6 +1,6 @@
 /**
- * A scan's cursor is only a position. That of a listing also has the parameters that select its
- * keys, so a request that leaves them out still continues the same listing.
+ * Encodes and decodes the pagination cursor of `GET /v1/kv`. It contains the position of the scan and
+ * the parameters that select the keys, so the next request need not repeat those parameters.
  */
 
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -19,7 +19,10 @@ import { fromBase64, toBase64Url } from "./byte-fields.js";
 
 /** Version 1 is the cursor of a scan by itself. */
 const VERSION = 2;
-/** URLs must stay short. The position begins with the prefix, and replaces the nearer bound. */
+/**
+ * To keep URLs short, the cursor does not repeat the prefix, with which the position begins, or the
+ * bound at which the scan started, which the position replaces.
+ */
 const CURSOR = versioned(
   VERSION,
   "a cursor",

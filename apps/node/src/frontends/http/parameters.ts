@@ -1,4 +1,6 @@
-/** The query parameters and headers that several routes share, and their form in the contract. */
+/**
+ * Defines the query parameters and headers that routes share, and converts them to protobuf fields.
+ */
 
 import { DURATION_UNITS, parseQuantity } from "@titan/platform";
 import {

@@ -89,7 +89,10 @@ function batchTooLarge(
   });
 }
 
-/** The limits of a take are constants, because all replicas must reach the same result. */
+/**
+ * A `take` claims entries from a key range, as from a queue. Its limits are not configurable, because
+ * all replicas must reach the same result.
+ */
 const MAX_TAKE_KEYS = 1000;
 /** Most bytes of one answer, unless it has a single entry. */
 export const MAX_TAKE_BYTES = 1024 * 1024;

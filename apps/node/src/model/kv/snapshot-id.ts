@@ -1,6 +1,6 @@
 /**
- * A snapshot ID encodes all that a node needs to route its reads. Its random part identifies the
- * lease.
+ * Encodes and decodes snapshot IDs. An ID contains everything that a node needs to route reads from
+ * the snapshot, and a random part that identifies the lease which keeps the snapshot open.
  */
 
 import { MalformedBytes, type Random, randomHex } from "@titan/platform";

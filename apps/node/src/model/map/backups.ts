@@ -1,4 +1,9 @@
-/** The backup status in the cluster map. It only informs operators, and nothing depends on it. */
+/**
+ * The backup status in the cluster map. It only informs operators, and nothing depends on it.
+ *
+ * A *feed* is one continuous backup, its *target* is where it is stored, and its *follower* is the
+ * process that writes it.
+ */
 
 import type { ClusterMap, MapFeed } from "./cluster-map.js";
 import { changed, done, type FieldsOf, type MapChange } from "./map-command.js";

@@ -2,6 +2,10 @@
  * What all nodes agree on: the members, who keeps which shard, and the keyspaces. The meta group
  * replicates it to every node. It is immutable: a change makes a new map with the next epoch.
  * Its types derive from the schemas of its JSON, which keep the fields of later releases as they are.
+ *
+ * The *meta group* is the Raft group that stores the map. A *token* is the 64-bit hash by which a key
+ * is routed, and each shard owns a range of tokens. A *split* moves the upper part of a parent
+ * shard's range to a new child shard, at an entry of the parent's log called the *seal*.
  */
 import { z } from "zod";
 import { accessSchema } from "./access-state.js";

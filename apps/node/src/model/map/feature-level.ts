@@ -2,6 +2,8 @@
  * During a rolling upgrade two releases work in one cluster, and a node cannot apply a command that
  * it does not know. So a release that adds a command, or a field that changes what one does, adds a
  * level here, and uses the command only once the map says that every node knows that level.
+ *
+ * Each entry below says what its level adds. docs/reference/glossary.md defines the features' terms.
  */
 
 import { NodeError } from "../node-error.js";

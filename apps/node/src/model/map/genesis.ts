@@ -29,8 +29,8 @@ export interface Self extends NodeFacts {
 }
 
 /**
- * Founders are numbered in the order of their ids.
- * @param featureLevel the highest level that all of them know
+ * Creates the first map. The founders (the initial members) are numbered in the order of their IDs.
+ * @param featureLevel the highest level that all founders support
  */
 export function genesisMap(
   clusterId: string,
@@ -92,7 +92,8 @@ export function placeReplicas(
   const placed = placeShards(ring, wanted).map((ids) =>
     ids.flatMap((id) => numberOf.get(id) ?? []),
   );
-  // A chain of leaders through a shard that has yet to move could be applied only in part.
+  // `evenLeaders` plans chains of leadership transfers. A chain that included a shard whose replicas
+  // have yet to move could be applied only in part.
   const stays = ({ replicas, move }: MapShard, shard: number): boolean =>
     move === undefined &&
     replicas.length === placed[shard]?.length &&

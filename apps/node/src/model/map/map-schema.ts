@@ -1,6 +1,9 @@
 /**
  * The map and its commands as JSON, in the meta group's log and snapshots and in a node's
  * directory. Fields of later releases are kept as they are.
+ *
+ * In the commands that split a shard, the *intent* is the map's record that the split has begun, and
+ * the *seal* is the entry of the shard's log at which its store is cloned for the new shard.
  */
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../json.js";

@@ -1,4 +1,10 @@
-/** Holds the newest cluster map that this node knows, and notifies listeners of changes. */
+/**
+ * Holds the newest cluster map that this node knows, and notifies listeners of changes.
+ *
+ * Maps come from the node's own Raft log or from peers. A history is *forked* if replicas have
+ * committed different entries, for example after disks were rolled back. A peer's map is therefore
+ * trusted less than the log.
+ */
 
 import { KvError } from "../kv/kv-error.js";
 import { type Timers, waitFor } from "../waiting.js";

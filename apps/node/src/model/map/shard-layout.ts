@@ -1,4 +1,9 @@
-/** Which tokens each shard owns, and how shards descend from each other. */
+/**
+ * Which tokens each shard owns, and how shards descend from each other.
+ *
+ * A *token* is the 64-bit hash by which a key is routed. Each shard owns one range of tokens, and a
+ * split gives the upper part of that range to a new *child* shard.
+ */
 import { TOKEN_SPACE, type Token, TokenRanges, toToken } from "@titan/ring";
 import type { ClusterMap, MapShard } from "./cluster-map.js";
 

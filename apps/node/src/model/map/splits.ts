@@ -1,4 +1,8 @@
-/** The commands that raise the number of shards. */
+/**
+ * Applies the cluster map commands that increase the number of shards. A *growth* is a target shard
+ * count, which the cluster reaches by splitting shards. An *intent* is the map's record of a split
+ * that has begun.
+ */
 
 import { isDeepStrictEqual } from "node:util";
 import { type ClusterMap, MAX_SHARDS, type MapShard } from "./cluster-map.js";

@@ -1,6 +1,8 @@
 /**
- * The commands of a standby. The map decides who may write to it: each restorer or promotion claims
- * the next term, and all that it does carries that term. See docs/internals/standby.md.
+ * Applies the cluster map commands of a *standby*: a read-only cluster into which a *restorer*
+ * process replays the continuous backup of a *primary*, until a *promotion* makes it writable. Each
+ * restorer or promotion claims the next *term*, and sends it as a fencing token with all its writes.
+ * See docs/internals/standby.md.
  */
 
 import { isDeepStrictEqual } from "node:util";

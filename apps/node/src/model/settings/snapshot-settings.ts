@@ -3,7 +3,8 @@
 import { duration, setting, wholeNumber } from "./value-types.js";
 
 export const SNAPSHOT_SETTINGS = {
-  // Ten cuts a second that last one lease stay below it, so abandoned snapshots lock nobody out.
+  // Ten new snapshots per second, each held until its lease expires, stay below this limit. Abandoned
+  // snapshots therefore do not lock out other clients.
   maxSnapshots: setting(
     wholeNumber(1, 900).default(384),
     "COUNT",

@@ -8,6 +8,9 @@
  * The base comes from the wall clock at the first start, and is kept in `clock.json`. A restart
  * reads the gap from the machine's uptime. After a reboot only the wall clock is left, so the node
  * asks the others before it trusts its time. Nodes follow the median, so drift does not add up.
+ *
+ * A *reading* is the saved state in `clock.json`, and a *sample* is a time that a peer has reported.
+ * The time is a *guess* while too few peers have answered to confirm it.
  */
 
 import { uptime } from "node:os";
@@ -66,7 +69,9 @@ interface Sample {
 const MAX_ROUND_TRIP_MS = 1_000;
 /** An older sample does not count. */
 const SAMPLE_LIFE_MS = 120_000;
-/** The uptime is exact to a hundredth of a second; less than this is no sleep. */
+/**
+ * Uptime has a resolution of 10 ms, so only a gap of at least this length counts as a system sleep.
+ */
 const LEAST_SLEEP_MS = 500;
 const LEAP_MS = 50;
 /** A kept reading that is off by more is replaced. */
@@ -175,7 +180,7 @@ export class ClusterClock implements ClusterTime {
     this.#keep();
   }
 
-  /** Bases to choose from; none as long as too few nodes have been heard. */
+  /** Returns the candidate values for the base, or none while too few nodes have answered. */
   #votes(nodes: number): readonly number[] {
     const nowMs = this.steadyMs();
     const fresh = [...this.#samples.values()].filter(({ atMs }) => nowMs - atMs < SAMPLE_LIFE_MS);

@@ -40,7 +40,9 @@ export class ExpiryClock {
     this.#latestMs = deps.savedMs;
   }
 
-  /** It stands still during a correction of drift, instead of going back. */
+  /**
+   * Returns the time for expiry checks. When drift is corrected, it pauses instead of going backward.
+   */
   nowMs(): number {
     const { time } = this.#deps;
     const nowMs = time.isGuess ? Math.floor(this.#baseMs + time.steadyMs()) : time.nowMs();

@@ -9,7 +9,10 @@ export interface SyncableLog extends GroupLogs {
   sync(): Promise<void>;
 }
 
-/** Sealing makes even a batch of the smallest entries less than this many times as large. */
+/**
+ * An upper bound on the factor by which encryption enlarges a batch, even one of the smallest
+ * entries.
+ */
 export const SEALED_GROWTH = 3.5;
 
 export function sealedLog(log: SyncableLog, keys: DataKeys): SyncableLog {

@@ -1,4 +1,7 @@
-/** Translates a mode's flags and variables into Titan's settings. */
+/**
+ * Translates the flags and environment variables of a compatibility mode (`--compat`), which imitates
+ * another store, into Titan's settings.
+ */
 
 import { parseGoBoolean, splitGoFlag } from "@titan/platform";
 import { quote } from "../../model/settings/quote.js";

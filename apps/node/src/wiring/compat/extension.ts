@@ -1,4 +1,4 @@
-/** Attaches a mode's services and keyspace to a node. */
+/** Adds the gRPC services and the keyspace of a compatibility mode (`--compat`) to a node. */
 
 import { reasonOf } from "@titan/platform";
 import { timeoutWithin } from "../../calls/rpc/call-deadline.js";
@@ -141,7 +141,8 @@ export class CompatExtension implements NodeExtension {
   }
 
   /**
-   * These systems' clients do not retry, and their scripts call a node soon after starting it.
+   * Delays a call until the node has started. The clients of the imitated stores do not retry, and
+   * their scripts call a node soon after starting it.
    * @returns how long it waited
    */
   async #awaitStart(clock: Timers, maxMs: number): Promise<number> {

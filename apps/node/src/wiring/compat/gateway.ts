@@ -1,6 +1,8 @@
 /**
- * A mode's only way to data and to the cluster. Every call takes the ordinary path with its client's
- * credentials, so access rules, limits, quotas, metrics and the audit log apply to it.
+ * Gives a compatibility mode (`--compat`), which imitates another store's API, its only access to
+ * data and to the cluster. Every call goes through the normal request handling with its client's
+ * credentials, so access rules, limits, quotas, metrics and the audit log apply. N, R and W are the
+ * replica count and the read and write quorums, and a *clock* is a vector clock.
  */
 
 import {
