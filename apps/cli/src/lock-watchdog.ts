@@ -1,9 +1,9 @@
 /**
- * A process that ends the work under a lock if `titan lock` cannot, because it was killed or is
- * suspended. Its argument is the mark of the work. `titan lock` kills it when the work has ended.
- *
- * Each line of its input replaces the one before, and has four numbers: the command's process ID or
- * 0, the `machineMs` at which SIGTERM and SIGKILL are due, and 1 if SIGTERM was already sent.
+ * A helper process that terminates the command of `titan lock` and its descendants if `titan lock`
+ * cannot, because it was killed or is suspended. Its argument is the *mark*, an ID in the environment
+ * of those processes. `titan lock` kills the watchdog when they have ended. Each input line replaces
+ * the previous one, and has four numbers: the command's process ID or 0, the `machineMs` at which
+ * SIGTERM and SIGKILL are due, and 1 if SIGTERM was already sent.
  */
 
 import { createInterface } from "node:readline";

@@ -1,8 +1,8 @@
 /**
- * Bundles the server and the SDK for the sandbox, once for this checkout and once for the first
- * release.
- *
- * The constants below are patches that are applied to the source text during bundling.
+ * Bundles the server and the SDK into one file that the simulator loads into its sandbox, where time,
+ * network and disk are simulated. There is one bundle for this checkout, optionally with a *planted*
+ * (deliberate) bug, and one for Titan's first release, from which upgrade scenarios start. The
+ * constants below are patches: during bundling, the text `before` in `file` is replaced by `after`.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -46,7 +46,10 @@ const FIXED_HASH_FACTORS = {
   after: "new Int32Array(256).map((_, at) => Math.imul(2 * at + 1, 0x9e3779b1))",
 };
 
-/** Deletes a split's leftover keys sooner. A run would otherwise spend most of its time waiting. */
+/**
+ * After a shard is split, each half deletes the other half's keys. This shortens the delay before
+ * that, for which a simulation would otherwise spend most of its time waiting.
+ */
 const EARLY_TRIM = {
   name: "early trim",
   file: "apps/node/src/shard/split/replica-split.ts",
@@ -54,9 +57,7 @@ const EARLY_TRIM = {
   after: "const TRIM_DELAY_MS = 1_500;",
 };
 
-/**
- * Delays the pages of live queries, which would otherwise almost always precede later change events.
- */
+/** Randomly delays the result of a live query's read, so that change events can overtake it. */
 const LATE_LIVE_PAGES = {
   name: "late live pages",
   file: "packages/collections/src/records/live/shared-query.ts",

@@ -124,7 +124,7 @@ function defineWithActions(program: CliCommand, name: string, summary: string, a
   });
 }
 
-/** The token is handed over before the cluster closes, so no failure can lock its owner out. */
+/** Outputs the token before it enables access control, so that no failure can lock the user out. */
 async function enable(context: CommandContext, flags: Flags): Promise<void> {
   const { client, call, print } = context;
   const { access } = client;

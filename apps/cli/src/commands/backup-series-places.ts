@@ -1,4 +1,10 @@
-/** Adds dated backups to a series and removes them, so that a partial backup is never visible. */
+/**
+ * Adds dated backups to a series and removes them, so that a partial backup is never visible.
+ *
+ * A *series* is a directory or bucket prefix with one backup per date and time. A *place* implements
+ * these operations for one kind of storage. A *run* is one invocation of `titan backup`; runs may
+ * overlap.
+ */
 
 import { randomUUID } from "node:crypto";
 import { mkdir, readdir, rename, rm, rmdir, stat, utimes } from "node:fs/promises";

@@ -1,4 +1,7 @@
-/** A command that changes a collection's keys warns, and marks the collection as an import does. */
+/**
+ * Handles commands that write a collection's keys directly, and so bypass its indexes. They print a
+ * warning and record the direct write in the collection, as an import does.
+ */
 
 import { type DirectWrite, LiveCollections } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
@@ -18,7 +21,7 @@ export async function noteWrites(
   for (const warning of collections.warnings()) await print.warn(warning);
 }
 
-/** Waits for the call that makes `writes`, and notes them unless it has surely changed nothing. */
+/** Awaits a write call, and then calls `noteWrites` unless the call certainly changed nothing. */
 export async function noting<Result>(
   context: CommandContext,
   writes: readonly DirectWrite[],

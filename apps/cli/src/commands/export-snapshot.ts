@@ -1,4 +1,4 @@
-/** Reads an export from a snapshot, if there can be one. */
+/** Reads the entries of `titan export` from a snapshot. If that fails, the caller scans the rest. */
 
 import type { ClientError } from "@titan/client";
 import { isClientError } from "../failure.js";

@@ -1,9 +1,9 @@
 /**
- * Runs the puts of an import concurrently, within bounds of count and bytes. Puts of one key keep
- * the order of their lines.
- *
- * It does not use `putMany`, which cannot say which entry failed. The SDK still sends the puts of
- * one turn together.
+ * Runs the puts of an import concurrently, with limits on their number and bytes. Puts of the same
+ * key keep their input order. It does not use `putMany`, which cannot say which entry failed; the SDK
+ * still batches the puts of one event loop iteration. An entry's *deadline* is its absolute expiry
+ * time. The server takes a relative TTL, so that is shortened by the put's expected latency, the
+ * *lead*.
  */
 
 import type { QuorumOptions } from "@titan/client";
@@ -16,11 +16,11 @@ import type { SiblingLines } from "./sibling-lines.js";
 const MAX_PUTS = 512;
 /** Most bytes of keys and values in flight. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
-/** A deadline that may be later than this is corrected. */
+/** An entry is written again if it might otherwise expire more than this long after its deadline. */
 const MAX_LATENESS_MS = 100;
 /** A time to live is shortened by the expected delay of its put, up to this. */
 const MAX_LEAD_MS = 1_000;
-/** A slow put is half forgotten after some 700 others. */
+/** The lead decays by this factor with each put, so it halves after about 700 puts. */
 const LEAD_DECAY = 0.999;
 /** Memory for the keys that were written, and the overhead of each. */
 const WRITTEN_BYTES = 16 * 1024 * 1024;
@@ -29,7 +29,7 @@ const KEY_OVERHEAD_BYTES = 64;
 export class PutWindow {
   /** The number of puts that were acknowledged. */
   applied = 0;
-  /** The number of those whose late deadline could not be corrected. */
+  /** The number of acknowledged entries that may expire late, because the correction failed. */
   late = 0;
   /** The number of entries that expired while they waited for room, and were not sent. */
   expired = 0;

@@ -98,7 +98,7 @@ async function take(context: CommandContext, text: string | undefined, flags: Ta
     for (const entry of entries) await print.entry(entry);
     await print.streams.finish();
   } catch (cause) {
-    // Held keys come back, but removed ones existed only in the output.
+    // Keys that are only held become available again, but removed ones are lost if the output fails.
     const needsWholeOutput = holdMs === undefined;
     const text = `${counted(entries.length, "key")} had been taken`;
     const counts = { taken: entries.length };

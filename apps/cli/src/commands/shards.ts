@@ -21,7 +21,9 @@ const POLL_MS = 500;
 /** The command gives up on a cluster that has not answered for this long. */
 const SILENCE_MS = 120_000;
 
-/** They compute a key's shard from its rank in the map, which no server can correct. */
+/**
+ * Older clients derive a key's shard from its position in the cluster map, which splits invalidate.
+ */
 const EARLIER_CLIENTS =
   "upgrade clients of release 0.1.0 and earlier that use locate() or the shard of initial watch entries";
 
@@ -126,7 +128,7 @@ async function grow(context: CommandContext, target: number, flags: ShardsFlags)
   return EXIT.problemFound;
 }
 
-/** Outlasts restarts of nodes, and never goes back to an older map. */
+/** Returns a function that polls the status. It tolerates node restarts, and ignores outdated maps. */
 function poller(context: CommandContext): (last: ClusterStatus) => Promise<ClusterStatus> {
   const { clock } = context.ports;
   let answeredMs = clock.monotonicMs();

@@ -1,4 +1,7 @@
-/** An export has one line for each sibling of a key, oldest first. All but the first are marked. */
+/**
+ * Imports *siblings*, the concurrent values of a key in a quorum keyspace. An export has one line for
+ * each sibling, oldest first, and flags all but the first as siblings.
+ */
 
 import type { QuorumPutOptions } from "@titan/client";
 import type { ImportEntry } from "@titan/kv-common/import";

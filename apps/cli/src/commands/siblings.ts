@@ -1,4 +1,7 @@
-/** `get --siblings`, and writes with `--context`. */
+/**
+ * Implements `get --siblings` and writes with `--context`. *Siblings* are the concurrent values of a
+ * key in a quorum keyspace, and a *context* is a token that identifies those which a reader has seen.
+ */
 
 import type { QuorumKeyspace, QuorumWriteResult } from "@titan/client";
 import { EXIT } from "../exit-codes.js";
@@ -31,7 +34,10 @@ export async function getSiblings(
   return EXIT.notFound;
 }
 
-/** Ends the confirmation of a write that left `own` siblings itself. */
+/**
+ * Returns the end of a write's confirmation, which reports any remaining concurrent values.
+ * @param own the number of values that the write itself has stored: 1 for a put, 0 for a delete
+ */
 export function remainingText({ siblings }: QuorumWriteResult, own: 0 | 1): string {
   if (siblings <= own) return "";
   return `; kept ${counted(siblings - own, "concurrent value")} (see get --siblings)`;

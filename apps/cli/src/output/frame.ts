@@ -1,8 +1,7 @@
 /**
- * A screenful that takes the place of the one before, without flicker: the cursor goes home (CUP),
- * each line is written over the old one and the rest of it erased (EL), then all that is below
- * (ED); ECMA-48, 8.3. Lines that are too long are cut by the terminal itself, whose wrapping is off
- * meanwhile (DECAWM).
+ * Redraws the whole terminal screen without flicker. It moves the cursor home (CUP), overwrites each
+ * line and erases its remainder (EL), and then erases everything below (ED); see ECMA-48, 8.3. Line
+ * wrapping is turned off meanwhile (DECAWM), so the terminal truncates long lines.
  */
 const HOME = "\u001b[H";
 const ERASE_SCREEN = "\u001b[2J";

@@ -19,9 +19,7 @@ export interface Moment {
 }
 
 const MINUTE_MS = 60_000;
-/**
- * The backup follower's clock, by which cuts are timed, may be this far ahead of this machine's.
- */
+/** The clock of the machine that timestamps a continuous backup may be this far ahead of ours. */
 const MAX_SKEW_MS = 2_000;
 const RELATIVE = /^-?((?:\d+(?:\.\d+)?[a-z]+)+)(?: ago)?$/;
 const DATE = String.raw`(\d{4})-?(\d\d)-?(\d\d)`;

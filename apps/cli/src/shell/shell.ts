@@ -8,7 +8,10 @@ import { Runner } from "../runner.js";
 import { parseShellLine, type ShellLine } from "./parse-line.js";
 import { runTerminal } from "./terminal.js";
 
-/** After these the next lines would fail alike, or build on a write that may not have happened. */
+/**
+ * These exit codes stop a script, because its later lines would fail in the same way, or depend on a
+ * write that may not have been applied.
+ */
 const ENDS_SCRIPT: readonly ExitCode[] = [EXIT.unavailable, EXIT.unknown, EXIT.interrupted];
 
 /** Runs the shell until it is left. */

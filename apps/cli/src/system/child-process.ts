@@ -14,7 +14,10 @@ import { KILL_SHARE } from "./end-processes.js";
 import { ProcessTree } from "./process-tree.js";
 
 const IS_WINDOWS = process.platform === "win32";
-/** Holds a mark for each `titan lock` that a process runs under. */
+/**
+ * This variable holds a unique ID (a *mark*) for each enclosing `titan lock`. Descendants inherit it,
+ * so they can be found and terminated.
+ */
 const MARKS = "TITAN_LOCK_RUNS";
 /** The watchdog steps in at this share of the lease, when this process should have reacted. */
 const WATCHDOG_SHARE = 0.965;
@@ -80,7 +83,9 @@ export function runProcess(
   };
 }
 
-/** It has a session of its own, so that signals for the terminal or our process group miss it. */
+/**
+ * Starts the watchdog in its own session, so that signals to our terminal or process group miss it.
+ */
 function startWatchdog(mark: string): ChildProcess {
   const script = fileURLToPath(new URL("lock-watchdog.cjs", import.meta.url));
   const watchdog = spawn(process.execPath, [script, mark], {

@@ -2,7 +2,7 @@
 import type { TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 
-/** Each of these can replace a leader, or lose the answers to a run. */
+/** Each of these faults can replace a leader, or lose the responses to a batch of puts. */
 const LEADER_FAULTS = [
   "frozen leader",
   "isolation",
@@ -26,7 +26,7 @@ export function bulkPlanOf(seed: number, random: TestRandom, settings: ClusterPl
       replicationFactor: 3,
       replaceAfter: 1_800_000,
       scanPageKeys: 1_000,
-      // With the low limit, a node refuses a part of some runs.
+      // With the low limit, a node accepts some puts of a batch and refuses the others.
       maxConcurrentRequests: seed % 4 === 0 ? 16 : 1_024,
     },
     splits: { mostShards: 3, isAuto: false },

@@ -1,4 +1,7 @@
-/** Calls of `putMany` that are large enough to be served in runs. */
+/**
+ * A workload of `putMany` calls that are large enough for the server's fast path, which handles
+ * consecutive puts together as a *run*.
+ */
 import { Ledger } from "@titan/testkit/history";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -36,7 +39,7 @@ export const bulk: Workload = (cluster) => {
   };
 };
 
-/** Half of the calls have one shard, so that all their puts can have the same outcome. */
+/** Half of the calls use keys of a single shard, so that all their puts can have the same outcome. */
 function newKeys(client: SimClient, prefix: string): string[] {
   const name = client.random.chance(0.5) ? `{${client.unique()}}` : client.unique();
   return Array.from({ length: PUTS }, (_, at) => `${prefix}/${name}/${at}`);

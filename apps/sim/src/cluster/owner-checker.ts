@@ -1,7 +1,7 @@
 /**
- * Checks that no token ever has two writable owners. The map records the log index at which a split
- * moved a range to the child. Every written key is checked against that, not against the replica's
- * own idea of its range.
+ * Checks that no token (key hash) is ever writable in two shards. A split moves a range of tokens to
+ * a child shard at a log entry called the *seal*, whose index the cluster map records. Every written
+ * key is checked against that record, not against the range that the replica believes it owns.
  */
 import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "./replica-checker.js";
 import type { SimCluster } from "./sim-cluster.js";
@@ -45,7 +45,9 @@ export class OwnerChecker {
     if (hasGrown) for (const write of this.#writes.values()) this.#check(write);
   }
 
-  /** Once the halves are trimmed, each store holds only keys of its own range. */
+  /**
+   * Checks that each store holds only keys of its own range, once the cleanup after splits has ended.
+   */
   checkStores(): void {
     const { nodes, releases, world } = this.#cluster;
     const layout = releases.checkout.layoutOf({ shards: this.#shards });

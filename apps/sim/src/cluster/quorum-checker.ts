@@ -21,7 +21,7 @@ const COUNTERS = [
 
 /** A call to this number fails as one to an unreachable node does. */
 export const NO_NODE = 999;
-/** The token and the keyspace number. */
+/** A stored key begins with its token (hash) and its keyspace number. */
 const KEY_HEADER_BYTES = 10;
 
 interface Watched extends Pick<Cluster, "quorum" | "repair"> {
@@ -45,7 +45,10 @@ export class QuorumChecker {
   intercept: <Answer>(call: PeerCall<Answer>) => Promise<Answer> = ({ send }) => send();
   readonly #cluster: SimCluster;
   readonly #watched: Watched[] = [];
-  /** The value of each key and dot. */
+  /**
+   * The value seen for each key and *dot*, which is the version vector entry that identifies one
+   * write.
+   */
   readonly #values = new Map<string, string>();
   readonly #lateCopies = new Set<{ to: number; body: Buffer; send: () => void }>();
 

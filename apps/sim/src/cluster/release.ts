@@ -192,7 +192,11 @@ function stateOf(node: SimNode, group: number): Checkout.ShardState | undefined 
   return machine?.prepared && machine.state;
 }
 
-/** A release must report the verdicts as of its mark, whatever was decided during its barrier. */
+/**
+ * Checks the protocol that takes a consistent snapshot of all shards. When a shard resumes writes
+ * (`release`), it must report the transaction decisions (*verdicts*) as of the snapshot's log
+ * position (its *mark*), and none that were made later.
+ */
 function watchVerdicts({ ReplicaCuts, verdictsIn }: Release): void {
   // oxlint-disable-next-line typescript/unbound-method
   const { release } = ReplicaCuts.prototype;

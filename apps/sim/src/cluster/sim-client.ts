@@ -65,7 +65,9 @@ export class SimClient {
     return !this.cluster.nodes.some(({ address }) => this.#endpoints.includes(address));
   }
 
-  /** A stranded application is given the new addresses. */
+  /**
+   * The SDK client. It is recreated with the current addresses if no node is left at its endpoints.
+   */
   get sdk(): TitanClient {
     if (this.isStranded) {
       const addresses = this.cluster.nodes.map(({ address }) => address);

@@ -25,7 +25,7 @@ interface Site {
 
 /** How long after a fault a node may still be out of reach. */
 const RECOVERY_MS = 60_000;
-/** As many as `--join` takes. */
+/** The largest number of addresses that `--join` accepts. */
 const MAX_JOIN_ADDRESSES = 64;
 
 export class SimCluster {
@@ -173,7 +173,7 @@ export class SimCluster {
     });
   }
 
-  /** The runbook for a lost node. The new one may get its address. */
+  /** Replaces a lost node as the runbook describes. The new node may reuse its address. */
   replace(node: SimNode): void {
     if (node.isRetired) return;
     this.world.note("operator", `replaces ${node.id}`);
@@ -207,7 +207,10 @@ export class SimCluster {
     node.retire();
   }
 
-  /** Waits in the script. @returns false if the time ran out */
+  /**
+   * Waits for a condition, outside any simulated process.
+   * @returns false if the time ran out
+   */
   async until(isDone: () => boolean, withinMs = Infinity): Promise<boolean> {
     const endMs = this.world.nowMs + withinMs;
     do await this.world.sleep(200);

@@ -1,4 +1,9 @@
-/** The calls of the collections workload, each with a model of its result and its effect. */
+/**
+ * The calls of the collections workload, each with a model of its result and its effect.
+ *
+ * Two versions of an application share the data. The *newer version* has a schema migration that adds
+ * the field `shelf`, and the older one keeps writing records without it.
+ */
 import type { CallOptions } from "@titan/client";
 import type { Records } from "@titan/collections";
 import type { TestRandom } from "@titan/testkit/world";

@@ -1,7 +1,7 @@
 /**
- * Clients use two collections. The first gains and loses an index, and the second is migrated while the
- * older version keeps writing it. All answers, including the errors of collections and callbacks,
- * must fit one serial order of a model.
+ * A simulated application with two collections. An index is added to and dropped from the first. The
+ * second is migrated to a new schema while the application's older version keeps writing to it. All
+ * results, including errors, must match some serial execution of the calls on an in-memory model.
  */
 import type { CallOptions, TitanClient } from "@titan/client";
 import type { Collection } from "@titan/collections";
@@ -78,7 +78,7 @@ export class Application {
   readonly #cluster: SimCluster;
   readonly #names: readonly string[];
   readonly #history = new Set<Entry>();
-  /** They stay open, so that whatever they cache becomes outdated. */
+  /** Collection handles stay open, so that the simulation exercises their outdated caches. */
   readonly #handles = new Map<TitanClient, Map<string, Handle>>();
   /** The latest write of each collection. Many calls use its record, which a stale replica lacks. */
   readonly #written: Item[] = [];

@@ -1,6 +1,7 @@
 /**
- * Reads at a node that has missed whole transactions of one peer's shards. Random faults hardly ever
- * show this, since a lock that the node has already seen makes it read again.
+ * Makes a client read from a node that has missed entire transactions, by blocking the link from one
+ * shard leader to that node. Random faults rarely test this case, because a node that has received
+ * even a transaction's lock repeats its read.
  */
 import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
 import type { SimClient } from "../cluster/sim-client.js";
@@ -9,8 +10,9 @@ import type { SimNode } from "../cluster/sim-node.js";
 const WRITES = 3;
 
 /**
- * The read begins either after the writes, or before them with one of its read barriers held up.
- * Both functions must choose their node before they first wait.
+ * Reads after the writes. Often a second read starts before them, and is paused at a *read barrier*,
+ * where a replica catches up with its leader. `write` and `read` must choose their node before their
+ * first `await`.
  */
 export async function readWhileLagging(
   client: SimClient,

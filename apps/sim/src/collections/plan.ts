@@ -21,8 +21,9 @@ const TAGGED = [
 ];
 
 /**
- * Even seeds have no tags. In most runs, each node has all shards and leads only some of them. A
- * quarter of the seeds have more nodes than replicas, so that queries read at peers.
+ * With an even seed, the collections have no hash tags and so span all shards. In most runs, each
+ * node has all shards and leads only some of them. A quarter of the seeds have more nodes than
+ * replicas, so that queries must read from peers.
  */
 export function collectionPlanOf(
   seed: number,

@@ -1,4 +1,4 @@
-/** The hosts, zones and schedule of a run in which a minority stays down. */
+/** Plans a simulation in which a minority of the nodes stays down: its hosts, zones and faults. */
 import type { TestRandom } from "@titan/testkit/world";
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import type { WorkloadName } from "../workloads/all.js";
@@ -18,7 +18,10 @@ interface OutageFault {
   readonly seed: number;
 }
 
-/** A word is a host, and a character is a node: the name of its zone, or `-` without `--zone`. */
+/**
+ * Each string describes a cluster. Each word in it is a host, and each character is a node on that
+ * host: the name of its zone, or `-` if it has no `--zone`.
+ */
 const LAYOUTS = [
   "- - - - -",
   "- - - - -",

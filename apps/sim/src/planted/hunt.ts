@@ -1,4 +1,7 @@
-/** `pnpm sim --planted`: finds a seed that shows each planted bug, and prints the table. */
+/**
+ * Implements `pnpm sim --planted`, which tests the simulator itself. For each planted (deliberate)
+ * bug, it searches for a seed whose simulation detects the bug, and prints the results as a table.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Arguments } from "../arguments.js";
@@ -12,7 +15,7 @@ import { PLANTED_BUGS } from "./bugs.js";
 import type { PlantedBug } from "./planted-bug.js";
 
 const MAX_SEED = 1_000;
-/** A longer fault shows no more bugs, and takes more time. */
+/** When seeds are ranked, a fault counts for at most this long. Longer ones expose no more bugs. */
 const LONG_FAULT_MS = 3_000;
 const RECORD = join(SIM, "src", "planted", "seeds.json");
 
@@ -51,7 +54,10 @@ export async function huntPlantedBugs(args: Arguments, bundle: string): Promise<
   return found === bugs.length;
 }
 
-/** All of 1 to 1,000: first the recorded one, then those that have most of what the bug needs. */
+/**
+ * Orders all seeds by how likely they are to expose the bug: first the one recorded in seeds.json,
+ * then those whose scenario has the workloads, settings and faults that the bug needs.
+ */
 function jobsFor({ part, needs = [], appliesTo }: PlantedBug, recorded: number | undefined): Job[] {
   const mode = MODES.find((name) => name === part);
   const ranked = Array.from({ length: MAX_SEED }, (_, index) => {
@@ -70,7 +76,7 @@ function jobsFor({ part, needs = [], appliesTo }: PlantedBug, recorded: number |
     .map(({ seed }) => ({ seed, mode }));
 }
 
-/** A seed counts only if it passes without the bug. */
+/** Finds the first seed that fails with the bug (`planted`) and passes without it (`sound`). */
 async function find(jobs: readonly Job[], planted: Runner, sound: Runner, minutes: number) {
   const endMs = performance.now() + minutes * 60_000;
   for (const job of jobs) {
@@ -78,7 +84,7 @@ async function find(jobs: readonly Job[], planted: Runner, sound: Runner, minute
     if (startsOnFirstRelease(job) && !hasFirstRelease()) continue;
     const { violation } = await planted.run(job);
     if (violation?.checker === "worker") return undefined;
-    // A replacement that names a variable which is gone only throws, and tests no check.
+    // A ReferenceError means that the bug's patch is outdated, not that a checker has found the bug.
     if (/\w is not defined/.test(violation?.message ?? "")) return undefined;
     if (violation === undefined) continue;
     if ((await sound.run(job)).violation === undefined)

@@ -14,7 +14,7 @@ export interface PlantedBug {
   readonly also?: readonly Pick<PlantedBug, "file" | "before" | "after">[];
   /** Seeds with one of these workloads and much of these faults are tried first, to save time. */
   readonly needs?: readonly (FaultName | WorkloadName)[];
-  /** The same for the cluster and its settings. */
+  /** Seeds whose scenario satisfies this predicate are also tried first. */
   readonly appliesTo?: (scenario: Scenario) => boolean;
   /** Titan once had this bug. */
   readonly wasReal?: true;

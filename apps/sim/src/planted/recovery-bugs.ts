@@ -1,4 +1,10 @@
-/** The bugs that `pnpm sim --planted --recovery` has to find. */
+/**
+ * The bugs that `pnpm sim --planted --recovery` has to find.
+ *
+ * Each is a patch to the source of snapshots, backups or restores. Snapshots and backups read from a
+ * *cut*, a consistent point across all shards: writes are briefly *frozen* while each shard *marks*
+ * its position.
+ */
 import type { RecoveryPlan } from "../recovery/plan.js";
 import type { Scenario } from "../scenario.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
@@ -41,7 +47,8 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     appliesTo: hasSlowSteps,
   },
   {
-    // A finish alone changes no view: the verdict that it follows is in the home's.
+    // Letting only the finish through would change no snapshot, because the snapshot of the shard
+    // that decided the transaction already contains the decision.
     name: "decision-and-finish-pass-the-freeze",
     ...FREEZE,
     after: `return this.#freeze !== undefined && command !== this.#freeze.mark &&

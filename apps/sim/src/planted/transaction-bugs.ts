@@ -1,4 +1,9 @@
-/** The bugs that `pnpm sim --planted --transactions` has to find. */
+/**
+ * The bugs that `pnpm sim --planted --transactions` has to find.
+ *
+ * Each is a patch to the source of the two-phase commit. A *part* is one shard's share of a
+ * transaction, and the *home* shard stores the *verdict*: commit or abort.
+ */
 import type { Scenario } from "../scenario.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
 

@@ -1,6 +1,9 @@
 /**
  * Checks the siblings of one key against the clients' requests and responses. Every value is
  * unique, so the check needs no version vectors and shares no code with the server.
+ *
+ * *Siblings* are a key's concurrent values. A read returns them with a *context*, and a write that
+ * passes this context replaces exactly those values.
  */
 
 export type Level = "one" | "quorum" | "all";

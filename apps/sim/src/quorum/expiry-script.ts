@@ -1,4 +1,7 @@
-/** Values of both kinds of keyspace expire around the reboot of a node that is cut off. */
+/**
+ * A scripted scenario in which keys expire around the time that a partitioned node reboots. It covers
+ * both Raft and quorum keyspaces.
+ */
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import { HOUR_MS, KEYSPACE } from "./guarantees.js";

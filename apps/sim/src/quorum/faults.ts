@@ -1,4 +1,8 @@
-/** Combinations that quorum keyspaces must survive, and that independent faults rarely produce. */
+/**
+ * Combinations of faults that quorum keyspaces must survive, and that independent random faults
+ * rarely produce. A *holder* is a node with a replica of a key. A *hint* is a write that another
+ * node, the *fallback*, keeps for an unreachable holder.
+ */
 import { META_GROUP } from "../cluster/replica-checker.js";
 import { allMachines, cut, type FaultContext, oneOrAll } from "../faults.js";
 import { HOUR_MS } from "./guarantees.js";
@@ -50,7 +54,9 @@ export const QUORUM_FAULTS = {
     }
   },
 
-  /** Weeks of ticks are too slow, so the calendar advances while the other nodes reboot. */
+  /**
+   * Simulating weeks would be too slow, so the wall clocks jump ahead while the other nodes reboot.
+   */
   async "long absence"({ cluster, node, last, report }: FaultContext) {
     report(`${node.id}, for three weeks`);
     await node.restart("power cut", async () => {

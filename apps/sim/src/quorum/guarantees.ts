@@ -1,4 +1,8 @@
-/** What an acknowledgement promises, given the keyspace and the faults of the run so far. */
+/**
+ * Decides which acknowledged writes to a quorum keyspace must survive and be visible, given their
+ * consistency levels and the faults so far. The *victim* is the one node whose disk the simulation
+ * may destroy or damage.
+ */
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { type Level, levelsOverlap, type Write } from "./causal-history.js";
 
@@ -8,7 +12,7 @@ export const LEVELS: readonly Level[] = ["one", "one", "quorum", "quorum", "quor
 
 export type Acknowledgement = Pick<Write, "level" | "ackMs">;
 
-/** A write at `one` may have been only on the disk that the run destroys or damages. */
+/** Whether a write must survive. One at level `one` may have been stored only on the victim. */
 export function isDurable({ victim }: SimCluster, { level, ackMs }: Acknowledgement): boolean {
   return ackMs < Infinity && (level !== "one" || victim === undefined);
 }
@@ -21,7 +25,8 @@ export function mustFind(
 ): boolean {
   const { scenario, victim } = cluster;
   if (scenario.quorum?.sloppy || victim !== undefined) return false;
-  // A former holder that is cut off still serves at `one`. The final check needs every write anyway.
+  // A partitioned node whose replica was reassigned still serves calls at level `one`, so they may
+  // miss each other. The final check still requires every write.
   if (cluster.hasReplacedHolder && [level, write.level].includes("one")) return false;
   return write.ackMs < startMs && levelsOverlap(level, write.level);
 }

@@ -1,6 +1,9 @@
 /**
- * Situations that random faults hardly ever produce. A script holds back chosen peer calls to reach
- * one, and checks only what clients see.
+ * Scripted scenarios for quorum keyspaces. Each delays or drops chosen calls between nodes to create
+ * a race that random faults rarely produce, and then checks what clients see. A *holder* is a node
+ * with a replica of the key, and a *hint* is a write kept for an unreachable holder. Tombstone
+ * collection first *flushes* all hints, and then *sweeps* (removes) the tombstones that all holders
+ * confirm.
  */
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import { expiryAcrossReboots } from "./expiry-script.js";
@@ -13,7 +16,7 @@ interface Script {
   readonly run: (stage: Stage) => Promise<void>;
 }
 
-/** A hint is delivered during a round's flush, and a copy of that delivery after its sweep. */
+/** A hint is delivered during the flush, and again after the sweep. The key must stay deleted. */
 async function lateHint(stage: Stage): Promise<void> {
   const { quorum, world } = stage.cluster;
   const [first, sender, target] = [stage.holder(0), stage.holder(1), stage.holder(2)];
@@ -98,7 +101,7 @@ async function staleCoordinator(stage: Stage): Promise<void> {
   await stage.expect(first, undefined);
 }
 
-/** By the last two digits of a quorum seed. */
+/** The last two digits of the seed select the script. */
 export const SCRIPTS: Readonly<Record<number, Script>> = {
   91: { nodes: 3, settings: {}, run: lateHint },
   92: { nodes: 3, settings: {}, run: writeDuringSweep },

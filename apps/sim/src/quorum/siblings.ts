@@ -1,4 +1,7 @@
-/** Puts and deletes with fresh, old, empty and no contexts. Every read is checked. */
+/**
+ * A workload for quorum keyspaces. It puts and deletes with current, outdated, empty and missing
+ * causal contexts, and checks the siblings (concurrent values) that every read returns.
+ */
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { MAX_DRIFT } from "../cluster/time-checker.js";

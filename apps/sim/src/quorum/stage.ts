@@ -17,7 +17,7 @@ export class Stage {
     this.cluster = cluster;
   }
 
-  /** The replicas of the only shard, in the map's order. */
+  /** Returns the node that has the replica at index `at` of the cluster's only shard. */
   holder(at: number): SimNode {
     const { nodes, replicas } = this.cluster;
     const number = replicas.map?.shards[0]?.replicas.at(at);
@@ -30,7 +30,7 @@ export class Stage {
     return runClient(client, () => task(client));
   }
 
-  /** Deletes the key if there is no value. */
+  /** Writes the test key through `node`, or deletes it if `value` is undefined. */
   write(node: SimNode, value: string | undefined, consistency: Level): Promise<void> {
     const write = (sdk: TitanClient): Promise<unknown> =>
       value === undefined

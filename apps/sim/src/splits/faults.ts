@@ -1,4 +1,9 @@
-/** Splits, and faults that are aimed at their steps. */
+/**
+ * Requests shard splits during a simulation, and injects a fault right after a random step of a
+ * split. The `intent` records the split in the cluster map, `clone` copies the store for the new
+ * shard, and `publication` adds that shard to the map. The other steps are commands in a shard's Raft
+ * log.
+ */
 import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "../cluster/replica-checker.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import { FAULTS, type FaultContext } from "../faults.js";
@@ -87,7 +92,9 @@ export const SPLIT_FAULTS = {
     await Promise.all([...Array.from({ length: interruptions }, each), split(context)]);
   },
 
-  /** Answers are held up from the intent on, so that calls are repeated after the split. */
+  /**
+   * Drops the responses to clients once a split has begun, so that they retry their calls after it.
+   */
   async "split before a retry"(context: FaultContext) {
     const { cluster, random } = context;
     const { network } = cluster.world;

@@ -1,4 +1,8 @@
-/** Situations around a split that random faults hardly ever bring about. Each starts with two shards. */
+/**
+ * Scripted scenarios for races with a shard split that random faults rarely produce. Each starts with
+ * two shards. The *child* is the new shard, which takes half of its parent's tokens (key hashes). A
+ * transaction's *home* is the shard that decides whether it commits.
+ */
 import type { TitanClient } from "@titan/client";
 import type { RunningNode } from "@titan/node";
 import { backupContents } from "@titan/testkit/transactions";
@@ -27,7 +31,7 @@ async function grow(stage: Stage, count: number): Promise<void> {
   await stage.until(`there were ${count} shards`, () => hasShards(cluster, count));
 }
 
-/** A second run finds its condition false. */
+/** Creates the keys if they are absent, so a second execution would report a failed condition. */
 function createAll(sdk: TitanClient, keys: readonly string[]) {
   const conditions = keys.map((key) => ({ key, exists: false }));
   const puts = keys.map((key) => ({ type: "put", key, value: "v" }) as const);
@@ -208,7 +212,7 @@ interface SplitScript {
   readonly usesQuorum?: true;
 }
 
-/** By the last two digits of the seed. */
+/** The last two digits of the seed select the script. */
 export const SPLIT_SCRIPTS: Readonly<Record<number, SplitScript>> = {
   91: { run: retryAfterSplit },
   92: { run: decideAcrossSplit },

@@ -1,15 +1,15 @@
-/** Faults that are injected between the steps of a commit. */
+/** Injects faults between the steps of a two-phase commit. A step is a type of shard command. */
 import type { SimNode } from "../cluster/sim-node.js";
 import { FAULTS, type FaultContext } from "../faults.js";
 import { isolate } from "../quorum/faults.js";
 
 const WAIT_MS = 4_000;
 
-/** @returns the node that first applies such a command, if one does soon */
+/** Resolves with the node that applies a command of type `step`, or undefined after `WAIT_MS`. */
 function nextStep({ cluster, random }: FaultContext, step: string): Promise<SimNode | undefined> {
   const { world, replicas, releases, scenario } = cluster;
   let skipped = random.pick([0, 0, 0, 1, 2]);
-  // Without a delay the answer is lost; with one, the next step is in flight.
+  // An immediate fault loses the command's response. A delayed one hits the next step in flight.
   const delayMs = random.pick([0, random.between(0, 3 * scenario.latencyMs + 2)]);
   return new Promise((resolve) => {
     const listener = (node: SimNode, _group: number, command: Uint8Array): void => {
@@ -24,7 +24,10 @@ function nextStep({ cluster, random }: FaultContext, step: string): Promise<SimN
   });
 }
 
-/** Strikes the shard's leader, or the fault's own node, which coordinates most calls meanwhile. */
+/**
+ * Waits for `step`, and then injects a random fault into either the shard's leader or `context.node`,
+ * which coordinates most transactions at that time.
+ */
 export async function interrupt(context: FaultContext, step: string): Promise<void> {
   const { random } = context;
   const leader = await nextStep(context, step);

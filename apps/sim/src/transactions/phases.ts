@@ -1,4 +1,8 @@
-/** The steps that a transaction run adds before and after the faults. */
+/**
+ * The setup and final checks of a simulation with cross-shard transactions. A *prepared part* is one
+ * shard's share of a transaction, which holds locks. The transaction's *home* shard stores its
+ * *verdict*: commit or abort.
+ */
 import { findShardTags } from "@titan/testkit/transactions";
 import { internalsOf, META_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";

@@ -35,7 +35,10 @@ function follow(cluster: SimCluster, watch: (sdk: TitanClient) => Promise<void>)
   });
 }
 
-/** Backs up as release 0.2.0 does, which asks for no cut. Recovery runs check the backups from cuts. */
+/**
+ * Takes a backup as the SDK of 0.2.0 does, without requesting a *cut* (a snapshot of all shards at
+ * one instant). The `--recovery` simulations check the backups that use cuts.
+ */
 export function gatedBackup(
   { releases }: SimCluster,
   sdk: TitanClient,

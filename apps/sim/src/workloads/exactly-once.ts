@@ -73,7 +73,10 @@ export const ledger: Workload = ({ clients }) => {
   };
 };
 
-/** Every job is taken once or is still there, unless a take lost its answer. */
+/**
+ * Checks that each job is either taken once or still queued, unless the response to a `take` was
+ * lost.
+ */
 export const queue: Workload = ({ clients }) => {
   const jobs = new Ledger();
   const taken: string[] = [];

@@ -6,7 +6,7 @@ import { scanAll, type Workload } from "./workload.js";
 
 const TTLS_MS = [2_000, 4_000, 8_000];
 const HOUR_MS = 3_600_000;
-/** A holder learns within two seconds of waking that its time is over. */
+/** The holder of a lock or lease must notice its expiry within two seconds of waking from sleep. */
 const WAKING_MS = 2_100;
 /** Counted from healing: the longest TTL, plus time for a leader to notice the expiry. */
 const GONE_WITHIN_MS = 20_000;
@@ -22,7 +22,7 @@ async function checkGone(checker: SimClient, prefix: string): Promise<void> {
   }
 }
 
-/** Reads a key that was just acknowledged a few times after its end, also from single replicas. */
+/** Reads a newly written key several times after its TTL has passed, also from single replicas. */
 async function checkExpired(client: SimClient, key: string, ttlMs: number): Promise<void> {
   const { cluster, random, process } = client;
   const endMs = client.nowMs + ttlMs * (1 + MAX_DRIFT);

@@ -1,4 +1,4 @@
-/** Compares the outcomes that writers were told with what a store holds afterwards. */
+/** Records the outcome that each write reported, and checks the store's contents against them. */
 import type { Value } from "../linearizability/operation.js";
 import type { Outcome } from "../list-append/transaction.js";
 

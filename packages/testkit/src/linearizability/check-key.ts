@@ -12,6 +12,10 @@
  * - an operation that only looks takes effect as soon as it fits;
  * - a put that nobody sees has no moment of its own, see `Configuration.absorbed`;
  * - an operation that was never answered takes effect only when somebody could tell.
+ *
+ * A *blind write*, such as a put, leaves the same value whatever the previous one was. An
+ * *unanswered* operation has an unknown outcome. A *beginning* is a point of the history with only
+ * one possible configuration, from which a check can start.
  */
 
 import { type Configuration, ConfigurationSet } from "./configurations.js";
@@ -38,7 +42,7 @@ export type KeyVerdict =
       /** A moment shortly before it at which there was only one possibility. */
       readonly since: Beginning;
     }
-  /** More possibilities than there is memory for. */
+  /** The search has exceeded `maxConfigurations`. */
   | { readonly type: "undecided"; readonly at: Operation };
 
 /** The beginning of a whole history, at which the key has no value. */
@@ -84,7 +88,7 @@ function eventsOf(operations: readonly Operation[], fromTime: number): readonly 
     const { invokedAt, returnedAt } = operation;
     if (invokedAt < fromTime) continue;
     events.push({ time: invokedAt, operation, isReturn: false });
-    // What is never answered need never take effect, so there is no moment at which it has to.
+    // An unanswered operation may never take effect, so it gets no completion event.
     if (operation.answer !== undefined) {
       events.push({ time: returnedAt, operation, isReturn: true });
     }
@@ -95,7 +99,10 @@ function eventsOf(operations: readonly Operation[], fromTime: number): readonly 
 /** A configuration reached on the way to an answer. */
 interface Reached {
   readonly configuration: Configuration;
-  /** Reached by a blind write that nobody has looked at: another one right after it would be for nothing. */
+  /**
+   * Whether the last operation was a blind write that nothing has read. The search need not try
+   * another blind write directly after it.
+   */
   readonly isUnseen: boolean;
 }
 

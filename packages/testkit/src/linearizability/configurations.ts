@@ -1,4 +1,8 @@
-/** The states that the operations so far may have led to, without redundant ones. */
+/**
+ * The search states of the linearizability checker. A *configuration* is a possible value of the key,
+ * together with the in-flight operations that have already taken effect. An operation is *unanswered*
+ * if its outcome is unknown, and a *blind write* is one that does not depend on the previous value.
+ */
 import type { Value } from "./operation.js";
 
 /**
@@ -19,8 +23,8 @@ export interface Configuration {
 }
 
 /**
- * Drops a configuration that differs from another only by having spent more: an unanswered
- * operation that is not spent can still take effect, or never.
+ * A set that drops a configuration if another differs only in having applied a subset of its
+ * unanswered operations. The other one can still apply the rest, so no linearization is lost.
  */
 export class ConfigurationSet {
   readonly #byRest = new Map<string, Configuration[]>();

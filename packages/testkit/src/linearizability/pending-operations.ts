@@ -1,4 +1,8 @@
-/** The operations in flight at a moment of a history, and which of them could matter now. */
+/**
+ * Tracks the operations that are in flight at one point of a history, and tells the linearizability
+ * checker which of them to try next. An operation is *answered* if the history contains its response,
+ * and *unanswered* otherwise. A *blind write* does not depend on the key's previous value.
+ */
 
 import type { Configuration } from "./configurations.js";
 import type { Operation, Value } from "./operation.js";
@@ -9,7 +13,7 @@ import { WantedStates } from "./wanted-states.js";
 /** An operation in flight. */
 export interface Pending {
   readonly operation: Operation;
-  /** Its bit, among those that were answered or among those that never were. */
+  /** Its bit in a configuration's masks. Answered and unanswered operations use separate masks. */
   readonly bit: bigint;
   readonly isAnswered: boolean;
   /** Whether it leaves the same state whatever was there before. */

@@ -1,11 +1,12 @@
-/** What one key does, one operation after another: the specification that histories are checked against. */
+/** The sequential specification of one key (a register), against which histories are checked. */
 import type { Action, Operation, Value } from "./operation.js";
 
 export const NUMBER = /^-?\d+$/;
 
 /**
- * The state after the operation took effect in `state`; `"impossible"` when it cannot have been answered as it
- * was. An operation that was not answered is always possible: what does not fit has no effect.
+ * Returns the state after applying the operation to `state`, or `"impossible"` if its recorded
+ * response contradicts that state. An operation without a response is always possible: if its
+ * condition fails, it has no effect.
  */
 export function step(
   state: Value,
@@ -42,14 +43,14 @@ function incremented(state: Value, delta: number): Value {
   return String(Number(state ?? "0") + delta);
 }
 
-/** The value that the operation leaves whatever was there before; `"depends"` when that is no such operation. */
+/** Returns the value that the operation writes regardless of the previous one, or else `"depends"`. */
 export function blindWriteOf({ action, answer }: Operation): { readonly value: Value } | "depends" {
   if (action.kind === "put") return { value: action.value };
   if (action.kind === "delete" && answer?.existed === undefined) return { value: undefined };
   return "depends";
 }
 
-/** Whether the operation, answered as it was, leaves the state as it is wherever it fits. */
+/** Whether the operation's response shows that it did not change the state. */
 export function isObserver({ action, answer }: Operation): boolean {
   return (
     action.kind === "get" ||

@@ -1,4 +1,8 @@
-/** The states that pending operations need. The search can skip writes that lead elsewhere. */
+/**
+ * Prunes the linearizability search. A state (a value of the key) is *wanted* if an in-flight
+ * operation needs it to produce its recorded response, so the search can skip writes that lead to
+ * other states. A *blind write* does not depend on the previous state, and so wants none.
+ */
 import type { Operation, Value } from "./operation.js";
 
 /** Beyond this many wanted states, every state counts as wanted. */
@@ -18,7 +22,7 @@ export class WantedStates {
   constructor(answered: Iterable<Operation>, unanswered: readonly Operation[]) {
     for (const operation of answered) this.#want(operation);
     const links = unanswered.filter(({ action }) => action.kind !== "get");
-    // Each can be used once, so a chain of them is no longer than they are.
+    // Each operation takes effect at most once, so their number bounds the length of a chain.
     for (let round = 0; round < links.length; round += 1) {
       const before = this.#states.size;
       for (const link of links) this.#wantBefore(link);

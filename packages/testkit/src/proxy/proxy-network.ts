@@ -1,7 +1,7 @@
 /**
- * A network between node processes that can be partitioned. Each node advertises a proxy of its
- * own, which tells from the first bytes who dials. So any pair can be parted, in one direction or
- * both, while all nodes have the same list of addresses.
+ * A network between node processes that tests can partition. Each node advertises the address of its
+ * own proxy, which identifies the connecting node from the handshake. Traffic between any two nodes
+ * can therefore be blocked in either direction, although all nodes use the same list of addresses.
  */
 
 import { FAIR, TcpProxy, type Weather } from "./tcp-proxy.js";

@@ -11,7 +11,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 /** From the one that dialled to the server, or back. */
 export type Direction = "forth" | "back";
 
-/** What the network does to bytes of one direction of one connection. */
+/** The network conditions of one direction of one connection. */
 export interface Weather {
   /** Nothing gets through, and nobody is told. */
   readonly isBlocked: boolean;
@@ -33,7 +33,10 @@ export interface TcpProxyOptions {
   readonly host?: string;
   /** What each direction of a connection is like. Asked again after {@link TcpProxy.changed}. */
   readonly weather?: (connection: ProxiedConnection, direction: Direction) => Weather;
-  /** Tells who dials from the first bytes; undefined when it takes more of them, "" when it cannot be told. */
+  /**
+   * Identifies the connecting side from its first bytes. It returns undefined if it needs more bytes,
+   * and "" if they do not identify anyone.
+   */
   readonly identify?: (bytes: Buffer) => string | undefined;
 }
 
@@ -77,7 +80,9 @@ export class TcpProxy {
     return [...this.#links].reduce((sum, link) => sum + link.deliveredBytes, this.#closedBytes);
   }
 
-  /** To be called when the weather has changed. */
+  /**
+   * Applies new network conditions. Call it whenever the `weather` option would give another result.
+   */
   changed(): void {
     for (const link of this.#links) link.update();
   }

@@ -68,7 +68,10 @@ export class ListAppend implements Workload {
     }
   }
 
-  /** Each run of the callback has its own elements, so a commit of any but the last is a G1a. */
+  /**
+   * Each attempt of the callback appends different elements. If any but the last attempt commits, the
+   * checker therefore reports an aborted read (G1a).
+   */
   async #transaction(caller: Caller, keys: readonly string[]): Promise<void> {
     const { random } = caller;
     const plan = [...keys, random.pick(keys)].map((key) => ({ key, writes: random.chance(0.55) }));

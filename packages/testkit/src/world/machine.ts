@@ -1,4 +1,7 @@
-/** A computer with its clocks and its disk, and the one process that it runs at a time. */
+/**
+ * A simulated computer with its clocks and disk, which runs one process at a time. *True time* is the
+ * simulation's own time, from which a machine's clocks may deviate.
+ */
 import type { BitcaskPorts, Clock } from "@titan/bitcask";
 import { Disk } from "./disk.js";
 import type { Endpoint } from "./network.js";
@@ -147,7 +150,7 @@ export class Process {
     this.ports = { clock, fileSystem, processes, random: machine.random.fork() };
   }
 
-  /** Gives the rest of the current event to this process, as soon as it can run. */
+  /** Runs code as this process within the current event, or later if the process is frozen. */
   enter(run: () => void): void {
     if (!this.isAlive) return;
     if (this.#deferred !== undefined) {
@@ -166,7 +169,10 @@ export class Process {
     this.#deferred.push(() => this.post(deliver, delayMs));
   }
 
-  /** Runs code in this process after some true time. A event loop iteration takes a little. */
+  /**
+   * Runs code in this process after a delay in true time. The default models one event loop
+   * iteration.
+   */
   post(run: () => unknown, delayMs = 0.01): void {
     this.machine.world.after(delayMs, () => this.enter(run));
   }

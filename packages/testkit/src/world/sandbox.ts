@@ -1,7 +1,8 @@
 /**
- * Loads a program so that it lives in the world. Its timers, sockets and gRPC are those of the
- * current simulated process. Of the rest of Node it gets what only computes; calling anything else
- * fails the run, even if the program catches the error. This guards against mistakes, not malice.
+ * Loads a bundled program into the deterministic simulation (the *world*). Its timers, sockets and
+ * gRPC are those of the current simulated process. Of Node's other APIs it may use only pure
+ * functions; calling anything else fails the run, even if the program catches the error. This guards
+ * against mistakes, not malice.
  */
 import { createRequire, isBuiltin } from "node:module";
 import { compileFunction } from "node:vm";
@@ -135,7 +136,7 @@ function guarded(name: string, real: object): object {
   return copy;
 }
 
-/** Trips when it, or anything reached through it, is called or constructed. */
+/** Returns a proxy that fails the run if it, or any property of it, is called or constructed. */
 function tripwire(path: string): object {
   return new Proxy(function wire() {}, {
     get: (target, key) =>
@@ -167,7 +168,7 @@ function globals(require: (id: string) => unknown): Record<string, unknown> {
     AbortSignal: new Proxy(AbortSignal, {
       get: (target, key) => (key === "timeout" ? timeoutSignal : Reflect.get(target, key)),
     }),
-    // The garbage collector runs when it likes.
+    // Finalizers are disabled, because garbage collection is not deterministic.
     FinalizationRegistry: class {
       register = ignore;
       unregister = ignore;

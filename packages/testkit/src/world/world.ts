@@ -4,6 +4,8 @@
  *
  * An event belongs to one process, and so does all that it sets off. Processes must therefore never
  * share a promise: they reach each other through the network, or by `Process.post`.
+ *
+ * The *script* is the test's own code, which runs outside all simulated processes.
  */
 import { inspect } from "node:util";
 import { EventQueue } from "@titan/platform/testing";
