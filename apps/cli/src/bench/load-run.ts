@@ -55,7 +55,7 @@ export async function runLoad<Answer>(
     for (const dueMs of arrivals.due(elapsedMs())) void call(dueMs);
   }
 
-  /** Begins what is due, and comes back when more is. */
+  /** Starts the calls that are due, and schedules itself for the next ones. */
   function step(): void {
     cancelNext = undefined;
     beginDue();

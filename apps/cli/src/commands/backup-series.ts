@@ -146,7 +146,10 @@ function uncounted(path: string, reason: unknown): string {
   return `${path} is neither counted nor removed: ${reasonOf(reason)}${advice}`;
 }
 
-/** The backups of a reinstalled, empty cluster must not displace those that restore it. */
+/**
+ * Compares the origin of two backups, so that those of a reinstalled, empty cluster do not displace
+ * the ones that are needed to restore it.
+ */
 function isSameSeries(
   { path, manifest }: Dated,
   { clusterId, selection }: BackupManifest,

@@ -91,7 +91,7 @@ async function scaleDown(
   await print.done(text, { removed: nodes });
 }
 
-/** The next poll shows what happened. */
+/** Ignores an error that an outage has caused, since the next status poll shows the call's outcome. */
 function ignoreOutage(error: unknown): void {
   const { exitCode } = failureOf(error, []);
   if (exitCode !== EXIT.unknown && exitCode !== EXIT.unavailable) throw error;

@@ -1,4 +1,6 @@
-/** Gathers the handlers of all services, which every front end calls. */
+/**
+ * Collects the handlers of all services in Titan's .proto files (the *contract*) for the front ends.
+ */
 
 import type { AccessControl } from "../calls/access/access-control.js";
 import type { OpenCalls } from "../calls/open-calls.js";

@@ -48,7 +48,7 @@ const BY_REASON: Readonly<Partial<Record<HttpFailure["reason"], number>>> = {
   QUOTA_EXCEEDED: 507,
 };
 
-/** What an HTTP client calls the fields of the contract. `metadata.field` keeps the contract's name. */
+/** Maps protobuf field names to their HTTP names for messages. `metadata.field` is not translated. */
 const HTTP_NAMES: ReadonlyMap<string, string> = new Map([
   ["idle_timeout_ms", "idleTimeout (in ms)"],
   ["progress_interval_ms", "progressInterval (in ms)"],

@@ -63,7 +63,7 @@ export class HttpListener<Open extends Connection = Connection> {
     return true;
   }
 
-  /** Makes a connection the last one to be closed for room. */
+  /** Marks a connection as recently used, so that it is evicted last. */
   touch(key: string): void {
     const open = this.connections.get(key);
     if (open !== undefined && this.connections.delete(key)) this.connections.set(key, open);
@@ -77,7 +77,9 @@ export class HttpListener<Open extends Connection = Connection> {
     });
   }
 
-  /** The oldest connection that is not serving makes room, so that none can lock others out. */
+  /**
+   * Evicts the oldest connection that is not serving a request, so idle ones cannot lock clients out.
+   */
   #closeOldestIdle(): boolean {
     for (const [key, { socket, isServing }] of this.connections) {
       if (isServing === true) continue;

@@ -10,7 +10,7 @@ export function timedOut(outcome: Outcome): KvError {
   return new KvError({ code: "TIMED_OUT", message, outcome });
 }
 
-/** `TIMED_OUT` when no time was left at the call, or it was cancelled before. */
+/** Returns a `TIMED_OUT` error if the call has no time left or was already cancelled. */
 export function scopeRefusal({ timeoutMs, signal }: RequestScope): KvError | undefined {
   return timeoutMs > 0 && signal?.aborted !== true ? undefined : timedOut("not-applied");
 }

@@ -6,7 +6,7 @@ import { Gauge, type Registry } from "prom-client";
 /** Prometheus keeps every series that it has seen, so this bound holds for the life of a node. */
 const MAX_COLLECTIONS = 64;
 const OTHER = { keyspace: "(other)", collection: "(other)" };
-/** A tag often names a customer, and there may be one for each. */
+/** Matches the hash tag in a name. Tags often identify customers, and their number is unbounded. */
 const HASH_TAG = /^\{.*\}/;
 
 /** @returns a function that replaces the series */

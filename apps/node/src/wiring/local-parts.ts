@@ -1,4 +1,4 @@
-/** The first stage of a start, which needs no other node. */
+/** The first stage of a node's startup, which opens everything that does not depend on other nodes. */
 
 import { reasonOf } from "@titan/platform";
 import { hostLookups } from "@titan/platform/host-lookups";

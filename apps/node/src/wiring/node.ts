@@ -219,13 +219,17 @@ async function whenReady(
       throw new NodeError("NODE_STOPPED", "startup was cancelled by a stop request");
     await sleep(clock, LOOK_MS);
   }
-  // Raising the level needs every node, so a new cluster does it while all founders are there.
+  // Raising the feature level needs every node, so a new cluster does it while all its initial
+  // members are still running.
   const { epoch, featureLevel } = cluster.map.current;
   if (epoch === 1 && featureLevel === undefined && isReady(cluster))
     await raiseFeatureLevel(cluster);
 }
 
-/** No election can succeed, and quorum keyspaces need none. */
+/**
+ * Whether the node need not wait for leaders: it is in a minority, where no election can succeed, and
+ * it serves quorum keyspaces, which have no leaders.
+ */
 function servesInMinority({ calls, map, quorum }: Cluster): boolean {
   const nodes = presentNodes(map.current);
   const reachable = nodes.filter(({ number }) => calls.isReachable(number));

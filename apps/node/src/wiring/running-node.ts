@@ -1,4 +1,4 @@
-/** A node that serves, and how it ends. */
+/** The handle of a started node: its addresses, its status and its shutdown. */
 
 import type { GetStatusResponse } from "@titan/proto";
 import type { Cluster } from "../cluster/admin/cluster.js";
@@ -28,7 +28,10 @@ export interface RunningNodeParts extends Frontends {
   readonly closeLog: () => Promise<void>;
 }
 
-/** A handover takes a moment, so a longer wait is for nodes that are gone or stopping too. */
+/**
+ * The longest wait for leadership transfers. They are quick unless the target is down or stopping
+ * too.
+ */
 const MAX_RESIGN_MS = 1_000;
 
 /** The calls of other nodes take milliseconds, unless they hang. */

@@ -35,7 +35,7 @@ export class SimNode {
   lossRate = 0;
   /** Whether disk errors were injected, in which case the node is allowed to exit. */
   hadDiskErrors = false;
-  /** It is started as at first, with neither `--peers` nor `--join`. */
+  /** Whether it restarts with its original flags, which include neither `--peers` nor `--join`. */
   lacksJoin = false;
   hasDamagedLog = false;
   /** It was asked to leave, or has left. */
@@ -68,7 +68,7 @@ export class SimNode {
     return `${this.host}:${this.port + 1}`;
   }
 
-  /** Does nothing if it runs, or is being kept down. */
+  /** Starts the node, unless it is already running or a fault is keeping it down. */
   start(): void {
     if (this.#pendingRestarts > 0 || this.isRetired || this.machine.process !== undefined) return;
     const process = this.machine.spawn();

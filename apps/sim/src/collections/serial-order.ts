@@ -61,7 +61,7 @@ export function findContradiction<State>(
     const earlier = visited.get(key) ?? [];
     if (earlier.some((bits) => (bits & assumed) === bits)) continue;
     visited.set(key, [...earlier, assumed]);
-    // A read that fits now loses nothing by going first, and neither does a refused write.
+    // A read or a refused write changes nothing, so if its result fits now, it can safely go first.
     const read = candidates.find((one) => {
       const next = one.apply(state);
       return next === state || (one.isReadOnly && next !== undefined);

@@ -23,7 +23,7 @@ const BOOTSTRAP_MS = 10_000;
 /** The median leaves out the occasional call that renews a session or a cached definition. */
 const SAMPLES = 3;
 
-/** Prints a table whose cells have the trips of the client, and those between nodes. */
+/** Prints a table with the number of client-to-node and node-to-node round trips of each call. */
 export async function printRoundTrips(bundle: string): Promise<boolean> {
   const release = loadRelease(bundle);
   console.log("| Call | Tagged | Untagged |");

@@ -44,7 +44,10 @@ export async function ensureSplit(cluster: SimCluster): Promise<void> {
   if (wantedShards(cluster) < count) cluster.world.fail("heals", "the cluster refuses to grow");
 }
 
-/** Every split that was asked for must finish on all replicas, and both halves must be trimmed. */
+/**
+ * Yields a problem unless every requested split has finished on all replicas, and each half has
+ * deleted the other half's keys.
+ */
 export function* splitProblems({ nodes }: SimCluster, map: ClusterMap): Generator<string, void> {
   const { shards, growth } = map;
   if (growth !== undefined) yield `there are ${shards.length} of ${growth.target} shards`;

@@ -62,7 +62,8 @@ export function createAlterService(
     setAutoSplit: calls.write(ADMIN_CALL, ({ enabled: isOn, stopGrowth: stopsGrowth }) =>
       change("splitting shards needs", { type: "set-auto-split", isOn, stopsGrowth }),
     ),
-    // Nobody reads a report back, so it does not wait for the other nodes, one of which may hang.
+    // No caller reads a backup report back, so this call does not wait until all nodes have the
+    // change.
     reportBackup: calls.write(ADMIN_STEP_CALL, async (request) => {
       const { meta, map, clusterClock } = cluster();
       const report = toReport(

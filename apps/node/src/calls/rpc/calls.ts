@@ -57,7 +57,7 @@ export interface StreamOutlet {
   drained(bytes: number): Promise<void>;
 }
 
-/** A stream goes on reading while this much of it is unsent. */
+/** A stream keeps producing messages as long as at most this many of its bytes are unsent. */
 const UNSENT_BYTES = 2 * SMALL_BYTES;
 
 /** The client of one call. All calls in a pipeline share one. */
@@ -159,7 +159,7 @@ export interface CallScope extends RequestScope {
 
 export const TOO_LARGE: object = {};
 
-/** Where a pipeline's answers wait for the client. */
+/** The buffer in which the responses of a pipeline (a stream of calls) wait to be sent. */
 export interface PipelineOutput {
   readonly memory: Reservation | undefined;
   readonly outlet: StreamOutlet | undefined;
@@ -306,8 +306,8 @@ export class Calls {
   }
 
   /**
-   * Streams in both directions. `serve` checks the form of what comes, passes each call in it to
-   * {@link Calls.run}, and ends when its signal aborts.
+   * Creates the handler of a bidirectional stream. `serve` must validate each incoming message, pass
+   * each call in it to {@link Calls.run}, and end when its signal aborts.
    */
   duplex<Request, Response>(
     rules: CallRules,

@@ -118,7 +118,7 @@ function toOperation(operation: NonNullable<WriteOperationMessage["operation"]>)
   return { type: "put", key, value, ttlMs };
 }
 
-/** What is not set is empty. */
+/** Converts a range to bounds. A field that is not set becomes an empty byte string. */
 export function toBounds(range: KeyRange | undefined) {
   return {
     prefix: range?.prefix ?? NOTHING,

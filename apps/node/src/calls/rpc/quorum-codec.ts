@@ -1,4 +1,8 @@
-/** Translates the contract's quorum options and versions. */
+/**
+ * Converts the options and results of calls on quorum keyspaces from and to protobuf messages.
+ * *Siblings* are a key's concurrent values, and a *context* is a token with which a later write
+ * replaces the siblings that it covers.
+ */
 
 import { fromRead } from "@titan/kv-common";
 import {

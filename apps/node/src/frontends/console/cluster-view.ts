@@ -61,7 +61,7 @@ export class ClusterView {
     void this.#loop.stop();
   }
 
-  /** @param isAdmin slow calls name other users and their addresses */
+  /** @param isAdmin whether to include slow calls, which reveal other users and their addresses */
   overview(isAdmin: boolean): Overview {
     const latest = started(this.#latest);
     const nowMs = this.#deps.clock.monotonicMs();

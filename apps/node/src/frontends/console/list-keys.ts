@@ -11,7 +11,7 @@ import { bytes, OF_PREFIX } from "./route.js";
 /** A page ends early after this much work. */
 const MAX_SEEKS = 100;
 const MAX_VALUE_BYTES = 8 * 1024 * 1024;
-/** The keys read at a seek. The number doubles while they turn out not to share folders. */
+/** The initial number of keys to read per seek. It doubles as long as the keys share no folders. */
 const MIN_BATCH = 8;
 const NOTHING = new Uint8Array(0);
 

@@ -1,4 +1,4 @@
-/** Serves the built interface from memory, so no request names a path on disk. */
+/** Serves the console's static files from memory, so that no request can select a path on disk. */
 
 import { createHash } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
@@ -28,7 +28,7 @@ export async function loadFiles(): Promise<StaticFiles> {
   return new Map(await Promise.all(files));
 }
 
-/** @param segment the last one of the path */
+/** @param segment the last segment of the URL's path */
 export function sendFile(
   files: StaticFiles,
   segment: string,

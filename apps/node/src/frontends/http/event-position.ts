@@ -44,7 +44,8 @@ export class EventPosition {
       if (text === "") continue;
       const [, revision, count = "0"] = PLACE.exec(text) ?? [];
       if (revision === undefined) throw malformed();
-      // A count of other keys' changes means nothing here, and a repeat is better than a gap.
+      // The count is valid only for the same key range. Otherwise changes are repeated, so none is
+      // lost.
       const delivered = range === this.#range ? Number.parseInt(count, 36) : 0;
       this.#set(shard, { revision: Number.parseInt(revision, 36), delivered, repeats: delivered });
     }

@@ -19,7 +19,7 @@ import {
 } from "./api-connection.js";
 import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "./exchange.js";
 
-/** Before a GOAWAY, new requests are deferred until a round of this length has been quiet. */
+/** Before a GOAWAY is sent, new requests are deferred until none has arrived for this long. */
 const ROUND_MS = 100;
 const MAX_ROUNDS = 7;
 const MAX_DEFERRED = 256;
@@ -42,7 +42,10 @@ export class Http2Streams {
     this.#roomBytes = maxHeaderBytes;
   }
 
-  /** The oldest streams without a whole request make room. @returns whether it is admitted */
+  /**
+   * Admits a stream, if necessary by closing the oldest streams whose request is incomplete.
+   * @returns whether it is admitted
+   */
   add(exchange: Http2Exchange): boolean {
     const fits = (): boolean =>
       this.#open.size < this.#maxCount && exchange.headerBytes <= this.#roomBytes;
@@ -111,8 +114,9 @@ export class Http2Connection extends ApiConnection {
   }
 
   /**
-   * A request that crosses a GOAWAY is refused, and Node's `fetch` does not resend one with a body.
-   * Node cannot announce a GOAWAY, so requests are deferred, until busy callers all wait.
+   * Closes the connection gracefully. A request that is in transit when GOAWAY is sent is refused,
+   * and Node's `fetch` does not resend one with a body. Node cannot announce a GOAWAY in advance, so
+   * requests are deferred until all callers are waiting for a response and none is sending.
    */
   drain(): void {
     if (this.refusal !== undefined || this.#session?.closed === true) return this.#goAway();

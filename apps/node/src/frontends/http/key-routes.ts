@@ -185,7 +185,7 @@ function headersOf({ revision, ttlMs, versions }: GetResponse): string[] {
   return headers;
 }
 
-/** All of a write but its body, so that a mistake is refused before that is sent. */
+/** Parses a write's URL and headers, so that an invalid request is refused before its body is sent. */
 function writeOf(exchange: Exchange, query: QueryOf<typeof OF_WRITE>, rest: string) {
   const { headers } = exchange.request;
   // No value has the tag "*", so taking it for one would make a create-only write unconditional.

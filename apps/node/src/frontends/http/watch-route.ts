@@ -85,7 +85,8 @@ export const WATCH_KEYS = route({
       // An EventSource never reconnects after an error status, as while its node restarts.
       if (lastId !== "" && TRANSIENT.has(failure.status)) begin(exchange);
       if (!response.headersSent) throw namesUnknownShard(failure) ? compacted() : error;
-      // Without an ID, a client that keeps that of each event would reconnect from now on.
+      // The error event needs an ID too. Otherwise, a client that stores each event's ID would lose
+      // its position, and resume from the current time.
       const data = toLine(errorBodyOf(failure));
       exchange.end(`event: failure\nid: ${position.id}\ndata: ${data}\n\n`);
     }

@@ -1,4 +1,4 @@
-/** What a key of a quorum keyspace holds. */
+/** The types of a key's concurrent values (*siblings*) in a quorum keyspace. */
 
 export interface QuorumValue {
   readonly value: Uint8Array;

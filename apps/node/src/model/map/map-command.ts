@@ -1,4 +1,4 @@
-/** The types of the meta group's commands and their results. */
+/** The types of the commands that change the cluster map, and of their results. */
 
 import { z } from "zod";
 import { type KvErrorCode, shownName } from "../kv/kv-error.js";

@@ -5,7 +5,7 @@ import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 
 type Members = Pick<ClusterMap, "nodes" | "replicationFactor" | "featureLevel">;
 
-/** Three hosts can share any larger number of replicas so that none has a majority. */
+/** With three hosts, three or more replicas can be placed so that no host has a majority. */
 const ENOUGH_HOSTS = 3;
 
 /** The nodes that advertise one host in their Raft addresses fail together. */

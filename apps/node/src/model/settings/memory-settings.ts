@@ -5,7 +5,7 @@ import type { z } from "zod";
 import { byteSize, choice, MiB, number, setting, wholeNumber } from "./value-types.js";
 
 export const MIN_MEMORY_BYTES = 384 * MiB;
-/** The runtime, the code and an idle heap. */
+/** The baseline memory of a process: the runtime, the code and an idle heap. */
 const PROCESS_BYTES = 128 * MiB;
 /** The share of a disk index's budget that the stores give to their active memtables. */
 const MEMTABLE_SHARE = 0.16;
@@ -88,7 +88,10 @@ export function memoryPlanOf(settings: MemorySettings, machineBytes: number = me
     indexBytes: Math.max(8 * MiB, Math.floor((maxBytes - PROCESS_BYTES) / 4)),
     cacheBytes: settings.cacheBytes ?? share(16, 1024 * MiB),
     requestBytes: settings.maxRequestBytes ?? share(16, 256 * MiB),
-    /** Each of the log cache, the large values kept for watches, and the marked tombstones. */
+    /**
+     * This limit applies separately to the log cache, the large values kept for watches, and the
+     * tombstones that are marked for collection.
+     */
     bufferBytes: share(32, 64 * MiB),
   };
 }
@@ -107,7 +110,7 @@ export function callPlanOf({ maxBytes }: MemoryPlan) {
   };
 }
 
-/** The watch history of a node that has `replicas`. Fewer than 16 share as much as 16 get. */
+/** Sizes the watch history of a node. With fewer than 16 `replicas`, they share the budget of 16. */
 export function historyPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
   const shares = Math.max(16, replicas);
   const bytes = Math.min(shares * 4 * MiB, Math.floor(maxBytes / 16));
@@ -119,7 +122,10 @@ export function replicaPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
   const share = (divisor: number, min: number, max: number) =>
     Math.max(min, Math.min(max, Math.floor(maxBytes / divisor / Math.max(1, replicas))));
   return {
-    /** Each of the entries being applied, and those in flight to one follower. */
+    /**
+     * This limit applies separately to the entries being applied, and those in flight to one
+     * follower.
+     */
     windowBytes: share(32, MiB / 2, 8 * MiB),
   };
 }

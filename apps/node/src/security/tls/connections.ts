@@ -215,7 +215,10 @@ export class VerifiedConnections {
     socket.once("close", () => this.#entries.delete(entry));
   }
 
-  /** Only a new handshake can tell for certain who depended on that CA, so all must make one. */
+  /**
+   * Requires a new handshake of all connections, since only that shows which relied on the removed
+   * CA.
+   */
   noteRemovedAuthority(): void {
     this.#generation += 1;
   }

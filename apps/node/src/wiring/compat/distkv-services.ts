@@ -98,7 +98,8 @@ export const DistKV = {
     {
       serve: async ({ key, value, consistency_level, vector_clock }, gateway, context) => {
         const entries = vector_clock?.clocks.map((one) => [one.key, one.value] as const);
-        // Its clients never see siblings, so an empty clock must not add one with every write.
+        // distkv's clients never see concurrent values (siblings), so a write with an empty vector
+        // clock must replace the value instead of adding a sibling.
         const clock = entries?.length ? entries : undefined;
         const put = { key, value, clock, ...levelsOf(consistency_level) };
         const written = await gateway.put(put, context).catch(async (error: unknown) => {

@@ -98,7 +98,10 @@ export class Draft {
   }
 }
 
-/** Nodes of these systems have one port each, often consecutive ones, so the next is not free. */
+/**
+ * Derives the Raft address. The imitated stores use one port per node, often consecutive ones, so
+ * Titan's default of the next port may not be free.
+ */
 export function peerAddressOf(address: string): string {
   // An invalid address is reported once, under its own flag.
   if (!hostPort().safeParse(address).success) return "127.0.0.1:0";
