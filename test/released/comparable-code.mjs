@@ -67,37 +67,87 @@ function labelOf(node) {
   return `${node.kind}:${JSON.stringify(detail)}`;
 }
 
-/** The part that `root` is, followed by the parts within it. */
-function partsIn(root, context) {
-  if (isIgnored(root)) return [];
-  const inner = [];
-  const codeOf = (node) => {
-    let children = "";
-    ts.forEachChild(node, (child) => {
-      if (!isTest(root) && isIndependent(child)) inner.push(child);
-      else children += codeOf(child);
-    });
-    return `${labelOf(node)}(${children})`;
-  };
-  const code = context + codeOf(root);
-  const part = { code, isTest: isTest(root), start: root.getStart(), end: root.end };
-  return [part, ...inner.flatMap((node) => partsIn(node, code))];
-}
-
-const partsByText = new Map();
+/** Whether the statement can affect tests that do not name it, as a hook or an assignment does. */
+const isSetup = (node) =>
+  ts.isImportDeclaration(node) ||
+  (ts.isExpressionStatement(node) && !isCallOf(["describe", "test", "it"], node.expression));
 
 /**
- * Divides a file into its tests, the other statements of the file and of its `describe` blocks, the
- * members of its classes, and the cases of its lists. A part's `code` includes what encloses it.
+ * A *part* is a file, a test, another statement of a file or `describe` block, a member of a class,
+ * or a case of a list. Its `code` leaves out the parts within it, which are its `children`.
  *
+ * @param place distinguishes the blocks of the enclosing part, such as the branches of an `if`
+ */
+function partOf(root, place = 0) {
+  const children = [];
+  let nodes = 0;
+  const codeOf = (node) => {
+    const position = nodes++;
+    let code = "";
+    ts.forEachChild(node, (child) => {
+      if (isTest(root) || !isIndependent(child)) code += codeOf(child);
+      else if (!isIgnored(child)) children.push(partOf(child, position));
+    });
+    return ts.isSourceFile(node) ? "" : `${labelOf(node)}(${code})`;
+  };
+  const code = `${place} ${codeOf(root)}`;
+  return {
+    code,
+    children,
+    isTest: isTest(root),
+    isSetup: isSetup(root),
+    start: root.getStart(),
+    end: root.end,
+  };
+}
+
+const filesByText = new Map();
+
+function parse(text) {
+  if (!filesByText.has(text))
+    filesByText.set(
+      text,
+      partOf(ts.createSourceFile("test.ts", text, ts.ScriptTarget.Latest, true)),
+    );
+  return filesByText.get(text);
+}
+
+const flatten = (part) => [part, ...part.children.flatMap(flatten)];
+const countSetup = (part) => part.children.filter((child) => child.isSetup).length;
+
+/** The parts of `part` that `later` still has, as the longest common subsequence of each block. */
+function keptParts(part, later) {
+  if (part.code !== later.code || countSetup(part) !== countSetup(later)) return [];
+  // `best[count]` holds the most parts that can be matched with the first `count` later children.
+  let best = Array.from({ length: later.children.length + 1 }, () => []);
+  for (const child of part.children) {
+    const next = [[]];
+    for (const [at, candidate] of later.children.entries()) {
+      const choices = [next[at], best[at + 1], best[at].concat(keptParts(child, candidate))];
+      next.push(choices.reduce((longest, one) => (one.length > longest.length ? one : longest)));
+    }
+    best = next;
+  }
+  return [part, ...best.at(-1)];
+}
+
+/**
  * @param {string} text
- * @returns {{ code: string, isTest: boolean, start: number, end: number }[]}
+ * @returns {{ isTest: boolean, start: number, end: number }[]} all parts, in the file's order
  */
 export function partsOf(text) {
-  if (!partsByText.has(text)) {
-    const file = ts.createSourceFile("test.ts", text, ts.ScriptTarget.Latest, true);
-    const parts = file.statements.flatMap((statement) => partsIn(statement, ""));
-    partsByText.set(text, parts);
-  }
-  return partsByText.get(text);
+  return flatten(parse(text));
+}
+
+/**
+ * The parts of a released file that a later copy does not have in the same block and order. Added
+ * tests, cases and declarations are no change, but added setup changes its whole block.
+ *
+ * @param {string} text
+ * @param {string | undefined} laterText is `undefined` if the file is gone
+ */
+export function changedParts(text, laterText) {
+  if (text === laterText) return [];
+  const kept = new Set(laterText === undefined ? [] : keptParts(parse(text), parse(laterText)));
+  return partsOf(text).filter((part) => !kept.has(part));
 }

@@ -24,7 +24,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { canBuildRelease } from "./build-release.mjs";
-import { partsOf } from "./comparable-code.mjs";
+import { changedParts, partsOf } from "./comparable-code.mjs";
 import { EXCLUSIONS } from "./exclusions.mjs";
 
 const ROOT = join(import.meta.dirname, "..", "..");
@@ -97,13 +97,6 @@ function laterPaths(path) {
 function readToday(path) {
   const found = laterPaths(path).find((later) => existsSync(join(ROOT, later)));
   return found && readFileSync(join(ROOT, found), "latin1");
-}
-
-/** The parts of a released file that a later copy lacks. Additions do not count as a change. */
-function changedParts(text, laterText = "") {
-  if (text === laterText) return [];
-  const later = new Set(partsOf(laterText).map(({ code }) => code));
-  return partsOf(text).filter(({ code }) => !later.has(code));
 }
 
 function isUnchanged(paths, files, readLater) {
