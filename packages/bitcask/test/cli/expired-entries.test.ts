@@ -31,7 +31,9 @@ test.each([
 test("a batch counts each deleted key once, and looks its keys up together", async () => {
   await using db = await Bitcask.open(":memory:");
   for (const key of "abc") await db.put(key, "value");
-  const lines = [..."aabc"].map((key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`);
+  const lines = ["a", "a", "b", "c"].map(
+    (key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`,
+  );
   lines.push('{"key":"c","value":"new"}\n');
   const entries = new EntryReader().read(Readable.from([Buffer.from(lines.join(""))]));
   const events: string[] = [];
