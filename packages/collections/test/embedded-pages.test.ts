@@ -39,18 +39,36 @@ test("a query through a client reads each index entry's value, and fails if it i
   await expect(orders.by.city.list(CITY)).rejects.toMatchObject(INCONSISTENT);
 });
 
-test.each([1, 16, 256])(
-  "%i busy readers yield to the event loop every 256 pages",
-  async (readers) => {
-    const { orders } = await openShop(5);
+test("an entry whose value is damaged on disk leads to its record, and fails verify", async () => {
+  const {
+    orders,
+    ports: { fileSystem },
+  } = await openShop(5, { valueCacheBytes: 0 });
+  const path = fileSystem.paths().find((name) => name.endsWith(".data"))!;
+  const file = await fileSystem.open(path, "read-write");
+  const bytes = Buffer.alloc(await file.size());
+  await file.read(bytes, 0);
+  await file.write(Buffer.from("?"), bytes.indexOf(CITY_ENTRY) + CITY_ENTRY.length);
+  await file.close();
+  expect((await orders.by.city.list(CITY)).items).toEqual([orderOf(1)]);
+  await expect(orders.verify()).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
+});
+
+test.each(
+  [1, 16, 256].flatMap((readers) => [false, true].map((readOnly) => ({ readers, readOnly }))),
+)(
+  "$readers busy readers yield to the event loop every 256 pages (in transactions: $readOnly)",
+  async ({ readers, readOnly }) => {
+    const { db, orders } = await openShop(5);
     let [pages, pagesAtTurn, longest] = [0, 0, 0];
     let timer = setImmediate(function onTurn() {
       pagesAtTurn = pages;
       timer = setImmediate(onTurn);
     });
     const read = async () => {
-      while (pages < 1500) {
-        await orders.by.city.list(CITY);
+      while (pages < 1000) {
+        if (readOnly) await db.transaction((tx) => orders.in(tx).by.city.list(CITY), { readOnly });
+        else await orders.by.city.list(CITY);
         pages += 1;
         longest = Math.max(longest, pages - pagesAtTurn);
       }

@@ -24,5 +24,5 @@ export async function openShop(count: number, options: BitcaskOptions = {}) {
   await orders.putMany(Array.from({ length: count }, (_, id) => orderOf(id)));
   /** How many values the store has read so far. */
   const reads = () => db.stats().cache.hits + db.stats().cache.misses;
-  return { db, orders, reads };
+  return { db, orders, reads, ports };
 }

@@ -1,3 +1,4 @@
+import { Bitcask } from "@titan/bitcask";
 import { expect, test, vi } from "vitest";
 import { openCollection } from "../src/index.js";
 import { CITY_ENTRY, CODE_ENTRY, openShop, orderOf, RECORD, SHOP } from "./embedded-shop.js";
@@ -113,4 +114,13 @@ test("a record that lacks a migration and its marker is reported", async () => {
   const orders = await openCollection(db, "orders", { ...SHOP, migrations: [(order) => order] });
   await db.put(RECORD, JSON.stringify(orderOf(1)));
   expect((await orders.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
+});
+
+test("a record whose key exceeds a lowered limit is reported", async () => {
+  const { db, orders, ports } = await openShop(0);
+  await orders.put({ id: "x".repeat(150) });
+  await db.close();
+  await using stricter = await Bitcask.open("/db", { ports, maxKeyBytes: 100 });
+  const reopened = await openCollection(stricter, "orders", SHOP);
+  expect((await reopened.verify()).problems).toMatchObject([{ type: "invalid-record" }]);
 });

@@ -67,6 +67,8 @@ async function count(
         return undefined;
       counts.entries += 1;
     } else if (key.startsWith(recordStart)) {
+      // Unlike the scan, a lookup refuses a key that was stored while `maxKeyBytes` was higher.
+      if (!snapshot.hasSync(key)) return undefined;
       const { problems, expected, outdated } = inspectRecords(check, indexes, [key], [value]);
       if (problems.length > 0 || outdated.length > 0 || !expected.every(exists)) return undefined;
       counts.records += 1;

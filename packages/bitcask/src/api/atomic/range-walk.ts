@@ -53,10 +53,10 @@ export function toTextRange(options: ScanOptions): BoundedRange {
   const textOf = (bound: Key): string => toKeyText(toBytes(bound, "bound"));
   let from = prefix === undefined ? "" : textOf(prefix);
   let to = (from && toKeyText(prefixEnd(toBytes(prefix as Key, "prefix")))) || AFTER_ALL_KEYS;
-  for (const lower of [gt && `${textOf(gt)}\0`, gte && textOf(gte)]) {
+  for (const lower of [gt === undefined ? undefined : `${textOf(gt)}\0`, gte && textOf(gte)]) {
     if (lower !== undefined && lower > from) from = lower;
   }
-  for (const upper of [lte && `${textOf(lte)}\0`, lt && textOf(lt)]) {
+  for (const upper of [lte === undefined ? undefined : `${textOf(lte)}\0`, lt && textOf(lt)]) {
     if (upper !== undefined && upper < to) to = upper;
   }
   return { from, to, reverse: cursor.reverse === true };
