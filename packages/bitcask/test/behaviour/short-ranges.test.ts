@@ -91,3 +91,14 @@ test.each(["ABORTED", "CLOSED", "DECODE_FAILED"])(
     expect((await rows.next()).done).toBe(true);
   },
 );
+
+test("ranges that keep needing a cursor are seldom sought twice", async () => {
+  const { db, cursors } = await cached();
+  using attempts = vi.spyOn(Keydir.prototype, "shortRange");
+  await db.put(keyOf(29), 29, { ttlMs: 1000 });
+  for (let count = 0; count < 100; count++) await collect(db.values({ prefix: "k002" }));
+  expect(attempts.mock.calls.length).toBeLessThan(25);
+  cursors.mockClear();
+  for (let count = 0; count < 100; count++) await collect(db.values(TEN));
+  expect(cursors.mock.calls.length).toBeLessThan(16);
+});
