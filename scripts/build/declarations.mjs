@@ -1,11 +1,12 @@
 /**
- * Run in a package's folder: writes the declarations of the entry points that `exports` lists, as CommonJS,
- * which the ES modules re-export. The native compiler declares each file, which takes a tenth of what
- * tsup's own way through the JavaScript compiler does; tsup then only joins them
- * (docs/internals/releasing.md#toolchain).
+ * Builds the type declarations for each entry point in a package's `exports`. Run it in the package's
+ * folder. The declarations are CommonJS (.d.cts), and the ES module ones (.d.ts) re-export them.
  *
- * With `--import-main`, other entry points import the main one by the package's name. Otherwise, the types
- * that they share with it move to a chunk.
+ * The native TypeScript compiler emits one declaration file per source file, and tsup only bundles
+ * them. That is ten times faster than letting tsup emit them (docs/internals/releasing.md#toolchain).
+ *
+ * With `--import-main`, secondary entry points import the main one by the package's name. Otherwise,
+ * tsup moves the shared types to a separate chunk file.
  */
 import { execFileSync } from "node:child_process";
 import {
@@ -21,7 +22,8 @@ import { basename, dirname, join, relative } from "node:path";
 import { build } from "tsup";
 import { ROOT, TSC } from "../toolchain.mjs";
 
-// Not below node_modules: what is there, tsup takes for somebody else's and does not join.
+// The temporary folder for unbundled declarations. It must be outside node_modules, because tsup
+// treats files there as external and does not bundle them.
 const PER_FILE = ".declarations";
 const MANIFEST = JSON.parse(readFileSync("package.json", "utf8"));
 const IMPORTS_MAIN = process.argv.includes("--import-main");
@@ -35,14 +37,16 @@ const BUNDLED = Object.entries({
   "@titan/platform/testing": "packages/platform/src/testing/index",
 });
 
-/** "level/index" for each subpath whose types are in dist/level/index.d.ts. */
+/** Returns the names of the entry points, such as "level/index" for dist/level/index.d.ts. */
 function entryNames() {
   const { exports } = MANIFEST;
   const types = Object.values(exports).flatMap((target) => (target.import ?? target).types ?? []);
   return types.map((file) => file.replace(/^\.\/dist\/(.*)\.d\.ts$/, "$1"));
 }
 
-/** Declares the entry points and all that they import, each file beside the others. */
+/**
+ * Emits a declaration file into `PER_FILE` for each entry point and each source file that it imports.
+ */
 function declareFiles(names) {
   const config = {
     extends: "../tsconfig.json",
@@ -52,10 +56,10 @@ function declareFiles(names) {
       declarationMap: false,
       // `npm run check` checks the types.
       noCheck: true,
-      // Above the package: what is bundled into it may come from a private one beside it.
+      // Use the repository's root, because sources of private sibling packages are compiled too.
       rootDir: ROOT,
       outDir: ".",
-      // The compiler declares nothing that it finds through node_modules.
+      // Resolve bundled packages to their sources, since nothing is emitted for files in node_modules.
       paths: Object.fromEntries(
         BUNDLED.map(([name, entry]) => [name, [join(ROOT, `${entry}.ts`)]]),
       ),
@@ -86,7 +90,7 @@ function makePortable() {
   }
 }
 
-/** The compiler's indentation is a third of the gRPC declarations. */
+/** Indents with tabs to reduce the package size: spaces make up a third of the gRPC declarations. */
 function indentWithTabs() {
   for (const file of readdirSync("dist", { recursive: true })) {
     if (!file.endsWith(".d.cts")) continue;
@@ -101,8 +105,10 @@ function indentWithTabs() {
 }
 
 /**
- * The compiler can name a type only through an entry point that it has loaded, so the others load the
- * main one. That must not make them depend on Node's types. The fetch client exports all of its own.
+ * Adds an import of the main entry point to a secondary one, because a user's compiler can refer to an
+ * inferred type only if it has loaded an entry point that exports it. The import is omitted if it
+ * would add a dependency on Node's types, and for the fetch client, which exports all the types that
+ * it uses.
  */
 function loadMainEntry(name) {
   const needsNode = (entry) => readFileSync(`dist/${entry}.d.cts`, "utf8").includes("'node:");
@@ -112,10 +118,11 @@ function loadMainEntry(name) {
   appendFileSync(`dist/${name}.d.ts`, 'import "../index.js";\n');
 }
 
-/** An ES module can import CommonJS declarations, but not the other way round. */
+/** Writes an entry point's ES module declarations, as a re-export of its CommonJS declarations. */
 function declareModule(name) {
   const hasDefault = /^export \{.*\bdefault\b/m.test(readFileSync(`dist/${name}.d.cts`, "utf8"));
-  // The default export of CommonJS is the whole module, so such an entry point is copied.
+  // A re-exported CommonJS default would be the whole module, so copy a file that has a default
+  // export.
   if (hasDefault) copyFileSync(`dist/${name}.d.cts`, `dist/${name}.d.ts`);
   else writeFileSync(`dist/${name}.d.ts`, `export * from "./${basename(name)}.cjs";\n`);
 }

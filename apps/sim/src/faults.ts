@@ -1,6 +1,10 @@
 /**
- * The general faults that the simulator injects. Each resolves when it is over, and they may
- * overlap.
+ * Defines the faults that the simulator injects into a cluster: process, network, clock and disk
+ * failures, and operator actions. Each is a function that resolves when the fault has ended. Faults
+ * may overlap.
+ *
+ * A fault that can destroy a node's data first calls `chooseAsVictim`, and is skipped if the cluster
+ * cannot afford to lose that node.
  */
 import { Machine, type TestRandom } from "@titan/testkit/world";
 import { FIRST_SHARD_GROUP } from "./cluster/replica-checker.js";
@@ -27,6 +31,7 @@ const ENDINGS = ["kill", "power cut", "stop"] as const;
 const DAY_MS = 86_400_000;
 const MAX_NODES = 6;
 
+/** Returns a fault that shuts the target node down in the given way, and restarts it later. */
 const ending = (how: (typeof ENDINGS)[number]) => (context: FaultContext) => {
   context.report(context.node.id);
   return context.node.restart(how, context.last);
@@ -51,6 +56,10 @@ function names(machines: readonly Machine[]): string {
   return machines.map(({ name }) => name).join(" ");
 }
 
+/**
+ * Blocks traffic from `from` to `to` while the fault lasts, and in both directions if `isMutual` is
+ * set.
+ */
 export async function cut(
   context: FaultContext,
   from: Machine[],
@@ -87,7 +96,10 @@ function nextOperation(
   });
 }
 
-/** Returns a fault that waits for a matching disk operation, and crashes the node a few later. */
+/**
+ * Returns a fault that waits for a matching disk operation, lets up to 15 more operations on store
+ * files pass, and then crashes the node.
+ */
 const crashAfter = (operation: RegExp) => async (context: FaultContext) => {
   const { random, node, last, report } = context;
   await nextOperation(context, operation);
@@ -113,7 +125,7 @@ const PROCESS_FAULTS = {
     const { random, node, last, report } = context;
     const kinds = random.pick([/^(write|sync)/, /^\S*(create|rename|link|directory|truncate)/]);
     const reached = nextOperation(context, kinds, random.nextInt(random.pick([3, 30])));
-    // Stopping and starting is when most files change.
+    // Sometimes restart the node too, because most files change during shutdown and startup.
     const restarted =
       random.chance(0.4) && node.restart(random.pick(ENDINGS), async () => undefined);
     const where = await reached;
@@ -159,7 +171,7 @@ const PROCESS_FAULTS = {
 const NETWORK_FAULTS = {
   partition(context: FaultContext) {
     const { cluster, random, node } = context;
-    // Clients often still reach both sides, which is how stale leaders come to be asked.
+    // Often partition only the nodes, so that clients can still send requests to a deposed leader.
     const all = random.chance(0.6) ? cluster.nodes.map((one) => one.machine) : allMachines(cluster);
     const first = random.chance(0.7) ? node.machine : random.pick(all);
     const side = all.filter((machine) => machine === first || random.chance(0.2));
@@ -271,7 +283,7 @@ const DISK_FAULTS = {
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO" } as const;
     const disarm = node.machine.disk.files.faults.add({ kind: "read", fault, times });
-    // Long enough to hit the replica's replacement, too.
+    // Keep the fault active long enough to also affect the replica that replaces the failed one.
     await last()
       .then(() => cluster.world.sleep(3_000))
       .finally(disarm);
@@ -280,7 +292,8 @@ const DISK_FAULTS = {
   async "damaged byte"(context: FaultContext) {
     const { cluster, random, node, last, report } = context;
     const isBeforeCrash = random.chance(0.4);
-    // Right after a sync, the log is compacted up to the store's last records.
+    // Wait until just after a store's sync. The Raft log is compacted then, so replaying it cannot
+    // repair the damaged record.
     if (isBeforeCrash)
       await nextOperation(context, /^sync .*shards.*data$/).then(() => cluster.world.sleep(30));
     const { files } = node.machine.disk;
@@ -292,7 +305,7 @@ const DISK_FAULTS = {
     if (paths.length === 0 || !cluster.chooseAsVictim(node)) return;
     const path = random.pick(paths);
     const bytes = usedBytes(path);
-    // The records that are still in use are mostly the last ones.
+    // Prefer the end of the file, where most of the live records are.
     const offset = bytes - 1 - random.nextInt(Math.min(bytes, random.pick([200, bytes])));
     report(`${node.id}, ${path} at ${offset} of ${bytes}`);
     node.hadDiskErrors = true;
@@ -302,7 +315,8 @@ const DISK_FAULTS = {
   },
 
   /**
-   * Flips a bit in a run, a file of the disk index. That can be rebuilt, so even a sole replica is hit.
+   * Flips a bit in a *run*, a sorted file of the disk index. The index can be rebuilt from the data
+   * files, so this fault is allowed even on a shard's only replica.
    */
   async "damaged run"({ random, node, report }: FaultContext) {
     const damage = async (): Promise<void> => {
@@ -328,8 +342,8 @@ const DISK_FAULTS = {
       await last();
       const { isLong, settings, burstsMs } = cluster.scenario;
       if (node.entry !== "alone" || isLong || Number(settings.replaceAfter) < 600_000) return;
-      // Without --join, only calls from its peers stop it from bootstrapping again, so wait for the
-      // other faults to end.
+      // A wiped node without --join bootstraps a new cluster unless its peers contact it first. So
+      // wait until the other faults, which could block the peers, have ended.
       await cluster.world.sleep((burstsMs.at(-1) ?? 0) + 20_000);
       node.lacksJoin = !node.isLeaving && !cluster.hasMoved;
     });
@@ -368,7 +382,7 @@ const OPERATIONS = {
 
   async "new address"(context: FaultContext) {
     const { cluster, random } = context;
-    // A node that has yet to be admitted knows the others only by its command line.
+    // Skip this while a node is still joining, since it knows only the addresses on its command line.
     if (cluster.nodes.some((node) => cluster.entryOf(node) === undefined)) return;
     const nodes = oneOrAll(context);
     context.report(nodes.map(({ id }) => id).join(" "));

@@ -1,7 +1,8 @@
 /**
- * ns to encode and decode a message: ts-proto's codec, protobufjs's static code, and ours. Each codec in
- * turn, round after round, so that whatever slows the machine slows all; medians of the rounds.
- * Encoding starts from what a service hands to nice-grpc, as nice-grpc would: `fromPartial`, then `encode`.
+ * Measures the nanoseconds needed to encode and decode messages with three protobuf codecs: ts-proto,
+ * protobufjs's generated code, and ours. The codecs alternate within each round, so that machine load
+ * affects them equally, and the median of the rounds is printed. The encoding time of ts-proto
+ * includes `fromPartial`, because nice-grpc calls it before `encode`.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -26,7 +27,7 @@ for (const [title, [name, message]] of Object.entries(MESSAGES)) {
   const twin = (tsProto as unknown as Codecs)[name] as Codec;
   const static8 = pbjs[name] as Codec;
   const ours = (codec as unknown as Codecs)[name] as Codec;
-  // grpc-js hands over a Buffer.
+  // Decode from a Buffer, since that is what grpc-js passes to a codec.
   const bytes = Buffer.from(twin.encode(message).finish());
   const static8Message = static8.decode(bytes);
   console.log(title);
@@ -55,7 +56,7 @@ function report(what: string, actions: readonly (() => unknown)[]): void {
   console.log(`  ${what}: ts-proto ${a}, protobufjs ${b}, ours ${c}`);
 }
 
-/** How often `action` runs in one round; also warms it up. */
+/** Warms up `action`, and returns how many calls of it take about `ROUND_NS`. */
 function calibrate(action: () => unknown): number {
   time(action, 2000);
   return Math.max(20, Math.floor(ROUND_NS / time(action, 2000)));

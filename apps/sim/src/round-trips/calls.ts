@@ -1,12 +1,19 @@
-/** The everyday calls whose round trips are counted, on the collections of a small library. */
+/**
+ * Defines the typical client calls whose network round trips the simulator counts. They use a sample
+ * application: a lending library with collections of members, books and loans.
+ */
 import type { TitanClient } from "@titan/client";
 import type { Release } from "../cluster/release.js";
 
 type Fields = Record<string, unknown>;
 export type Library = Awaited<ReturnType<typeof openLibrary>>;
 
+/** What each measured call receives: a connected client, its collections, and other ways to connect. */
 export interface Site extends Library {
-  /** The same collections through one address that happens to lead, as the fetch client has them. */
+  /**
+   * The same collections on a client that, like the fetch client, sends every request to one node
+   * instead of routing by shard. That node is the leader.
+   */
   readonly unrouted: Library;
   /** Connects a new client, and opens the collections. */
   readonly open: (hasSchema?: boolean) => Promise<Library>;
@@ -15,7 +22,9 @@ export interface Site extends Library {
 export type Calls = Record<string, (site: Site) => Promise<unknown>>;
 
 const TEN = Array.from({ length: 10 }, (_, id) => id);
-/** A schema that cannot be inspected, so opening the collection has to try it on records. */
+/**
+ * A schema whose structure cannot be inspected, so opening a collection must validate stored records.
+ */
 const OPAQUE = {
   "~standard": {
     version: 1,
@@ -56,6 +65,7 @@ const lend = (book: Fields | undefined): Fields => ({ ...book, loan: ++lastId })
 const page = ({ loans }: Library): Promise<unknown> =>
   loans.by.member.list({ prefix: [1], limit: 5 });
 
+/** Lends the books with these IDs to a member, in one transaction. */
 function checkout({ db, members, books, loans }: Library, ids: number[]): Promise<void> {
   return db.transaction(async (tx) => {
     await members.in(tx).get(1);
@@ -64,6 +74,7 @@ function checkout({ db, members, books, loans }: Library, ids: number[]): Promis
   });
 }
 
+/** The calls that are measured on a cluster of three nodes, by their names in the report. */
 export const ON_THREE_NODES: Calls = {
   "Get a key": ({ db, key }) => db.get(key),
   "Put a key": ({ db, key }) => db.put(key, ""),

@@ -66,16 +66,24 @@ const OPTIONS = { ...STANDBY_OPTIONS, pollMs: true, onProgress: true } as const;
 const DEFAULT_POLL_MS = 200;
 const MAX_POLL_MS = 60_000;
 const BACKOFF = { baseMs: 250, maxMs: 10_000 };
-/** The restorer pauses for a share of the time that it has worked, so consistent reads can run. */
+/**
+ * Applying deltas delays consistent reads on the standby. So after `workMs` of catching up, the
+ * restorer pauses for the fraction `share` of the time that it has worked, but for at most `maxMs`.
+ */
 const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
-/** The interval between updates of the quorum keyspaces, with and without new deltas. */
+/**
+ * Quorum (leaderless) keyspaces are copied separately from the deltas. This is the interval between
+ * copies while new deltas arrive (`busy`) and while none do (`idle`).
+ */
 const UPKEEP_MS = { busy: 3_000, idle: 20_000 };
 /** After this many polls without a new delta, the restorer polls less often. */
 const IDLE = { polls: 10, factor: 5, maxMs: 1_000 };
 /** After this many polls without any change, the restorer reopens the backup. */
 const STALLED_POLLS = 15;
 const APPEAR_MS = 3_000;
-/** How long an outage is retried at the start, when it may just as well be a wrong address. */
+/**
+ * How long connection failures are retried at startup. It is limited because the address may be wrong.
+ */
 const START_MS = 60_000;
 const CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
@@ -119,6 +127,7 @@ class Restorer {
   readonly #options: FollowRestoreOptions;
   readonly #pollMs: number;
   readonly #warnedMs = new Map<string, number>();
+  /** Tracks "access denied" errors of the quorum keyspace copies, to decide when to stop retrying. */
   readonly #copyDenials: Denials;
   #reported = "";
   #momentMs = 0;
@@ -165,7 +174,10 @@ class Restorer {
     return "promoted";
   }
 
-  /** Follows the backup until the standby refuses it. @returns its term, or -1 if it got none */
+  /**
+   * Claims the next term, and applies the backup until the standby no longer accepts that term.
+   * @returns the claimed term, or -1 if the claim was rejected
+   */
   async #claimTerm(seen: GetStandbyResponse, feed: Feed): Promise<number> {
     let loader: StandbyLoader | undefined;
     try {
@@ -185,6 +197,7 @@ class Restorer {
     return loader === undefined ? -1 : seen.term + 1;
   }
 
+  /** Polls the backup and applies new changes for as long as `term` is the standby's current term. */
   async #follow(loader: StandbyLoader, term: number): Promise<void> {
     const { clock } = this.#calls;
     let restedMs = clock.monotonicMs();
@@ -218,7 +231,8 @@ class Restorer {
       if (blocked > 0 && this.#momentMs > 0)
         await this.#warn("the backup has a gap after the standby's moment: waiting for a new base");
       if (clock.monotonicMs() >= checkedMs + CHECK_MS) {
-        // An idle restorer has no write that could be refused, so it asks whether it was replaced.
+        // A restorer normally learns from a rejected write that it was replaced. An idle one writes
+        // nothing, so it has to check the term.
         if (await this.#persist(isReplaced)) return;
         checkedMs = clock.monotonicMs();
       }
@@ -310,7 +324,10 @@ function isOutage(error: unknown): boolean {
   return isClientError(error) ? TRANSIENT.includes(error.code) : isStorageOutage(error);
 }
 
-/** Whether to retry. A missing backup counts, since its volume may only be unmounted. */
+/**
+ * Whether an error is worth retrying. That includes a missing backup, whose volume may only be
+ * unmounted.
+ */
 function isTransient(error: unknown): boolean {
   const hasVanished = hasCode(error, "BACKUP_FORMAT");
   if (isDenial(error)) return true;

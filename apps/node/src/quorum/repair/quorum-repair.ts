@@ -1,10 +1,13 @@
 /**
- * Schedules the background work on quorum keyspaces. It is idle until the first one is created.
+ * Schedules a node's background repair of *quorum keyspaces*, which use leaderless, Dynamo-style
+ * replication. Nothing runs until the first such keyspace is created.
  *
- * Each periodic *pass* refills a store that was salvaged after corruption, refreshes the hash trees,
- * hands over the records of shards that moved away, removes dropped and expired data, and runs
- * anti-entropy with the other replicas (*holders*). A slower loop runs *rounds* of tombstone
- * collection.
+ * Each periodic *pass* fetches records lost to corruption from other replicas, refreshes the Merkle
+ * (hash) trees, sends the records of moved shards to their new replicas, removes dropped and expired
+ * data, and runs anti-entropy. A slower loop runs *rounds* of tombstone collection.
+ *
+ * The *map* records which nodes store each shard (its *holders*), and its version is the *epoch*. The
+ * *meta group* is the Raft group that stores the map.
  */
 
 import { type Random, randomHex } from "@titan/platform";
@@ -31,7 +34,7 @@ import { pollTransfers, type QuorumTransfers } from "./transfers.js";
 interface QuorumRepairDeps {
   readonly self: number;
   readonly map: MapView;
-  /** Not called before `start`. */
+  /** Returns this node's access to the meta group. It is not called before `start`. */
   readonly meta: () => RepairMeta;
   readonly quorum: Quorum;
   readonly isReachable: (node: number) => boolean;
@@ -61,7 +64,7 @@ export class QuorumRepair {
   #indexedShards = 0;
   #comparedAtMs: number | undefined;
 
-  /** Registers the peer calls, so it must precede the start of the transport. */
+  /** Registers the handlers for requests from peers, so it must run before the transport starts. */
   constructor(deps: QuorumRepairDeps) {
     this.#deps = deps;
     const { self, map, quorum, clock, isReachable, intervalMs, maxMarkedBytes } = deps;
@@ -116,12 +119,14 @@ export class QuorumRepair {
     };
   }
 
-  /** This node's records of a shard, including tombstones; undefined until they are counted. */
+  /**
+   * Returns how many records of a shard this node has, with tombstones, or undefined before indexing.
+   */
   recordCount(shard: number): number | undefined {
     return this.#context.index.tree(shard)?.get("").records;
   }
 
-  /** The keys with a value in each shard that this node holds and has counted. */
+  /** Returns the number of live keys in each shard that this node stores and has indexed. */
   keysByShard(): [shard: number, keys: number][] {
     const { self, index } = this.#context;
     return this.#deps.map.current.shards.flatMap((place): [number, number][] => {
@@ -130,7 +135,7 @@ export class QuorumRepair {
     });
   }
 
-  /** Defined on the meta leader while there are tombstones that it cannot collect. */
+  /** Says why tombstone collection is blocked, if it is. Only the meta group's leader reports this. */
   get stall(): CollectionStall | undefined {
     return this.#collector.stall;
   }
@@ -149,7 +154,10 @@ export class QuorumRepair {
     startIfNeeded();
   }
 
-  /** Both halves of a split need new hash trees, without which nothing counts or compares them. */
+  /**
+   * Whether a shard was split since the last pass began. The next pass then starts at once, because
+   * the resulting shards cannot be counted or compared until it has built their hash trees.
+   */
   get #hasNewShards(): boolean {
     return this.#deps.map.current.shards.length > this.#indexedShards;
   }
@@ -159,12 +167,18 @@ export class QuorumRepair {
     await Promise.all([this.#passes.stop(), this.#rounds.stop(), this.#tasks.settled()]);
   }
 
-  /** Starts or polls the transfers that the balancer waits for. */
+  /**
+   * Starts or polls the record transfers that must finish before the balancer completes a replica
+   * move.
+   */
   transfers(reachable: ReadonlySet<number>): Promise<QuorumTransfers> {
     return pollTransfers(this.#context.peers, this.#deps.map.current, reachable);
   }
 
-  /** Resolves when the node has saved a map of this epoch, and the writes that it began before. */
+  /**
+   * Resolves when `node` has saved the map of `epoch` and has finished the writes that it began
+   * earlier.
+   */
   async adopt(node: number, epoch: number): Promise<void> {
     await this.#context.peers.call(node, epoch, { type: "adopt" });
   }
@@ -207,7 +221,11 @@ export class QuorumRepair {
     );
   }
 
-  /** Saves the time if a stored value has expired, since another node may have reported that expiry. */
+  /**
+   * Persists the current time if any stored value has expired. Another node may already have told a
+   * client that the value is gone, so it must not reappear if this node restarts with an earlier
+   * clock.
+   */
   async #rememberExpiries(): Promise<void> {
     const { map, clusterClock } = this.#deps;
     const nowMs = clusterClock.expiry?.nowMs() ?? -Infinity;
@@ -233,11 +251,15 @@ export class QuorumRepair {
     if (compared === peers.size) this.#comparedAtMs = clock.monotonicMs();
   }
 
-  /** All work is repeated by the next pass, so a failure is only counted and logged. */
+  /**
+   * Runs one repair task and returns whether it succeeded. A failure is only counted and logged, since
+   * the next pass repeats the task.
+   */
   async #attempt(work: string, run: (map: ClusterMap) => Promise<unknown>): Promise<boolean> {
     const { map, logger } = this.#deps;
     const { signal } = this.#stopping;
-    // In a diverged map, keyspace numbers may differ from the peers', so send and remove nothing.
+    // If this node's map has diverged from its peers', keyspace numbers may differ, so repair is
+    // unsafe.
     if (map.isForked === true) return false;
     try {
       signal.throwIfAborted();

@@ -1,7 +1,10 @@
 /**
- * The commands `take` and `delete-range`. A take returns the first keys of a range, and either removes
- * them or puts them on *hold*, so that other takes skip them for a time. Each command does a bounded
- * amount of work, and reads all that it needs before it writes.
+ * Defines the replicated shard commands `take` and `delete-range`. A *take* dequeues the first keys of
+ * a range: it returns them, and either removes them or puts them on *hold*, so that other takes skip
+ * them for a time. Each command does a bounded amount of work, and finishes reading before it writes.
+ *
+ * A *write ID* identifies a client's request across retries. An *overdue lock* belongs to a prepared
+ * transaction that has remained undecided for too long.
  */
 
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
@@ -33,7 +36,10 @@ import {
 } from "./definition.js";
 import { lastFlag, OPTIONAL_ENTRY, RANGE } from "./fields.js";
 
-/** The phases of a take, in order; see `routing/take.ts`. */
+/**
+ * The phases of a take, in order (see `routing/take.ts`). "plan" records how the take is divided among
+ * shards, "share" takes one shard's portion, and "whole" serves the entire request from one shard.
+ */
 const TAKE_PHASES = ["plan", "share", "whole"] as const;
 
 const NOTHING = new Uint8Array(0);
@@ -44,21 +50,30 @@ export type TakeShare = ValueOf<typeof SHARE>;
 
 const STAGE_FIELDS = {
   phase: oneOf(TAKE_PHASES, "an unknown phase of a take"),
-  /** The shard keeps the first plan of a write id, and returns it with every answer to that id. */
+  /**
+   * How the take is divided among shards. The shard stores the first plan that it receives for a write
+   * ID and returns it to every retry, so that all attempts use the same plan.
+   */
   plan: list(SHARE, 3),
 };
 
-/** Removes or holds the first keys of a range that are not held. */
+/** The request of a take. Keys that are already on hold are skipped. */
 const TAKE_BODY = struct({
   type: "take",
   range: RANGE,
   limit: varint,
-  /** Only the first entry of the phase "whole" may exceed it. */
+  /**
+   * The size limit of the result. In the phase "whole", the first entry is returned even if it is
+   * larger.
+   */
   maxBytes: varint,
-  /** 0 removes the keys. */
+  /** How long the returned keys stay on hold. With 0, they are removed instead. */
   holdMs: varint,
   ...STAGE_FIELDS,
-  /** It takes the keys before an overdue lock instead of waiting. Needs feature level 7. */
+  /**
+   * If set, the take returns the keys that sort before an overdue lock instead of waiting for that
+   * lock. All nodes must support feature level 7.
+   */
   stopsAtLock: lastFlag(),
 });
 export type ShardTake = ValueOf<typeof TAKE_BODY>;
@@ -72,7 +87,10 @@ const TAKE_RESULT = struct({
   type: "take",
   ...STAGE_FIELDS,
   nowMs: varint,
-  /** The command met only expired keys within its bound, and has to be proposed again. */
+  /**
+   * True if the command reached its work limit having found only expired keys. It must be proposed
+   * again.
+   */
   isUnfinished: flag,
   /** Whether this is the stored result of an earlier command with the same write ID. */
   isRepeated: flag,
@@ -96,8 +114,8 @@ export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
 };
 
 /**
- * Removes the first keys of a range, held or not. Expired keys go too, but are not counted.
- * `resumeAfter` is the last key removed, or empty when the range has no more.
+ * Removes one batch of keys from the start of a range, including keys on hold. Expired keys are
+ * removed too, but not counted. `resumeAfter` is the last key removed, or empty if no keys remain.
  */
 const DELETE_RANGE = storeCommand({
   kind: 9,
@@ -139,7 +157,7 @@ export function passesLocks(state: ShardState, command: ShardTake, nowMs: number
   try {
     return range !== undefined && select(state, { ...command, range, limit: 1 }).entries.length > 0;
   } catch (error) {
-    // The take reports an unreadable value once the locks are gone.
+    // A value is unreadable. Let the take wait for the locks; it reports the error when it runs.
     if (error instanceof KvError) return false;
     throw error;
   }
@@ -164,9 +182,10 @@ function take({ state }: ShardParts, command: ShardTake): TakeResult {
 }
 
 /**
- * The answer to a take whose write id was answered with `before`. A write id moves on to a later
- * phase only while it has taken nothing, so each phase gives the same entries whenever it is asked.
- * @returns undefined when the command has to run
+ * Deduplicates a take whose write ID already has the stored result `before`. The command runs again
+ * only if it has taken no keys so far, and either is in a later phase now or was unfinished. A delayed
+ * request for an earlier phase gets an empty result.
+ * @returns the result to repeat, or undefined if the command has to run
  */
 function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult | undefined {
   const ahead = TAKE_PHASES.indexOf(phase) - TAKE_PHASES.indexOf(before.phase);
@@ -175,6 +194,7 @@ function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult | unde
   return { ...before, isRepeated: true };
 }
 
+/** Finds the entries to return and the expired keys to remove, without changing anything. */
 function select(state: ShardState, { range, limit, maxBytes, phase }: ShardTake) {
   const entries: ScanEntry[] = [];
   const removals: Removal[] = [];

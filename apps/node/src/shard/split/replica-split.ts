@@ -13,16 +13,23 @@ import type { StoreStats } from "../store/shard-store.js";
 
 /** The trim waits this long, so that lagging watches can still read the other half's large values. */
 const TRIM_DELAY_MS = 10_000;
-/** This much garbage this soon after a split means that a restart interrupted the merge. */
+/**
+ * At startup, a merge is assumed to have been interrupted, and is repeated, if the shard was split
+ * within `withinMs` and its dead bytes exceed the fraction `deadShare` of its live bytes.
+ */
 const RECLAIM = { withinMs: 3_600_000, deadShare: 0.1 };
 
 export class ReplicaSplit {
-  /** What this replica waits for as the leader of a split. */
+  /** Describes what is blocking the split, for status reports. It is set on the shard's leader. */
   problem: string | undefined;
   readonly #machine: ShardMachine;
   readonly #group: RaftGroup;
   #reclaiming: Promise<void> | undefined;
-  /** What the store held when the split at `atMs` was first seen. Later keys are all its own. */
+  /**
+   * The key count and the average index bytes per key when this replica first saw the split made at
+   * `atMs`. Keys written later belong to this shard, so they do not affect the estimate in
+   * `memoryUse`.
+   */
   #inherited:
     | { readonly atMs: number; readonly keys: number; readonly keyBytes: number }
     | undefined;
@@ -47,7 +54,7 @@ export class ReplicaSplit {
       const done = Promise.resolve(this.#reclaiming)
         .then(() => machine.reclaim())
         .catch((error: unknown) => {
-          // The store's own merges take over.
+          // No retry is needed, since the store's regular background merges will free the space.
           if (machine.refusal === undefined) deps.onReclaimFailed?.(error);
         })
         .finally(() => {
@@ -62,7 +69,7 @@ export class ReplicaSplit {
     if (machine.isSealed) machine.clone().catch(() => undefined);
   }
 
-  /** A replica counts as trimming until its space is free, so that splits do not pile up. */
+  /** Reports `isTrimming` until the merge has freed the disk space, which postpones further splits. */
   get status(): Pick<ShardStatus, "isTrimming" | "splitProblem"> {
     return {
       ...(this.#reclaiming !== undefined && { isTrimming: true }),
@@ -70,12 +77,16 @@ export class ReplicaSplit {
     };
   }
 
-  /** The store's figures, with an estimate of the key memory that the trim will free. */
+  /**
+   * Returns the store's statistics. During a trim, `foreignBytes` estimates the index memory still
+   * used by keys that now belong to the other shard.
+   */
   memoryUse(): (StoreStats & { readonly foreignBytes?: number }) | undefined {
     const stats = this.#machine.stats();
     const trim = this.#machine.layout?.trim;
     if (stats === undefined || trim === undefined || this.#inherited === undefined) return stats;
-    // Both halves are on this node, so their errors cancel out if the keys are divided unevenly.
+    // Assume that half of the keys belong to the other shard. Both shards are on this node, so an
+    // overestimate for one is offset by an underestimate for the other.
     const { keys, keyBytes } = this.#inherited;
     const foreignBytes = Math.max(0, keys / 2 - trim.removed) * keyBytes;
     return { ...stats, foreignBytes: Math.min(stats.indexBytes, foreignBytes) };
@@ -104,7 +115,9 @@ export class ReplicaSplit {
     });
   }
 
-  /** Whether this replica has yet to apply, and so to clone, the seal at `revision`. */
+  /**
+   * Whether this replica has not yet applied `revision`, at which the shard is sealed and then cloned.
+   */
   isBefore(revision: number): boolean {
     return this.#machine.revision < revision;
   }

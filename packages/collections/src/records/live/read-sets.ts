@@ -1,24 +1,31 @@
 /**
- * Finds the live queries that a changed key concerns. A page depends on the keys that `list` reads:
- * the definition, a range of positions, the records on the page, and markers. Values are not needed,
- * so large and undecodable records elsewhere in the collection have no effect.
+ * Tracks which keys each live query of a collection has read, and notifies the affected queries when a
+ * key changes. A query's current result, its *page*, depends on the collection's definition, on the
+ * records in the page, on a range of *positions* (encoded sort keys in an index), and on markers.
+ *
+ * A *marker* is a key that flags a record whose index entries may be out of date, because a program
+ * with an older definition wrote it. Its *reason* is the part of that key which says what needs
+ * updating.
+ *
+ * Only keys are examined, so large or undecodable values elsewhere in the collection have no effect.
  */
 import { SpanTree, type TextSpan } from "@titan/kv-common";
 import { SEPARATOR } from "../../format/key-values.js";
 import type { Layout } from "../../format/layout.js";
 import type { QueryPlan } from "../plans/query-plan.js";
 
-/** If more records change during one read, the read is repeated whichever they were. */
+/** The most changed record IDs tracked during one read. Beyond that, the query is always invalidated. */
 const MAX_CHANGES_DURING_READ = 10_000;
 const PRIMARY = "";
 
+/** A live query, with the callbacks by which it is notified of changes. */
 export interface Dependent {
   /** `undefined` for a query by primary key. */
   readonly indexName: string | undefined;
   readonly plan: QueryPlan;
   invalidate(): void;
   onRangeChange(position: string, isPut: boolean): void;
-  /** An older program has written a record, which may belong anywhere in an index. */
+  /** Called when a marker changes. The flagged record could belong at any position of an index. */
   onMarker(reason: string): void;
 }
 
@@ -30,7 +37,7 @@ export class ReadSets {
   readonly #byRange = new SpanTree<Dependent>();
   /** The IDs of the records that have changed since each running read began. */
   readonly #duringRead = new Map<Dependent, Set<string>>();
-  /** The reasons of the markers since the last change of a record. */
+  /** The marker reasons that were reported since a record last changed. See `#onMarker`. */
   readonly #markers = new Map<string, "reported" | "deferred">();
 
   constructor(layout: Layout) {
@@ -115,8 +122,9 @@ export class ReadSets {
   }
 
   /**
-   * A read rewrites the markers that it can only partly settle, and must not cause another read for
-   * ever. So a reason is reported once for each change of a record, which may arrive before or after it.
+   * Notifies the queries of a changed marker, at most once per reason between two record changes. A
+   * query's own read can rewrite markers, so notifying every time could loop forever. A repeat is
+   * deferred rather than dropped, because a marker's event may arrive before that of its record.
    */
   #onMarker(reason: string): void {
     if (this.#markers.has(reason)) this.#markers.set(reason, "deferred");
@@ -129,7 +137,11 @@ export class ReadSets {
   }
 }
 
-/** The spans of different indexes do not overlap, since a position sorts before any part of a name. */
+/**
+ * Returns a query's key range, prefixed with its index name. Ranges of different indexes cannot
+ * overlap, because a position starts with a separator that sorts before every character of an index
+ * name.
+ */
 function spanOf({ indexName = PRIMARY, plan }: Dependent): TextSpan {
   const from = sortable(indexName + plan.from);
   const to = sortable(indexName + plan.to);

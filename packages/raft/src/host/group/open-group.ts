@@ -1,4 +1,7 @@
-/** Opens a group from its log and its state machine. */
+/**
+ * Opens one Raft group on a *host*, which runs many groups over one shared log. It bootstraps the
+ * group if it is new, opens its state machine, and creates its *core*, the Raft algorithm without I/O.
+ */
 
 import type { Entry } from "../../core/entry.js";
 import {
@@ -37,12 +40,13 @@ export interface GroupInit {
   readonly group: number;
   readonly stateMachine: StateMachine;
   /**
-   * The members that found the group, the same on each of them. Ignored if the log knows the group,
-   * even as a removed one. Without it, this host waits for the members to add it.
+   * The initial members that bootstrap the group. Each must be given the same list. It is ignored if
+   * the log knows the group, even as a removed one. Without it, this host waits for the members to add
+   * it.
    *
-   * Never found a group again on a host that has lost its disk: it has forgotten its vote. Remove
-   * the member and add a new one with another node id. Each founding has its own identity; members
-   * of different ones refuse each other, and one side stops with `RAFT_HOST_OTHER_HISTORY`.
+   * Never bootstrap a group again on a host that has lost its disk: it has forgotten its vote. Remove
+   * the member and add a new one with another node id. Each bootstrap has its own identity; members
+   * from different bootstraps refuse each other, and one side stops with `RAFT_HOST_OTHER_HISTORY`.
    */
   readonly founders?: Founders | undefined;
   /**
@@ -54,7 +58,7 @@ export interface GroupInit {
   readonly options?: GroupOptions;
 }
 
-/** @throws as `RaftHost.openGroup` */
+/** Implements `RaftHost.openGroup`, which documents the errors. */
 export async function openGroup(host: GroupHost, init: GroupInit): Promise<HostedGroup> {
   const { log, files, nodeId } = host;
   const { group, stateMachine: machine, successors } = init;
@@ -62,9 +66,11 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
   const limits = { ...given, maxEntryBytes: given.maxEntryBytes + ENVELOPE_BYTES };
   assertFramesFit(given, host.transport.maxFrameBytes);
   assertPriority(init.options?.priority);
+  // Bootstrap ("found") the group if it has initial members and the log does not know it yet.
   const isFounded = await foundIfNew(log, group, init.founders, nodeId);
   const storage = log.storage(group);
   const snapshot = storage.snapshot();
+  // `onFiles` and `onMachine` wrap snapshot file and state machine failures in a `RaftHostError`.
   await onFiles(files.clean(group, snapshotFile(snapshot)));
   const sessions = new SessionTable();
   let fail: (error: unknown) => void = () => undefined;
@@ -103,6 +109,10 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
   return hosted;
 }
 
+/**
+ * Creates the leader lease, if enabled. `mayHavePromised` means that this member may have promised a
+ * leader, before a restart, not to vote for another candidate.
+ */
 function leaseOf({ options, ports }: GroupHost, mayHavePromised: boolean) {
   if (!options.leaderLease) return undefined;
   return new TimedLease({
@@ -114,16 +124,17 @@ function leaseOf({ options, ports }: GroupHost, mayHavePromised: boolean) {
   });
 }
 
-/** Priorities are zigzag-encoded, which doubles them. */
+/** Checks that an election priority is still a safe integer after zigzag encoding has doubled it. */
 function assertPriority(priority = 0): void {
   if (Math.abs(priority) <= MAX_PRIORITY) return;
   throw new RangeError(`priority must be within ${MAX_PRIORITY} of 0: ${priority}`);
 }
 
 /**
- * Presents a group's log to its core as of the last snapshot: with the configuration of that point,
- * and every later entry still to be applied. So the configuration is never ahead of what is
- * applied, and sessions are rebuilt. Checkpoints (`compaction.ts`) keep that replay short.
+ * Wraps a group's log so that the core starts from the last snapshot: it gets that snapshot's
+ * membership configuration, and replays all later entries. This keeps the configuration from being
+ * ahead of the applied entries, and rebuilds the client sessions. Checkpoints (`compaction.ts`) keep
+ * the replay short.
  */
 export class GroupStorage implements LogStorage {
   readonly #log: LogStorage;
