@@ -24,21 +24,21 @@ const pbjs = ((await import(pbjsFile)) as { titan: { v1: Codecs } }).titan.v1;
 
 console.log(`node ${process.version}; ns, median of ${ROUNDS} rounds`);
 for (const [title, [name, message]] of Object.entries(MESSAGES)) {
-  const twin = (tsProto as unknown as Codecs)[name] as Codec;
-  const static8 = pbjs[name] as Codec;
+  const tsProtoCodec = (tsProto as unknown as Codecs)[name] as Codec;
+  const pbjsCodec = pbjs[name] as Codec;
   const ours = (codec as unknown as Codecs)[name] as Codec;
   // Decode from a Buffer, since that is what grpc-js passes to a codec.
-  const bytes = Buffer.from(twin.encode(message).finish());
-  const static8Message = static8.decode(bytes);
+  const bytes = Buffer.from(tsProtoCodec.encode(message).finish());
+  const pbjsMessage = pbjsCodec.decode(bytes);
   console.log(title);
   report("encode", [
-    () => twin.encode(twin.fromPartial(message)).finish(),
-    () => static8.encode(static8Message).finish(),
+    () => tsProtoCodec.encode(tsProtoCodec.fromPartial(message)).finish(),
+    () => pbjsCodec.encode(pbjsMessage).finish(),
     () => ours.encode(message).finish(),
   ]);
   report("decode", [
-    () => twin.decode(bytes),
-    () => static8.decode(bytes),
+    () => tsProtoCodec.decode(bytes),
+    () => pbjsCodec.decode(bytes),
     () => ours.decode(bytes),
   ]);
 }

@@ -70,22 +70,22 @@ const BACKOFF = { baseMs: 250, maxMs: 10_000 };
  * Applying deltas delays consistent reads on the standby. So after `workMs` of catching up, the
  * restorer pauses for the fraction `share` of the time that it has worked, but for at most `maxMs`.
  */
-const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
+const THROTTLE = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
 /**
  * Quorum (leaderless) keyspaces are copied separately from the deltas. This is the interval between
  * copies while new deltas arrive (`busy`) and while none do (`idle`).
  */
-const UPKEEP_MS = { busy: 3_000, idle: 20_000 };
+const QUORUM_COPY_INTERVAL_MS = { busy: 3_000, idle: 20_000 };
 /** After this many polls without a new delta, the restorer polls less often. */
 const IDLE = { polls: 10, factor: 5, maxMs: 1_000 };
 /** After this many polls without any change, the restorer reopens the backup. */
 const STALLED_POLLS = 15;
-const APPEAR_MS = 3_000;
+const FEED_WAIT_MS = 3_000;
 /**
  * How long connection failures are retried at startup. It is limited because the address may be wrong.
  */
 const START_MS = 60_000;
-const CHECK_MS = 1_000;
+const TERM_CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
 const MAX_REMEMBERED_WARNINGS = 64;
 const ROLLED_BACK =
@@ -148,11 +148,11 @@ class Restorer {
   async run(): Promise<"promoted"> {
     const calls = this.#calls;
     const endMs = calls.clock.monotonicMs() + START_MS;
-    const isEarly = (error: unknown): boolean =>
+    const isStartupOutage = (error: unknown): boolean =>
       isOutage(error) && calls.clock.monotonicMs() < endMs;
-    let state = await this.#persist(() => readStandby(calls), isEarly);
+    let state = await this.#withRetries(() => readStandby(calls), isStartupOutage);
     if (state.promotion !== undefined) return "promoted";
-    const feed = await this.#persist(() => this.#awaitFeed(), isEarly);
+    const feed = await this.#withRetries(() => this.#awaitFeed(), isStartupOutage);
     checkPrimary(state.progress, feed.identity);
     for (let mayTakeOver = true; state.promotion === undefined; ) {
       this.#momentMs = state.progress?.momentMs ?? 0;
@@ -165,7 +165,7 @@ class Restorer {
         await calls.pause(this.#pollMs);
       } else if (mayTakeOver || state.holder === "") heldTerm = await this.#claimTerm(state, feed);
       else throw mismatch("another restorer has taken over this standby: run only one");
-      state = await this.#persist(() => readStandby(calls));
+      state = await this.#withRetries(() => readStandby(calls));
       // If this restorer was rejected although nobody has claimed a later term, the standby was rolled
       // back, and the restorer may claim a term again.
       mayTakeOver = state.promotion === undefined && state.term <= heldTerm;
@@ -182,7 +182,7 @@ class Restorer {
     let loader: StandbyLoader | undefined;
     try {
       const claim = StandbyTerm.claimer(this.#calls, seen, false);
-      loader = new StandbyLoader(await this.#persist(claim), feed, {
+      loader = new StandbyLoader(await this.#withRetries(claim), feed, {
         location: this.#location,
         access: this.#options.access,
         warn: (message) => this.#warn(message),
@@ -202,12 +202,12 @@ class Restorer {
     const { clock } = this.#calls;
     let restedMs = clock.monotonicMs();
     let checkedMs = restedMs;
-    let upkeep = { atMs: -Infinity, applied: -1 };
+    let lastCopy = { atMs: -Infinity, applied: -1 };
     let [applied, idlePolls, stalledPolls] = [-1, 0, 0];
     let fatal: { readonly error: unknown } | undefined;
     const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
     for (let blocked = 0; ; ) {
-      const result = await this.#persist(async (failures) => {
+      const result = await this.#withRetries(async (failures) => {
         // A backup that was deleted or recreated looks like an idle one until it is reopened.
         if (failures + blocked > 0 || stalledPolls >= STALLED_POLLS) {
           stalledPolls = 0;
@@ -230,38 +230,41 @@ class Restorer {
       blocked = result === "blocked" ? blocked + 1 : 0;
       if (blocked > 0 && this.#momentMs > 0)
         await this.#warn("the backup has a gap after the standby's moment: waiting for a new base");
-      if (clock.monotonicMs() >= checkedMs + CHECK_MS) {
+      if (clock.monotonicMs() >= checkedMs + TERM_CHECK_MS) {
         // A restorer normally learns from a rejected write that it was replaced. An idle one writes
         // nothing, so it has to check the term.
-        if (await this.#persist(isReplaced)) return;
+        if (await this.#withRetries(isReplaced)) return;
         checkedMs = clock.monotonicMs();
       }
-      const upkeepMs = upkeep.applied === applied ? UPKEEP_MS.idle : UPKEEP_MS.busy;
-      if (clock.monotonicMs() >= upkeep.atMs + upkeepMs) {
-        upkeep = { atMs: clock.monotonicMs(), applied };
+      const copyIntervalMs =
+        lastCopy.applied === applied ? QUORUM_COPY_INTERVAL_MS.idle : QUORUM_COPY_INTERVAL_MS.busy;
+      if (clock.monotonicMs() >= lastCopy.atMs + copyIntervalMs) {
+        lastCopy = { atMs: clock.monotonicMs(), applied };
         this.#copy(loader).catch((error: unknown) => (fatal = { error }));
       }
       const workedMs = clock.monotonicMs() - restedMs;
-      if (result === "behind" && (phase === "loading" || workedMs < TURN.workMs)) continue;
+      if (result === "behind" && (phase === "loading" || workedMs < THROTTLE.workMs)) continue;
       const slowMs = idlePolls < IDLE.polls ? 0 : Math.min(IDLE.factor * this.#pollMs, IDLE.maxMs);
       const pollMs = Math.max(slowMs, Math.min(blocked + 1, 10) * this.#pollMs);
       const idleMs = result === "behind" ? 0 : pollMs;
-      await this.#calls.pause(Math.max(idleMs, Math.min(TURN.share * workedMs, TURN.maxMs)));
+      await this.#calls.pause(
+        Math.max(idleMs, Math.min(THROTTLE.share * workedMs, THROTTLE.maxMs)),
+      );
       restedMs = clock.monotonicMs();
     }
   }
 
   /** Retries `work` after transient failures. */
-  async #persist<Result>(
+  async #withRetries<Result>(
     work: (failures: number) => Promise<Result>,
-    mayPass = isTransient,
+    isRetryable = isTransient,
   ): Promise<Result> {
     const denials = new Denials(this.#calls.clock);
     for (let failures = 0; ; failures += 1) {
       try {
         return await work(failures);
       } catch (error) {
-        const isFinal = !mayPass(error) || denials.isFinal(error);
+        const isFinal = !isRetryable(error) || denials.isFinal(error);
         if (isFinal || this.#options.signal?.aborted === true) throw error;
         await this.#warn(`trying again after a failure: ${reasonOf(error)}`);
         await this.#report("waiting");
@@ -276,7 +279,7 @@ class Restorer {
    */
   async #awaitFeed(): Promise<Feed> {
     const { clock, options } = this.#calls;
-    const endMs = clock.monotonicMs() + APPEAR_MS;
+    const endMs = clock.monotonicMs() + FEED_WAIT_MS;
     while (
       clock.monotonicMs() < endMs &&
       !(await isFeed(this.#location, { signal: options.signal }))
