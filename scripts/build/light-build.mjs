@@ -32,7 +32,10 @@ function buildTasks() {
   return [...ordered].filter(({ taskId }) => wanted.includes(taskId));
 }
 
-/** Changes with the package's inputs, and when anything else writes to its output. */
+/**
+ * Returns a fingerprint that changes when the package's inputs change or another build writes its
+ * output.
+ */
 function stampOf(task) {
   const hash = createHash("sha256").update(task.hash);
   for (const entry of readdirSync("dist", { recursive: true, withFileTypes: true })) {
@@ -63,7 +66,10 @@ async function fullBuilds() {
   return [typeof config === "function" ? config({}) : config].flat();
 }
 
-/** What starting needs of a full build, if anything. An app needs its command, which is CommonJS. */
+/**
+ * Reduces a full build's options to what `npm start` needs, if anything. For an app, that is its
+ * CommonJS executable.
+ */
 function lighten(options, isApp) {
   const isLibrary = [options.format].flat().includes("esm");
   if (isApp) {

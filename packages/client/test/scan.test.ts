@@ -48,7 +48,7 @@ describe("the results of a scan", () => {
     expect(await keysOf({ limit: 3 })).toEqual(["a", "b/1", "b/2"]);
   });
 
-  test("entries have values and revisions; keys alone have no value", async () => {
+  test("a scan returns values and revisions, and a keys-only scan omits the values", async () => {
     for await (const entry of client.scan({ limit: 1 })) {
       expect(entry).toEqual({ key: "a", value: "value of a", revision: 1 });
     }
@@ -66,7 +66,7 @@ describe("the results of a scan", () => {
     await bytes.close();
   });
 
-  test("a scan can be iterated again, afresh", async () => {
+  test("iterating a scan a second time restarts it from the beginning", async () => {
     const scan = client.scan({ limit: 2 });
     for (let round = 0; round < 2; round++) {
       const keys: string[] = [];
@@ -139,7 +139,7 @@ describe("the end of a scan", () => {
     expect(seen).toBe(KEYS.length);
   });
 
-  test("no more than maxConcurrentScans are open, and each end makes room", async () => {
+  test("at most maxConcurrentScans scans are open at once, and ending one lets another start", async () => {
     const open = [client.scan(), client.scan()].map((scan) => scan[Symbol.asyncIterator]());
     await Promise.all(open.map((scan) => scan.next()));
     await expect(keysOf({ timeoutMs: 20 })).rejects.toMatchObject({
@@ -180,8 +180,8 @@ describe("the end of a scan", () => {
   });
 });
 
-describe("a stream that breaks continues after its last page", () => {
-  test("when the server says that it is stopping", async () => {
+describe("a scan whose stream is interrupted", () => {
+  test("a scan resumes after its last page when the server reports that it is stopping", async () => {
     let refusals = 3;
     node.beforePage = (page) => {
       if (page === 1 && refusals-- > 0) throw titanError(Status.UNAVAILABLE, "NO_LEADER");
@@ -190,7 +190,7 @@ describe("a stream that breaks continues after its last page", () => {
     expect(node.count("scan")).toBe(4);
   });
 
-  test("with the remainder of its limit", async () => {
+  test("a resumed scan requests only the remainder of its limit", async () => {
     let broken = false;
     node.beforePage = (page) => {
       if (page !== 1 || broken) return;
@@ -202,7 +202,7 @@ describe("a stream that breaks continues after its last page", () => {
     expect(await keysOf({ reverse: true, limit: 7 })).toEqual([...KEYS].reverse().slice(0, 7));
   });
 
-  test("when the connection is cut and the node comes back", async () => {
+  test("a scan resumes after a lost connection once the node is back", async () => {
     let restarted: FakeNode | undefined;
     node.beforePage = async (page) => {
       if (page !== 1) return;
@@ -214,7 +214,7 @@ describe("a stream that breaks continues after its last page", () => {
     restarted?.kill();
   });
 
-  test("but not after a permanent failure", async () => {
+  test("a scan does not resume after a permanent failure", async () => {
     node.beforePage = (page) => {
       if (page === 1)
         throw titanError(Status.DATA_LOSS, "CORRUPT", { metadata: { file: "7.data" } });
@@ -227,14 +227,14 @@ describe("a stream that breaks continues after its last page", () => {
     expect(node.count("scan")).toBe(1);
   });
 
-  test("and a stream that makes no progress is refused", async () => {
+  test("a scan fails if the server's stream makes no progress", async () => {
     vi.spyOn(node, "pages").mockImplementation(async function* () {
       yield { entries: [], cursor: Buffer.from("same") };
     });
     await expect(keysOf()).rejects.toMatchObject({ code: "CLIENT_PROTOCOL" });
   });
 
-  test("and one that ends successfully without a page is not mistaken for an empty range", async () => {
+  test("a scan does not treat a stream that ends without any page as an empty range", async () => {
     // eslint-disable-next-line require-yield -- that is the defect
     vi.spyOn(node, "pages").mockImplementation(async function* () {});
     await expect(keysOf()).rejects.toMatchObject({

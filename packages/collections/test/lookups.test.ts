@@ -61,7 +61,7 @@ describe.each(["store", "server"])("on a %s", (backend) => {
   );
 });
 
-test("calls on a long key keep their order in a transaction", async () => {
+test("concurrent reads and writes of a long primary key run in call order within a transaction", async () => {
   const { db } = await openStore();
   const users = await openCollection(db, "users", { key: "id" });
   const [a, b] = ["a".repeat(200), "b".repeat(300)];
@@ -77,14 +77,17 @@ test.each([
   [false, "a"],
   [false, "😀"],
   [true, "ﬃ"],
-])("a long bound sorts after the longest value: %s, %s", async (ignoreCase, letter) => {
-  const indexes = { name: { fields: ["name"], ignoreCase } } as const;
-  const users = await openCollection((await openStore()).db, "users", { key: "id", indexes });
-  await users.put({ id: 1, name: "".padEnd(1024, letter) });
-  const bounds = ["lt", "lte", "gt", "gte", "startsWith"];
-  const counts = bounds.map((bound) => users.by.name.count({ [bound]: letter.repeat(5000) }));
-  expect(await Promise.all(counts)).toEqual([1, 1, 0, 0, 0]);
-});
+])(
+  "an oversized range bound sorts after the longest indexed value (ignoreCase %s, letter %s)",
+  async (ignoreCase, letter) => {
+    const indexes = { name: { fields: ["name"], ignoreCase } } as const;
+    const users = await openCollection((await openStore()).db, "users", { key: "id", indexes });
+    await users.put({ id: 1, name: "".padEnd(1024, letter) });
+    const bounds = ["lt", "lte", "gt", "gte", "startsWith"];
+    const counts = bounds.map((bound) => users.by.name.count({ [bound]: letter.repeat(5000) }));
+    expect(await Promise.all(counts)).toEqual([1, 1, 0, 0, 0]);
+  },
+);
 
 test.each([
   [new Date(5), { gt: 0 }, z.coerce.date()],
@@ -92,7 +95,7 @@ test.each([
   [1, { lt: "" }, z.number()],
   [1, { lte: "\uffff" }, z.number()],
 ])(
-  "a bound that stands for an open end warns in count, and fails deleteMany: %o, %o",
+  "a range bound of the wrong type makes count() warn and deleteMany() fail: %o, %o",
   async (name, query, type) => {
     const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
     onTestFinished(() => warn.mockRestore());
@@ -142,7 +145,7 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
     expect([await pages.get("//"), await pages.by.name.get("//")]).toEqual([root, root]);
   });
 
-  test("each method finds a converted key or refuses it", async () => {
+  test("get() accepts a key that the schema transforms, but delete, update, list and watch reject it", async () => {
     const { db } = await openStore();
     const text = z.string().transform((given) => given.replaceAll("-", ""));
     const users = await open(db, { id: text, name: text });
@@ -175,7 +178,7 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
   });
 });
 
-test("a watch refuses a converted key, unless an older record has that key", async () => {
+test("watch() rejects a key that the schema would coerce, unless a record is stored under that exact key", async () => {
   const { db } = await openStore();
   const schema = z.object({ id: z.coerce.number() });
   const users = await openCollection(db, "users", { key: "id", schema });
@@ -189,20 +192,23 @@ test("a watch refuses a converted key, unless an older record has that key", asy
   await watch.return?.();
 });
 
-test.each(["u_7", 7 as never])("each method takes a key that has a codec as %o", async (key) => {
-  const id = z.codec(z.number(), z.string(), {
-    decode: (stored) => `u_${stored}`,
-    encode: (text) => Number(text.slice(2)),
-  });
-  const schema = z.object({ id, n: z.number() });
-  const users = await openCollection((await openStore()).db, "users", { key: "id", schema });
-  await using watch = users.watch({ key });
-  await watch.next();
-  const record = await users.insert({ id: "u_7", n: 1 });
-  expect((await watch.next()).value).toEqual({ type: "put", key: "u_7", record });
-  expect(await users.get(key)).toEqual(record);
-  expect(await users.getMany([key, "x_7", "u_8"])).toEqual([record, undefined, undefined]);
-  expect(await users.update(key, (old) => old && { ...old, n: 2 })).toEqual({ id: "u_7", n: 2 });
-  expect(await users.patch(key, { n: 3 })).toEqual({ id: "u_7", n: 3 });
-  expect([await users.delete(key), await users.delete(key)]).toEqual([true, false]);
-});
+test.each(["u_7", 7 as never])(
+  "collection methods accept a primary key in its decoded or its stored form: %o",
+  async (key) => {
+    const id = z.codec(z.number(), z.string(), {
+      decode: (stored) => `u_${stored}`,
+      encode: (text) => Number(text.slice(2)),
+    });
+    const schema = z.object({ id, n: z.number() });
+    const users = await openCollection((await openStore()).db, "users", { key: "id", schema });
+    await using watch = users.watch({ key });
+    await watch.next();
+    const record = await users.insert({ id: "u_7", n: 1 });
+    expect((await watch.next()).value).toEqual({ type: "put", key: "u_7", record });
+    expect(await users.get(key)).toEqual(record);
+    expect(await users.getMany([key, "x_7", "u_8"])).toEqual([record, undefined, undefined]);
+    expect(await users.update(key, (old) => old && { ...old, n: 2 })).toEqual({ id: "u_7", n: 2 });
+    expect(await users.patch(key, { n: 3 })).toEqual({ id: "u_7", n: 3 });
+    expect([await users.delete(key), await users.delete(key)]).toEqual([true, false]);
+  },
+);

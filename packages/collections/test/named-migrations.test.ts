@@ -134,7 +134,7 @@ describe("a named migration", () => {
     ]);
   });
 
-  test("permanently lifts the ban on older writers that its unnamed form had caused", async () => {
+  test("naming a previously unnamed migration lets older application versions write again", async () => {
     const { deploy, older } = await withItems();
     const bare = await deploy([addToken.up]);
     const before = await bare.get(0);
@@ -144,7 +144,7 @@ describe("a named migration", () => {
     await older.putMany([item(0), item(1)]);
   });
 
-  test("an unnamed migration is tested for repeatability on each result, but only 40 times in puts", async () => {
+  test("an unnamed migration's idempotence is checked on every migrated record, but only 40 times in puts", async () => {
     const { deploy } = await withItems(300);
     const up = vi.fn(upperSku.up);
     for (const id of range(30)) await (await deploy([up])).put(item(-1 - id));
@@ -157,14 +157,14 @@ describe("a named migration", () => {
     [[{ name: "a", up: upperSku.up }], '"allow"'],
     [[{ ...upperSku, down: upperSku.up }], "down"],
     [[upperSku, upperSku], "two migrations"],
-  ])("a malformed list is refused: %#", async (list, text) => {
+  ])("a malformed list of migrations is rejected: %#", async (list, text) => {
     const { deploy } = await withItems();
     await expect(deploy(list as never)).rejects.toThrow(text);
   });
 });
 
 describe("queries during a migration", () => {
-  test("only the index that a migration changes waits for it", async () => {
+  test("a query waits for a running migration only if the migration changes the queried index", async () => {
     const { deploy } = await withItems(3);
     const items = await deploy([toCents], { build: false });
     for (const query of ["deleteMany", "list", "count"] as const)
@@ -233,7 +233,7 @@ describe("queries during a migration", () => {
 });
 
 describe("the dry run before a migration", () => {
-  test("resumes, and finds a duplicate of a record that an earlier process has checked", async () => {
+  test("an interrupted dry run resumes, and detects a duplicate of a record checked before the interruption", async () => {
     const { deploy, older, dump } = await withItems(1010);
     await older.put(item(1009, "Sku-0"));
     const before = await dump();
@@ -250,7 +250,7 @@ describe("the dry run before a migration", () => {
     expect(await dump()).toEqual(before);
   });
 
-  test("begins again for a changed function, and leaves nothing of the earlier attempt", async () => {
+  test("a dry run restarts and discards its saved progress if the migration function has changed", async () => {
     const { deploy, dump } = await withItems(2);
     await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
     const faulty = allow("upper", (old) => ({ ...old, sku: "same" }));
@@ -259,7 +259,7 @@ describe("the dry run before a migration", () => {
     expect(await dump("c#build")).toEqual([]);
   });
 
-  test("misses no record that an older version writes behind it", async () => {
+  test("a resumed dry run includes a record that an older program wrote into the range already checked", async () => {
     const { deploy, older } = await withItems(0);
     await older.put(item(1, "TEA"));
     await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
@@ -269,7 +269,7 @@ describe("the dry run before a migration", () => {
     await expect(items.by.sku.count()).rejects.toMatchObject(code("INDEX_NOT_READY"));
   });
 
-  test("fails on a duplicate that an older version has written into the range already checked", async () => {
+  test("a dry run fails on a duplicate that an older program wrote into the range already checked", async () => {
     const { deploy, older } = await withItems(502);
     for (const _ of range(2))
       await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
@@ -277,7 +277,7 @@ describe("the dry run before a migration", () => {
     await expect(deploy([upperSku])).rejects.toMatchObject(code("DUPLICATE", "not begun"));
   });
 
-  test("completes over several interrupted runs, even if an older version rewrites all records", async () => {
+  test("a repeatedly interrupted dry run completes, even if an older program rewrites all records", async () => {
     const { deploy, older } = await withItems(1200);
     const start = () => {
       const limit = new AbortController();
@@ -297,7 +297,7 @@ describe("the dry run before a migration", () => {
     expect(results).toEqual([false, false, false, false, false, true]);
   });
 
-  test("is discarded a day after its deploy was given up", async () => {
+  test("the saved progress of an abandoned dry run is discarded after a day", async () => {
     const { deploy, older, dump } = await withItems();
     const before = await dump();
     await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
@@ -307,26 +307,29 @@ describe("the dry run before a migration", () => {
     expect(await dump()).toEqual(before);
   });
 
-  test("names every migration that can have caused a faulty result", async () => {
+  test("the error for an invalid migrated record names every migration that may have caused it", async () => {
     const { deploy } = await withItems();
     const opening = deploy([allow("key", (old) => ({ ...old, id: 9 })), upperSku]);
     await expect(opening).rejects.toThrow('migration "key" or migration "upper" failed');
   });
 
-  test.each(["sku", "text"])("finds a %s that would exceed the store's limits", async (field) => {
-    const ports = { fileSystem: new MemoryFileSystem() };
-    const db = await Bitcask.open("/db", { ports, maxKeyBytes: 100, maxValueBytes: 1000 });
-    onTestFinished(() => db.close());
-    const older = await openCollection(db, "c", { key: "id", indexes });
-    await older.put(item(1));
-    const grow = refuse("grow", (old) => ({
-      ...old,
-      [field]: "x".repeat(field === "sku" ? 100 : 1000),
-    }));
-    const opening = openCollection(db, "c", { key: "id", indexes, migrations: [grow] });
-    await expect(opening).rejects.toThrow(/not begun[^]*too large/);
-    await older.put(item(2));
-  });
+  test.each(["sku", "text"])(
+    "a dry run detects a migrated %s field that would exceed the store's size limits",
+    async (field) => {
+      const ports = { fileSystem: new MemoryFileSystem() };
+      const db = await Bitcask.open("/db", { ports, maxKeyBytes: 100, maxValueBytes: 1000 });
+      onTestFinished(() => db.close());
+      const older = await openCollection(db, "c", { key: "id", indexes });
+      await older.put(item(1));
+      const grow = refuse("grow", (old) => ({
+        ...old,
+        [field]: "x".repeat(field === "sku" ? 100 : 1000),
+      }));
+      const opening = openCollection(db, "c", { key: "id", indexes, migrations: [grow] });
+      await expect(opening).rejects.toThrow(/not begun[^]*too large/);
+      await older.put(item(2));
+    },
+  );
 });
 
 describe("a migration stores what it returns", () => {
@@ -385,7 +388,7 @@ describe("a migration stores what it returns", () => {
     await expect(opening).rejects.toThrow('"lines[].x" would be lost');
   });
 
-  test("converting an indexed value leaves the other fields as the older version needs them", async () => {
+  test("reindexing a record that an older program wrote applies the new schema only to indexed fields", async () => {
     const { deploy, older } = await withItems();
     await older.dropIndex("price");
     const schema = Item.extend({ sku: z.string().toUpperCase(), price: z.coerce.string() });
@@ -395,7 +398,7 @@ describe("a migration stores what it returns", () => {
     expect(await older.get(0)).toEqual(item(0, "TEA"));
   });
 
-  test("an older version's update is converted for the index, but not migrated again", async () => {
+  test("a migrated record that an older program updates is reindexed, but not migrated again", async () => {
     const { deploy, older } = await withItems();
     const items = await deploy([addToken], {
       schema: Item.extend({ sku: z.string().toUpperCase(), token: z.string() }),
@@ -410,7 +413,7 @@ describe("a migration stores what it returns", () => {
   });
 });
 
-test("#version is an ordinary field until there are migrations, or copies of migrated records", async () => {
+test("the field name #version is reserved only in collections that have migrations or migrated records", async () => {
   const { db, deploy } = await withItems(0);
   const plain = await deploy([]);
   await plain.put({ ...item(1), "#version": 3 });

@@ -1,4 +1,4 @@
-/** The messages that the benchmarks encode and decode: what a loaded node sees. Fixed contents. */
+/** Defines fixed sample messages, typical of a busy node, for the benchmarks to encode and decode. */
 import * as kv from "../src/gen/titan/v1/codec.js";
 
 const key = Uint8Array.from({ length: 16 }, (_, at) => 97 + (at % 26));

@@ -44,23 +44,26 @@ describe(`scale, TITAN_SEED=${SEED}`, () => {
 });
 
 describe(`a faulty node gets no healthy member declared dead, TITAN_SEED=${SEED}`, () => {
-  test.each([0, 0.25, 0.5, 0.75])("when paused %d s into an interval", (offset) => {
-    const network = new SwimNetwork(5);
-    network.run(3 + offset);
-    network.paused.add(1);
-    // Its connections time out, and take two seconds to return.
-    network.isLost = (from, to) => from === 1 || to === 1;
-    network.run(30);
-    expect(network.opinionsOf(1)).toEqual(["dead"]);
-    network.paused.clear();
-    network.run(2);
-    network.isLost = () => false;
-    network.run(10);
-    expect(network.changes.filter(({ node }) => node !== 1)).toEqual([]);
-    expect(network.opinionsOf(1)).toEqual(["alive"]);
-  });
+  test.each([0, 0.25, 0.5, 0.75])(
+    "a node that is paused %d s into a probe interval causes no healthy member to be suspected",
+    (offset) => {
+      const network = new SwimNetwork(5);
+      network.run(3 + offset);
+      network.paused.add(1);
+      // Its connections time out, and take two seconds to return.
+      network.isLost = (from, to) => from === 1 || to === 1;
+      network.run(30);
+      expect(network.opinionsOf(1)).toEqual(["dead"]);
+      network.paused.clear();
+      network.run(2);
+      network.isLost = () => false;
+      network.run(10);
+      expect(network.changes.filter(({ node }) => node !== 1)).toEqual([]);
+      expect(network.opinionsOf(1)).toEqual(["alive"]);
+    },
+  );
 
-  test("when it runs only briefly every three seconds", () => {
+  test("a node that runs only briefly every three seconds causes no member to be declared dead", () => {
     const network = new SwimNetwork(5);
     for (let round = 0; round < 30; round += 1) {
       network.paused.add(1);
@@ -74,19 +77,22 @@ describe(`a faulty node gets no healthy member declared dead, TITAN_SEED=${SEED}
     );
   });
 
-  test.each([3_000, Infinity])("when its input is delayed by %d ms", (delayMs) => {
-    const network = new SwimNetwork(10);
-    network.delayMs = (_from, to) => (to === 1 ? delayMs : 0);
-    network.run(40);
-    expect(network.swim(1).stats.failedProbes).toBeGreaterThan(0);
-    expect(network.changes.filter(({ observer, node }) => observer !== 1 && node !== 1)).toEqual(
-      [],
-    );
-    const hasDead = network.changes.some(({ health }) => health === "dead");
-    expect(hasDead).toBe(delayMs === Infinity);
-  });
+  test.each([3_000, Infinity])(
+    "a node whose incoming messages are delayed by %d ms does not make healthy members suspect each other",
+    (delayMs) => {
+      const network = new SwimNetwork(10);
+      network.delayMs = (_from, to) => (to === 1 ? delayMs : 0);
+      network.run(40);
+      expect(network.swim(1).stats.failedProbes).toBeGreaterThan(0);
+      expect(network.changes.filter(({ observer, node }) => observer !== 1 && node !== 1)).toEqual(
+        [],
+      );
+      const hasDead = network.changes.some(({ health }) => health === "dead");
+      expect(hasDead).toBe(delayMs === Infinity);
+    },
+  );
 
-  test("losing one message in ten gets no member declared dead", () => {
+  test("no member is declared dead when 10 percent of gossip messages are lost", () => {
     const network = new SwimNetwork(10);
     network.isLost = () => network.random.isChance(10);
     network.run(200);
@@ -111,7 +117,7 @@ describe(`recovery, TITAN_SEED=${SEED}`, () => {
     },
   );
 
-  test("after many restarts that forget incarnations, all are alive and the gossip ends", () => {
+  test("after many restarts that reset incarnation numbers, gossip converges with all members alive", () => {
     const network = new SwimNetwork(8);
     for (let round = 0; round < 20; round += 1) {
       const victims = network.nodes.filter(() => network.random.isChance(40));

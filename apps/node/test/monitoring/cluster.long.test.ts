@@ -83,7 +83,7 @@ test.each([true, false])(
   },
 );
 
-test("no node records a call that the client did not sample", async () => {
+test("no node records a trace span for a call that the client did not sample", async () => {
   const tracer = new BasicTracerProvider({ sampler: new AlwaysOffSampler() }).getTracer("app");
   await using client = new TitanClient({
     ...viaFollower(),
@@ -93,7 +93,7 @@ test("no node records a call that the client did not sample", async () => {
   expect(paths().filter((path) => /put|^titan.peer/.test(path))).toEqual([]);
 });
 
-test("calls are counted by method and code, and watches while they are open", async () => {
+test("metrics count calls by method and status code, and report the number of open watches", async () => {
   const client = cluster.client(follower);
   await client.put("text", "no number");
   await client.increment("number");
@@ -113,7 +113,7 @@ test("calls are counted by method and code, and watches while they are open", as
   expect(page).toMatch(/^titan_disk_free_bytes [1-9]/m);
 });
 
-test("a watch is traced from the SDK, and leaving it is not an error", async () => {
+test("a watch's trace starts in the SDK, and closing the watch is not recorded as an error", async () => {
   await using client = new TitanClient({ ...viaFollower(), interceptors: [openTelemetry()] });
   await using watch = client.watch({ key: "watched" });
   await watch.next();
@@ -123,14 +123,14 @@ test("a watch is traced from the SDK, and leaving it is not an error", async () 
   expect(spans.map(({ status }) => status.code)).not.toContain(SpanStatusCode.ERROR);
 });
 
-test("a scan that fails says so in its span", async () => {
+test("a failed scan records the error in its trace span", async () => {
   await using client = new TitanClient({ ...viaFollower(), interceptors: [openTelemetry()] });
   await expect(client.keyspace("missing").keys().next()).rejects.toThrow("missing");
   const span = exporter.getFinishedSpans().find(({ name }) => name === "scan missing");
   expect(span?.status.code).toBe(SpanStatusCode.ERROR);
 });
 
-test("a quota is reported with its use", async () => {
+test("metrics report a quota's limit and its current usage", async () => {
   const client = cluster.client(follower);
   await client.admin.createKeyspace("app");
   await client.quotas.set("app", { maxKeys: 5 });
@@ -141,7 +141,7 @@ test("a quota is reported with its use", async () => {
   ]);
 });
 
-test("scrapes and probes are answered while the node refuses calls", async () => {
+test("metrics scrapes and health probes are answered while the node rejects client calls", async () => {
   await using client = new TitanClient({ ...viaFollower(), retry: { maxAttempts: 1 } });
   const load = Promise.allSettled(Array.from({ length: 500 }, (_, at) => client.put(`${at}`, "v")));
   const asked = Array.from({ length: 60 }, (_, at) => get(at % 2 === 0 ? "/metrics" : "/livez"));
@@ -176,7 +176,7 @@ test("log levels change at run time, on one node or on all", async () => {
   await expect(logs.levels({ nodeId: "nobody" })).rejects.toMatchObject({ reason: "NODE_UNKNOWN" });
 });
 
-test("without a majority a node is alive but not ready, and can still be examined", async () => {
+test("a node without a majority passes liveness, fails readiness, and still serves diagnostics", async () => {
   await expect.poll(async () => (await get("/readyz")).status, LONG_TIMEOUT).toBe(200);
   for (const id of cluster.nodes) if (id !== follower) await cluster.crash(id);
   await expect.poll(async () => (await get("/readyz")).status, LONG_TIMEOUT).toBe(503);

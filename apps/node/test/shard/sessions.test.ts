@@ -65,7 +65,7 @@ test("a repeated write returns its first result even if that was a refusal", asy
   expect(await write(id(2))).toMatchObject({ value: 6 });
 });
 
-test("sessions and answers survive a restart and a snapshot", async () => {
+test("client sessions and their stored write results survive a restart and a snapshot", async () => {
   await open();
   const first = await write(id(1));
   await fixture.machine.close();
@@ -150,7 +150,7 @@ test("opening an existing session again keeps its stored results", async () => {
   expect(await write(id(1))).toEqual(first);
 });
 
-test("an acknowledged write is refused when it comes again", async () => {
+test("a retried write is rejected once the client has acknowledged its result", async () => {
   await open();
   await write(id(1));
   await write(id(2, 2));
@@ -227,7 +227,7 @@ function openMany(name: string, length: number, idleTimeoutMs: number, evictsByE
   return fixture.runAll(bodies.map((body) => ({ body, atMs: 0, writeId: undefined })));
 }
 
-test("with eviction by expiry, short sessions do not evict a long one, also after a restart", async () => {
+test("when sessions are evicted by expiry time, short-lived ones do not evict a long-lived one, even after a restart", async () => {
   await openMany("long", 1, 10 * IDLE_MS);
   const first = await write(id(1, 0, Buffer.from("long0")));
   await fixture.machine.close();
@@ -239,7 +239,7 @@ test("with eviction by expiry, short sessions do not evict a long one, also afte
   await expect(gone).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
 });
 
-test("with eviction by expiry, abandoned long sessions do not make short ones evict each other", async () => {
+test("when sessions are evicted by expiry time, abandoned long-lived ones do not crowd out short-lived ones", async () => {
   await openMany("long", MAX_SESSIONS, 10 * IDLE_MS);
   await openMany("short", 3, IDLE_MS);
   expect(await write(id(1, 0, Buffer.from("short0")))).toMatchObject({ value: 1 });
@@ -250,10 +250,13 @@ test("with eviction by expiry, abandoned long sessions do not make short ones ev
 test.each([
   [0, 0],
   [3, 4],
-])("sequence %i with all below %i acknowledged is invalid", async (sequence, below) => {
-  await open();
-  await expect(write(id(sequence, below))).rejects.toMatchObject({ code: "FIELD_INVALID" });
-});
+])(
+  "a write with sequence number %i that acknowledges all results below %i is invalid",
+  async (sequence, below) => {
+    await open();
+    await expect(write(id(sequence, below))).rejects.toMatchObject({ code: "FIELD_INVALID" });
+  },
+);
 
 test.each([0, 65])("a session id of %i bytes is refused", async (length) => {
   await expect(open(Buffer.alloc(length, 1))).rejects.toMatchObject({ code: "FIELD_INVALID" });

@@ -113,7 +113,7 @@ test("take() commands mixed with other writes in one batch match a simple model"
   await fc.assert(property, { numRuns: Number(runs), ...(seed && { seed: Number(seed) }) });
 });
 
-test("the history rebuilt after a crash has removals and expiry changes, also of old keys", async () => {
+test("the watch history rebuilt after a crash includes deletions and TTL changes, even of old keys", async () => {
   const fixture = await filled(["a", "b", "c"]);
   const deleteB: Body = { type: "delete-range", range: { ...ALL, to: Buffer.from("c") } };
   await fixture.runAll([take(1), take(1, 50), SET_TTL, deleteB].map((body) => command(body)));
@@ -128,14 +128,14 @@ test("the history rebuilt after a crash has removals and expiry changes, also of
   });
 });
 
-test("the rebuilt history begins after a removal that was too large to record", async () => {
+test("the watch history rebuilt after a crash starts after a deletion that was too large to record", async () => {
   const fixture = await filled(["k".repeat(20_000)]);
   await fixture.run(DELETE_ALL);
   await fixture.machine.sync();
   expect((await fixture.reopen()).machine.history.floor).toBe(2);
 });
 
-test("large answers do not pile up in a session that acknowledges them", async () => {
+test("a session frees large stored take() results once the client acknowledges them", async () => {
   const fixture = await MachineFixture.open(undefined, ROOMY);
   const sessionId = Buffer.from("s");
   await fixture.run({ type: "open-session", sessionId, idleTimeoutMs: 1000 });
@@ -146,13 +146,13 @@ test("large answers do not pile up in a session that acknowledges them", async (
   expect(fixture.records().filter((record) => record.length > 70_000)).toHaveLength(1);
 });
 
-test("a range in the server's own keyspace is refused", async () => {
+test("a range command on the server's internal keyspace is rejected", async () => {
   const fixture = await filled(["a"]);
   const deleting = fixture.run({ type: "delete-range", range: { ...ALL, keyspace: 0 } });
   await expect(deleting).rejects.toMatchObject({ code: "FIELD_INVALID" });
 });
 
-test("takes and range deletions are admitted on a full disk, and none of them adds a key", () => {
+test("take() and range deletions are accepted on a full disk, and do not count as adding keys", () => {
   const commands = [take(1), take(1, 10), DELETE_ALL, SET_TTL].map((body) => command(body));
   const encoded = commands.map((one) => Buffer.from(encodeCommand(one)));
   expect(encoded.map(decodeCommand)).toEqual(commands);

@@ -42,7 +42,7 @@ test.each([
 });
 
 test.each(["staging:7420", "primary:7420"])(
-  "a cluster's clone at %s cannot continue the backup while the original's follower is down",
+  "a cluster's clone at %s cannot continue the backup while the original's backup follower is down",
   async (address) => {
     const { rig, follower } = await followed();
     const copy = copyOf(rig, address);
@@ -128,7 +128,7 @@ test("a backup follower warns but continues while the cluster's former address r
   expect(copy.reports.at(-1)?.problem).toBeUndefined();
 });
 
-test("a machine that was abandoned after a move leaves the backup alone", async () => {
+test("after a cluster has moved, its abandoned old machine does not write to the continuous backup", async () => {
   const { rig, copy, stray } = await displaced();
   rig.put("written before the move", "1");
   const old = rig.follow();
@@ -142,7 +142,7 @@ test("a machine that was abandoned after a move leaves the backup alone", async 
   expect(await copy.restored("latest")).toEqual(copy.state());
 });
 
-test("the original cluster takes its backup back from a clone that cannot reach it", async () => {
+test("the original cluster regains its continuous backup after an isolated clone has taken it over", async () => {
   const { rig, copy, stray } = await displaced();
   rig.reachable.add("staging:7420");
   await copy.busy(8);
@@ -181,7 +181,7 @@ test("a backup follower that fails to start does not overwrite a running followe
 });
 
 test.each([true, false])(
-  "a follower's failed start is reported once, if the cluster knows its target: %s",
+  "a backup follower's failed start is reported once, if the cluster knows its target: %s",
   async (isKnown) => {
     const { rig, follower } = await followed();
     await follower.stop();

@@ -23,7 +23,7 @@ function failing(code: BackupError["code"]): never {
 }
 
 describe("point-in-time restore", () => {
-  test("each second restores its own state, across incremental and full bases", async () => {
+  test("a restore to any second yields the state at that time, across incremental and full base backups", async () => {
     const { rig, follower } = await started({ baseIntervalMs: 4_000, fullIntervalMs: 10_000 });
     const moments = new Map<number, object>();
     for (let second = 0; second < 16; second += 1) {
@@ -87,7 +87,7 @@ describe("point-in-time restore", () => {
     expect(await Promise.all([before, before + 1_000, rig.nowMs].map(countAt))).toEqual([1, 2, 2]);
   });
 
-  test("bases continue after one of the chosen keyspaces is dropped", async () => {
+  test("base backups continue after one of the selected keyspaces is dropped", async () => {
     const rig = new Rig();
     rig.keyspaces = [...rig.keyspaces, { name: "shop", id: 2, defaultTtlMs: 0 }];
     rig.follow({ keyspaces: ["default", "shop"], baseIntervalMs: 3_000 });
@@ -116,7 +116,7 @@ describe("point-in-time restore", () => {
     await expect(rig.restored("latest")).rejects.toThrow(`${part} is missing`);
   });
 
-  test("an encrypted feed shows no data, and needs its key to be read or continued", async () => {
+  test("an encrypted continuous backup contains no plaintext, and needs its key to be read or continued", async () => {
     const rig = new Rig();
     const follower = rig.follow({ encryptionKey: KEY });
     await vi.waitUntil(
@@ -135,7 +135,7 @@ describe("point-in-time restore", () => {
 });
 
 describe("gaps", () => {
-  test("a restarted follower leaves no gap if the cluster's change history covers its downtime", async () => {
+  test("a restarted backup follower leaves no gap if the cluster's change history covers its downtime", async () => {
     const { rig, follower } = await started();
     await follower.stop();
     await rig.busy(5);
@@ -253,13 +253,13 @@ describe("damage", () => {
     },
   );
 
-  test("a reader that tails sees a missing delta as a gap, not as the end", async () => {
+  test("a reader that tails a continuous backup treats a missing delta file as a gap, not as the end", async () => {
     const { rig } = await started();
     rig.objects.delete(deltaName(4));
     expect(await (await openFeed(rig.storage)).next(3)).toEqual({ type: "gap" });
   });
 
-  test("a damaged last delta fails a restore, and a new follower makes the backup restorable again", async () => {
+  test("a damaged last delta fails a restore, and a new backup follower makes the backup restorable again", async () => {
     const { rig, follower } = await started();
     const name = deltaName((await follower.stop())?.sequence ?? 0);
     rig.objects.set(name, new Uint8Array(3));
@@ -276,19 +276,22 @@ describe("damage", () => {
 });
 
 describe("faults", () => {
-  test.each(["busy", "idle"])("a second follower stops when the cluster is %s", async (kind) => {
-    const { rig, follower } = await started();
-    await rig.clock.advanceAsync(300);
-    const second = rig.follow();
-    await (kind === "busy" ? rig.busy(4) : rig.clock.advanceAsync(4_000));
-    expect(second.error).toMatchObject({ message: expect.stringContaining("another follower") });
-    await rig.busy(2);
-    expect(follower.error).toBeUndefined();
-    expect((await verifyFeed(rig.storage)).intervals).toHaveLength(1);
-    expect(await rig.restored("latest")).toEqual(rig.state());
-  });
+  test.each(["busy", "idle"])(
+    "a second backup follower stops when the cluster is %s",
+    async (kind) => {
+      const { rig, follower } = await started();
+      await rig.clock.advanceAsync(300);
+      const second = rig.follow();
+      await (kind === "busy" ? rig.busy(4) : rig.clock.advanceAsync(4_000));
+      expect(second.error).toMatchObject({ message: expect.stringContaining("another follower") });
+      await rig.busy(2);
+      expect(follower.error).toBeUndefined();
+      expect((await verifyFeed(rig.storage)).intervals).toHaveLength(1);
+      expect(await rig.restored("latest")).toEqual(rig.state());
+    },
+  );
 
-  test("of two followers that start together, one continues", async () => {
+  test("if two backup followers start at the same time, only one keeps running", async () => {
     const rig = new Rig();
     const followers = [rig.follow(), rig.follow()];
     await rig.busy(8);
@@ -296,7 +299,7 @@ describe("faults", () => {
     expect(await rig.restored("latest")).toEqual(rig.state());
   });
 
-  test("another cluster, other options and a used directory are refused", async () => {
+  test("a backup follower rejects a different cluster, changed options, or a directory with other contents", async () => {
     const { rig, follower } = await started();
     const refusal = async (options = {}) => {
       const before = new Map(rig.objects);
@@ -336,7 +339,7 @@ describe("faults", () => {
     expect([await rig.restored("latest"), rig.openSnapshots]).toEqual([rig.state(), 0]);
   });
 
-  test("a follower continues without a gap after a write that reported failure but succeeded", async () => {
+  test("a backup follower continues without a gap after a write that reported failure but succeeded", async () => {
     const { rig, follower } = await started();
     rig.onStorage = async (operation, _, run) => {
       const result = await run();
@@ -350,21 +353,21 @@ describe("faults", () => {
     expect(await rig.restored("latest")).toEqual(rig.state());
   });
 
-  test("a follower stops when its backup has been deleted", async () => {
+  test("a backup follower stops when its backup has been deleted", async () => {
     const { rig, follower } = await started();
     rig.objects.clear();
     await rig.busy(10);
     expect(String(follower.error)).toContain("feed.titan has disappeared");
   });
 
-  test("stopping a follower fails if it cannot save the last writes", async () => {
+  test("stopping a backup follower fails if it cannot save the last writes", async () => {
     const { rig, follower } = await started();
     rig.onCall = (method) => method === "takeCut" && failing("BACKUP_IO");
     await follower.stop();
     expect(String(follower.error)).toContain("may lack the last writes (the target fails)");
   });
 
-  test("restarts do not hide the lag of a backup whose base never finishes", async () => {
+  test("backup lag is still reported across restarts if the base backup never finishes", async () => {
     const rig = new Rig();
     rig.onCall = (method) => method === "pinShards" && failing("BACKUP_IO");
     for (let run = 0; run < 3; run += 1) {
@@ -375,7 +378,7 @@ describe("faults", () => {
     expect(rig.reports.map(({ lagMs }) => lagMs)).toEqual([2_500, 6_500, 10_500]);
   });
 
-  test("retries end after retryForMs", async () => {
+  test("a backup follower stops retrying after retryForMs", async () => {
     const { rig, follower } = await started({ retryForMs: 10_000 });
     rig.onCall = () => Promise.reject(new Error("no node"));
     await rig.busy(9);
@@ -434,7 +437,7 @@ describe("retention", () => {
     expect(rig.names(/-full\/data/)).toEqual([oldest, newest, expect.any(String)]);
   });
 
-  test("without keep, only a base that a crash left unfinished is removed", async () => {
+  test("without the keep option, retention deletes only base backups that a crash left unfinished", async () => {
     const { rig, follower } = await started(EVERY);
     await follower.stop();
     rig.objects.set("bases/000000000003-abcd-full/data.titan", new Uint8Array(9));

@@ -154,7 +154,7 @@ test("a copied backup whose index lists files not yet copied restores its last c
   expect((await inspectFeed(rig.storage)).damage).toHaveLength(1);
 });
 
-test("a repaired file restores at once, and is listed after the next verification", async () => {
+test("a repaired backup file is restorable immediately, and is listed again after the next verification", async () => {
   const { rig, follower, data } = await started();
   await follower.stop();
   const bytes = rig.objects.get(data)!;
@@ -166,7 +166,7 @@ test("a repaired file restores at once, and is listed after the next verificatio
   expect((await inspectFeed(rig.storage)).intervals).toHaveLength(1);
 });
 
-test.each(KINDS)("a follower replaces a %s base at its start", async (kind) => {
+test.each(KINDS)("a backup follower replaces a %s base backup when it starts", async (kind) => {
   const { rig, follower, data } = await started();
   await follower.stop();
   damage(rig, data, kind);
@@ -176,27 +176,30 @@ test.each(KINDS)("a follower replaces a %s base at its start", async (kind) => {
   expect(rig.warnings).toEqual([expect.stringContaining("the backup is damaged")]);
 });
 
-test("a follower takes a new full backup instead of building on a corrupted one", async () => {
+test("a backup follower takes a new full backup instead of building on a corrupted one", async () => {
   const { rig, data } = await started({ baseIntervalMs: 8_000 });
   damage(rig, data, "corrupted");
   await rig.busy(5);
   expect((await inspectFeed(rig.storage)).bases.map(({ kind }) => kind)).toEqual(["full", "full"]);
 });
 
-test.each(["base", "delta"])("a lost %s counts as lag until it is replaced", async (what) => {
-  const { rig, follower, data } = await started();
-  rig.objects.delete(what === "base" ? data : deltaName(4));
-  rig.onCall = (method) => method === "readPin" && Promise.reject(new Error("no node"));
-  await rig.busy(60);
-  expect(follower.progress?.isRestorable).toBe(false);
-  expect(rig.reports.at(-1)?.lagMs).toBeGreaterThan(55_000);
-  expect(rig.reports.at(-1)?.needsBase).toBe(true);
-  rig.onCall = undefined;
-  await rig.busy(20);
-  expect(await rig.restored("latest")).toEqual(rig.state());
-  expect(rig.reports.at(-1)?.lagMs).toBeLessThan(2_000);
-  expect(rig.reports.at(-1)?.needsBase).toBeUndefined();
-});
+test.each(["base", "delta"])(
+  "a lost %s file is reported as backup lag until it is replaced",
+  async (what) => {
+    const { rig, follower, data } = await started();
+    rig.objects.delete(what === "base" ? data : deltaName(4));
+    rig.onCall = (method) => method === "readPin" && Promise.reject(new Error("no node"));
+    await rig.busy(60);
+    expect(follower.progress?.isRestorable).toBe(false);
+    expect(rig.reports.at(-1)?.lagMs).toBeGreaterThan(55_000);
+    expect(rig.reports.at(-1)?.needsBase).toBe(true);
+    rig.onCall = undefined;
+    await rig.busy(20);
+    expect(await rig.restored("latest")).toEqual(rig.state());
+    expect(rig.reports.at(-1)?.lagMs).toBeLessThan(2_000);
+    expect(rig.reports.at(-1)?.needsBase).toBeUndefined();
+  },
+);
 
 test("changes made while no delta was saved leave a gap, but need no new base backup", async () => {
   const { rig, follower } = await started();
@@ -222,7 +225,7 @@ test("changes made while no delta was saved leave a gap, but need no new base ba
   }
 });
 
-test("a follower needs no deletes, and ends if it may not write a base", async () => {
+test("a backup follower works without delete permission, but fails if writing a base backup is denied", async () => {
   const rig = new Rig();
   const denied = permanent(new BackupError("BACKUP_IO", "access denied"));
   rig.onStorage = async (operation, _, run) =>
@@ -239,17 +242,20 @@ test("a follower needs no deletes, and ends if it may not write a base", async (
 test.each([
   ["nothing changed", 1],
   ["a keyspace was dropped", 2],
-])("a follower's downtime in which %s leaves %i restorable intervals", async (what, count) => {
-  const rig = new Rig();
-  rig.keyspaces.push({ name: "shop", id: 2, defaultTtlMs: 0 });
-  const follower = rig.follow();
-  await rig.busy(3);
-  await follower.stop();
-  await rig.clock.advanceAsync(20_000);
-  if (what !== "nothing changed") rig.keyspaces = rig.keyspaces.slice(0, 1);
-  await rig.follow().stop();
-  expect((await verifyFeed(rig.storage)).intervals).toHaveLength(count);
-});
+])(
+  "a backup follower's downtime in which %s leaves %i restorable intervals",
+  async (what, count) => {
+    const rig = new Rig();
+    rig.keyspaces.push({ name: "shop", id: 2, defaultTtlMs: 0 });
+    const follower = rig.follow();
+    await rig.busy(3);
+    await follower.stop();
+    await rig.clock.advanceAsync(20_000);
+    if (what !== "nothing changed") rig.keyspaces = rig.keyspaces.slice(0, 1);
+    await rig.follow().stop();
+    expect((await verifyFeed(rig.storage)).intervals).toHaveLength(count);
+  },
+);
 
 test.each([
   ["the follower is frozen", 4, 1],
@@ -273,7 +279,7 @@ test.each([
   expect([follower.progress?.gaps, intervals.length - 1]).toEqual([gaps, gaps]);
 });
 
-test("a follower that is frozen between two retries has a gap", async () => {
+test("suspending a backup follower between two retries leaves a gap in the restorable times", async () => {
   const { rig, follower } = await started();
   await rig.busy(2);
   rig.onCall = () => Promise.reject(new Error("the node is down"));

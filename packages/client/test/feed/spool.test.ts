@@ -51,7 +51,7 @@ test.each(["fails", "hangs"])("backup storage that %s causes lag, but no gap", a
 });
 
 test.each(["intact", "damaged", "missing", "outdated"])(
-  "stopping a follower during a storage outage fails; the next finds a buffered delta %s",
+  "stopping a backup follower during a storage outage fails; the next finds a buffered delta %s",
   async (kind) => {
     const { rig, files, follow, follower } = await started();
     rig.onStorage = down;
@@ -82,7 +82,7 @@ async function interrupted() {
 }
 
 test.each(["fails", "hangs", "only reads"])(
-  "restarting a follower while the backup storage %s leaves no gap",
+  "restarting a backup follower while the backup storage %s leaves no gap",
   async (kind) => {
     const { rig, files, follow } = await interrupted();
     if (kind === "hangs") rig.onStorage = () => sleep(rig.clock, 21_000).then(down);
@@ -98,7 +98,7 @@ test.each(["fails", "hangs", "only reads"])(
   },
 );
 
-test("a follower restarted in a storage outage gives up, and adds no old deltas to a new backup", async () => {
+test("a backup follower restarted in a storage outage gives up, and adds no old deltas to a new backup", async () => {
   const { rig, follow } = await interrupted();
   const second = follow();
   await rig.busy(31);
@@ -132,7 +132,7 @@ test.each(["relative", import.meta.filename])(
 );
 
 test.each([0, 1, 2])(
-  "with a node down, stopping a follower fails only if the write quorum is 1 (W = %i)",
+  "with a node down, stopping a backup follower fails only if the write quorum is 1 (W = %i)",
   async (w) => {
     const rig = new Rig();
     rig.keyspaces.push({ name: "carts", id: 2, defaultTtlMs: 0, quorum: { w } });
@@ -145,7 +145,7 @@ test.each([0, 1, 2])(
   },
 );
 
-test("a follower warns when its local spool is full, and keeps the deltas already in it", async () => {
+test("a backup follower warns when its local spool is full, and keeps the deltas already in it", async () => {
   const { rig, files, follower } = await started({ spoolBytes: 15_000 });
   rig.onStorage = down;
   await rig.busy(3);
@@ -159,7 +159,7 @@ test("a follower warns when its local spool is full, and keeps the deltas alread
 });
 
 test.each([0, 1e6])(
-  "a follower completes a base backup and keeps up on slow storage (spool of %i bytes)",
+  "a backup follower completes a base backup and keeps up on slow storage (spool of %i bytes)",
   async (spoolBytes) => {
     const rig = new Rig();
     rig.onStorage = (_operation, _name, run) => sleep(rig.clock, 1_200).then(run);
@@ -170,7 +170,7 @@ test.each([0, 1e6])(
   },
 );
 
-test("the spool of an encrypted backup shows no data", async () => {
+test("the locally spooled files of an encrypted backup contain no plaintext", async () => {
   const { rig, files, follower } = await started({ encryptionKey: "k".repeat(32) });
   const until = (holds: () => unknown) =>
     vi.waitUntil(async () => (await rig.busy(1), holds()), 60_000);
@@ -181,21 +181,21 @@ test("the spool of an encrypted backup shows no data", async () => {
   expect(Buffer.concat([...files.values()]).includes("a-secret")).toBe(false);
 });
 
-test("stopping a follower after a gap takes a base backup, so the last writes are restorable", async () => {
+test("stopping a backup follower after a gap takes a base backup, so the last writes are restorable", async () => {
   const { rig, follower } = await started();
   rig.floor = rig.log.push({ key: "unseen", value: "1" });
   expect(await follower.stop()).toMatchObject({ gaps: 1, isRestorable: true });
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a permanent failure ends the follower", async () => {
+test("a permanent failure ends the backup follower", async () => {
   const { rig, follower } = await started();
   rig.onStorage = () => Promise.reject(permanent(new BackupError("BACKUP_IO", "expired")));
   await rig.busy(1);
   expect([String(follower.error), rig.clock.timerCount]).toEqual(["BackupError: expired", 0]);
 });
 
-test("an idle follower writes to object storage every ten seconds, and a change at once", async () => {
+test("a backup follower writes to object storage every ten seconds when idle, and at once after a change", async () => {
   const rig = new Rig();
   Object.assign(rig.storage, { location: "s3://in/memory" });
   await started({}, rig);

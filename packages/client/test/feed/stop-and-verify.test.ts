@@ -26,7 +26,7 @@ test.each([
   await follower.stop();
 });
 
-test("stopping a follower waits for the running verification, and replaces a damaged base backup", async () => {
+test("stopping a backup follower waits for the running verification, and replaces a damaged base backup", async () => {
   const rig = new Rig();
   const first = rig.follow();
   await rig.busy(3);
@@ -44,7 +44,7 @@ test("stopping a follower waits for the running verification, and replaces a dam
   expect([follower.error, await rig.restored("latest")]).toEqual([undefined, rig.state()]);
 });
 
-test("stopping a follower fails if feed.titan has just been deleted", async () => {
+test("stopping a backup follower fails if feed.titan has just been deleted", async () => {
   const rig = new Rig();
   const follower = rig.follow();
   await rig.busy(3);
@@ -53,7 +53,7 @@ test("stopping a follower fails if feed.titan has just been deleted", async () =
   expect(follower.error).toMatchObject({ code: "BACKUP_MISMATCH" });
 });
 
-test("stopping a follower that has no spool succeeds despite a short storage outage", async () => {
+test("stopping a backup follower that has no spool succeeds despite a short storage outage", async () => {
   const rig = new Rig();
   const follower = rig.follow({ spoolBytes: 0 });
   await rig.busy(3);
@@ -82,7 +82,7 @@ async function stoppedBackup() {
   return { rig, base: rig.names(/data\.titan/)[0]! };
 }
 
-test("a follower stopped before its first verification ends warns that the base backup is unchecked", async () => {
+test("a backup follower stopped before its first verification ends warns that the base backup is unchecked", async () => {
   const { rig, base } = await stoppedBackup();
   const slow = sleep(rig.clock, 20_000);
   rig.onStorage = async (_operation, name, run) => (name === base ? slow.then(run) : run());
@@ -95,7 +95,7 @@ test("a follower stopped before its first verification ends warns that the base 
   ]);
 });
 
-test("a follower repeats its first verification of the base backup after an I/O error", async () => {
+test("a backup follower repeats its first verification of the base backup after an I/O error", async () => {
   const { rig, base } = await stoppedBackup();
   rig.objects.get(base)!.subarray(-8).fill(7);
   rig.onStorage = async (_operation, name, run) =>
@@ -107,7 +107,7 @@ test("a follower repeats its first verification of the base backup after an I/O 
   expect([follower.error, await rig.restored("latest")]).toEqual([undefined, rig.state()]);
 });
 
-test("stopping a follower fails if it cannot access the index to check for missing files", async () => {
+test("stopping a backup follower fails if it cannot access the index to check for missing files", async () => {
   const rig = new Rig();
   const follower = rig.follow();
   await rig.busy(3);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { deltaName } from "../../../backup/src/format/feed-names.js";
 import { Rig } from "./rig.js";
 
-test("a follower that resumes from a memory image does not write into pruned deltas", async () => {
+test("a backup follower that wakes from a long suspension does not recreate a pruned delta file", async () => {
   const rig = new Rig();
   let suspension: Promise<void> | undefined;
   let sequence = 0;

@@ -26,7 +26,7 @@ test.each([0, -1])("a backup follower fails if feed.titan is truncated at %i", a
   expect(String(follower.error)).toContain("feed.titan has changed");
 });
 
-test("a follower replaces a base backup that moved to cold storage, and no longer lists it", async () => {
+test("a backup follower replaces a base backup that moved to cold storage, and no longer lists it", async () => {
   const { rig, data } = await started({ baseIntervalMs: 5_000 });
   const [archivedAt, failure] = [rig.nowMs, new RequestFailure("cold", "InvalidObjectState")];
   const error = permanent(new S3Error(`cannot read ${rig.storage.at(data).location}`, failure));
@@ -38,7 +38,7 @@ test("a follower replaces a base backup that moved to cold storage, and no longe
   expect(Date.parse(intervals[0]!.from)).toBeGreaterThan(archivedAt);
 });
 
-test("a follower ends if it may not read the base that it builds on", async () => {
+test("a backup follower fails if it is denied read access to the previous base backup", async () => {
   const { rig, follower, data } = await started({ baseIntervalMs: 5_000 });
   const denied = permanent(new BackupError("BACKUP_IO", "access denied"));
   rig.onStorage = async (operation, name, run) =>
@@ -48,7 +48,7 @@ test("a follower ends if it may not read the base that it builds on", async () =
 });
 
 test.skipIf(process.platform === "win32")(
-  "a follower retries while its directory denies access, and fails after five minutes",
+  "a backup follower retries while its directory denies access, and fails after five minutes",
   async () => {
     const { rig, follower } = await started();
     const denied = Object.assign(new Error("permission denied"), { code: "EACCES" });
@@ -74,7 +74,7 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
-test("the follower of a copied backup does not touch the spool of the original backup", async () => {
+test("the backup follower of a copied backup does not touch the spool of the original backup", async () => {
   const spool = memoryStorage();
   const { rig, follower } = await started({ spool });
   const copy = new Rig();
@@ -110,7 +110,7 @@ test("verifying a parent directory of backups fails and names the newest backup 
 });
 
 test.each([0, 1_000_000])(
-  "a follower restarted with a lower keep frees space in full storage (spool of %i bytes)",
+  "a backup follower restarted with a lower keep frees space in full storage (spool of %i bytes)",
   async (spoolBytes) => {
     const { rig, follower, data } = await started({ fullIntervalMs: 2_000 });
     await rig.busy(8);
@@ -128,7 +128,7 @@ test.each([0, 1_000_000])(
   },
 );
 
-test("a brief access denial fails neither a base backup nor the follower's shutdown", async () => {
+test("a brief access denial fails neither a base backup nor the backup follower's shutdown", async () => {
   const { rig, follower } = await started({ baseIntervalMs: 4_000 });
   const denied = denial(new BackupError("BACKUP_IO", "access denied"));
   rig.onStorage = async (_, name, run) =>
@@ -144,7 +144,7 @@ test("a brief access denial fails neither a base backup nor the follower's shutd
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test("a follower logs and reports the current cause of its failures until it recovers", async () => {
+test("a backup follower logs and reports the current cause of its failures until it recovers", async () => {
   const { rig } = await started();
   let attempt = 0;
   for (const reason of ["no node", "no leader"]) {
@@ -159,7 +159,7 @@ test("a follower logs and reports the current cause of its failures until it rec
   expect(rig.reports.at(-1)?.problem).toBeUndefined();
 });
 
-test("a follower warns if another cluster answers at its endpoints, and fails if that persists", async () => {
+test("a backup follower warns if another cluster answers at its endpoints, and fails if that persists", async () => {
   const { rig, follower } = await started();
   const other = new WrongCluster("old", "new", "").toClientError({ outcome: "not-applied" });
   const meet = async (seconds: number): Promise<void> => {
@@ -177,7 +177,7 @@ test("a follower warns if another cluster answers at its endpoints, and fails if
   expect(follower.error).toMatchObject({ code: "BACKUP_MISMATCH" });
 });
 
-test("a follower restarted against a recreated cluster reports the mismatch to that cluster", async () => {
+test("a backup follower restarted against a recreated cluster reports the mismatch to that cluster", async () => {
   const spool = memoryStorage();
   const { rig, follower } = await started({ spool });
   await follower.stop();
@@ -188,7 +188,7 @@ test("a follower restarted against a recreated cluster reports the mismatch to t
   expect(rig.reports.at(-1)).toMatchObject({ failed: true, problem });
 });
 
-test("a follower takes a new base backup if its directory is replaced by an older copy", async () => {
+test("a backup follower takes a new base backup if its directory is replaced by an older copy", async () => {
   const { rig, follower } = await started();
   const copy = new Map(rig.objects);
   await rig.busy(3);

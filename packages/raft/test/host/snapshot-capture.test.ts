@@ -112,7 +112,7 @@ test.each(Object.entries(STYLES))(
   },
 );
 
-test("a state machine on disk may read its live state for a new member", async () => {
+test("a new member gets a consistent snapshot when an on-disk state machine streams its live state", async () => {
   world = new HostWorld({ host: { tickMs: 10 } });
   const machine = new DiskJournalMachine();
   machine.snapshot = () => ({ index: machine.index, chunks: slowly(live(machine)) });
@@ -133,7 +133,7 @@ test("a state machine on disk may read its live state for a new member", async (
   expect(joiner.lines).toEqual(machine.lines);
 });
 
-test("a new member gets the next snapshot after a slow one from disk was discarded", async () => {
+test("a new member catches up from a second snapshot after the first was discarded as too slow", async () => {
   const failures: unknown[] = [];
   const observer = { onSnapshotFailed: (_: number, error: unknown) => failures.push(error) };
   world = new HostWorld({ host: { tickMs: 10, observer } });
@@ -160,15 +160,18 @@ test.each([
   [true, 0, 0],
   [undefined, 2010, 1],
   [false, 2400, 0],
-])("snapshotIsCopy %s delays commands by %d ms", async (snapshotIsCopy, delayMs, discarded) => {
-  const snapshot = () => slowly([bytes("[]")], 1200);
-  const { group, failures } = await start({ snapshot, snapshotIsCopy }, 2);
-  await world.settled(group.propose(bytes("a")));
-  const startMs = world.clock.monotonicMs();
-  await world.settled(group.propose(bytes("b")));
-  expect(Math.abs(world.clock.monotonicMs() - startMs - delayMs)).toBeLessThan(20);
-  expect(failures).toHaveLength(discarded);
-});
+])(
+  "with snapshotIsCopy set to %s, a slow snapshot delays commands by %d ms",
+  async (snapshotIsCopy, delayMs, discarded) => {
+    const snapshot = () => slowly([bytes("[]")], 1200);
+    const { group, failures } = await start({ snapshot, snapshotIsCopy }, 2);
+    await world.settled(group.propose(bytes("a")));
+    const startMs = world.clock.monotonicMs();
+    await world.settled(group.propose(bytes("b")));
+    expect(Math.abs(world.clock.monotonicMs() - startMs - delayMs)).toBeLessThan(20);
+    expect(failures).toHaveLength(discarded);
+  },
+);
 
 async function* late(this: Journal): AsyncGenerator<Uint8Array> {
   await pause(2100);
@@ -193,38 +196,44 @@ test.each([late, returnsLate])(
   },
 );
 
-test.each(["slow", "stuck", "stuck function"])("closing ends a %s snapshot", async (kind) => {
-  let isCleanedUp = false;
-  const never = new Promise<never>(() => {});
-  async function* chunks(): AsyncGenerator<Uint8Array> {
-    try {
-      for (;;) yield await (kind === "slow" ? pause(5) : never).then(() => bytes("x"));
-    } finally {
-      isCleanedUp = true;
+test.each(["slow", "stuck", "stuck function"])(
+  "closing a Raft group promptly cancels a snapshot in progress (%s)",
+  async (kind) => {
+    let isCleanedUp = false;
+    const never = new Promise<never>(() => {});
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      try {
+        for (;;) yield await (kind === "slow" ? pause(5) : never).then(() => bytes("x"));
+      } finally {
+        isCleanedUp = true;
+      }
     }
-  }
-  const snapshot = kind === "stuck function" ? async () => never : chunks;
-  const { group, failures, fileSystem } = await start({ snapshot }, 2);
-  await world.settled(group.propose(bytes("a")));
-  await world.run(20);
-  const startMs = world.clock.monotonicMs();
-  await world.settled(world.host(1).closeGroup(1));
-  expect(world.clock.monotonicMs() - startMs).toBeLessThanOrEqual(10);
-  expect(isCleanedUp).toBe(kind === "slow");
-  expect(await fileSystem.list("/data/snapshots")).toEqual([]);
-  expect(failures).toEqual([]);
-});
+    const snapshot = kind === "stuck function" ? async () => never : chunks;
+    const { group, failures, fileSystem } = await start({ snapshot }, 2);
+    await world.settled(group.propose(bytes("a")));
+    await world.run(20);
+    const startMs = world.clock.monotonicMs();
+    await world.settled(world.host(1).closeGroup(1));
+    expect(world.clock.monotonicMs() - startMs).toBeLessThanOrEqual(10);
+    expect(isCleanedUp).toBe(kind === "slow");
+    expect(await fileSystem.list("/data/snapshots")).toEqual([]);
+    expect(failures).toEqual([]);
+  },
+);
 
 test.each([
   [bytes("[]"), /result of stateMachine.snapshot\(\).*\[bytes\], not a Uint8Array/],
   ["[]", /result of stateMachine.snapshot\(\).*not the string/],
   [undefined, /result of stateMachine.snapshot\(\).*not undefined/],
   [["[]"], /each chunk of stateMachine.snapshot\(\) must be a Uint8Array/],
-])("a snapshot of %j is reported, and the log is kept", async (result, message) => {
-  const { group, failures, compactedAt } = await start({ snapshot: () => result }, 2);
-  await world.settled(group.propose(bytes("a")));
-  await world.run(10);
-  await world.settled(group.propose(bytes("b")));
-  expect(String(failures[0])).toMatch(message);
-  expect(compactedAt).toEqual([]);
-});
+])(
+  "if snapshot() returns the invalid value %j, an error is reported and the log is not compacted",
+  async (result, message) => {
+    const { group, failures, compactedAt } = await start({ snapshot: () => result }, 2);
+    await world.settled(group.propose(bytes("a")));
+    await world.run(10);
+    await world.settled(group.propose(bytes("b")));
+    expect(String(failures[0])).toMatch(message);
+    expect(compactedAt).toEqual([]);
+  },
+);

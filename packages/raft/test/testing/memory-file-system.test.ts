@@ -24,7 +24,7 @@ async function sectors(fileSystem: MemoryFileSystem, path: string): Promise<numb
 }
 
 describe("a power cut", () => {
-  test("discards directory entries and bytes that were not synced", async () => {
+  test("a power cut discards directory entries and bytes that were not synced", async () => {
     const fileSystem = new MemoryFileSystem();
     await create(fileSystem, "/named", filled(1));
     await fileSystem.syncDirectory("/");
@@ -34,7 +34,7 @@ describe("a power cut", () => {
     expect(await sectors(fileSystem, "/named")).toEqual([]);
   });
 
-  test("preserves synced data, whatever happens to unsynced data", async () => {
+  test("a power cut preserves synced data, whatever happens to unsynced data", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await create(fileSystem, "/file", filled(1, 3 * SECTOR));
     await handle.sync();
@@ -44,7 +44,7 @@ describe("a power cut", () => {
     expect(await sectors(fileSystem, "/file")).toEqual([1, 1, 1]);
   });
 
-  test("leaves each sector with one of its versions since the last sync, never a mixture", async () => {
+  test("a power cut leaves each sector with one complete version of its contents, never a mixture", async () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed += 1) {
       const random = new SeededRandom(seed);
@@ -60,7 +60,7 @@ describe("a power cut", () => {
     expect([...seen].sort()).toEqual(["1 1", "1 2", "1 3", "2 1", "2 2", "2 3"]);
   });
 
-  test("may leave a growing file at any size between the old and the new one", async () => {
+  test("a power cut may leave a growing file at any size between the old and the new one", async () => {
     const seen = new Set<number>();
     for (let seed = 0; seed < 60; seed += 1) {
       const random = new SeededRandom(seed);
@@ -75,7 +75,7 @@ describe("a power cut", () => {
     expect([...seen].sort((a, b) => a - b)).toEqual([100, 512, 1024, 1300]);
   });
 
-  test("keeps a rename whole or not at all", async () => {
+  test("a rename is atomic across a power cut", async () => {
     for (const keeps of [false, true]) {
       const fileSystem = new MemoryFileSystem();
       await (await create(fileSystem, "/old", filled(1))).sync();
@@ -89,7 +89,7 @@ describe("a power cut", () => {
     }
   });
 
-  test("loses a directory's contents together with its name", async () => {
+  test("a power cut that loses a directory's entry also loses the files in that directory", async () => {
     const fileSystem = new MemoryFileSystem();
     await fileSystem.makeDirectory("/a");
     await (await create(fileSystem, "/a/file", filled(1))).sync();
@@ -116,7 +116,7 @@ describe("a failed sync", () => {
     return { fileSystem, handle };
   }
 
-  test("is not repaired by a later sync, although reads return the written data", async () => {
+  test("data from a failed sync is still readable, but a later sync does not make it durable", async () => {
     const { fileSystem, handle } = await failing();
     await handle.sync();
     expect(await sectors(fileSystem, "/file")).toEqual([2]);
@@ -124,7 +124,7 @@ describe("a failed sync", () => {
     expect(await sectors(fileSystem, "/file")).toEqual([1]);
   });
 
-  test("is repaired by writing again", async () => {
+  test("data from a failed sync becomes durable if it is rewritten and synced", async () => {
     const { fileSystem, handle } = await failing();
     await handle.write(filled(2), 0);
     await handle.sync();
@@ -134,7 +134,7 @@ describe("a failed sync", () => {
 });
 
 describe("a sync in progress", () => {
-  test("covers what was written before it began, and nothing that came after", async () => {
+  test("a sync makes durable only the data that was written before it began", async () => {
     const clock = new VirtualClock();
     const fileSystem = new MemoryFileSystem({
       clock,
@@ -152,7 +152,7 @@ describe("a sync in progress", () => {
 });
 
 describe("a full disk", () => {
-  test("accepts writes until it is full, then fails with ENOSPC, but still allows overwrites", async () => {
+  test("a full disk rejects further growth with ENOSPC, but still allows overwrites", async () => {
     const fileSystem = new MemoryFileSystem();
     fileSystem.capacityBytes = 700;
     const handle = await fileSystem.open("/file", "create-exclusive");

@@ -71,8 +71,8 @@ const TAKE_BODY = struct({
   holdMs: varint,
   ...STAGE_FIELDS,
   /**
-   * If set, the take returns the keys that sort before an overdue lock instead of waiting for that
-   * lock. All nodes must support feature level 7.
+   * If set and the range has an overdue lock, the take returns the keys that precede the first locked
+   * key instead of waiting. All nodes must support feature level 7.
    */
   stopsAtLock: lastFlag(),
 });

@@ -11,7 +11,10 @@ import { wrongShard } from "../replica-errors.js";
 import type { ShardMachine } from "../shard-machine.js";
 import type { Freshness } from "../shard-replica.js";
 
-/** A wait ends this early, so that the caller still learns that nothing was applied. */
+/**
+ * A wait ends this long before the call's deadline, so that the caller learns that nothing was
+ * applied.
+ */
 const EARLY_MS = 100;
 const MAX_EARLY_SHARE = 0.2;
 /** The router repeats a refused write, and meanwhile learns whether its key has a new owner. */
@@ -28,17 +31,23 @@ export class GenerationCheck {
     this.#clock = clock;
   }
 
-  /** Call it after the read barrier. @returns undefined if the read need not wait */
+  /**
+   * Waits until a read may proceed. Call it after Raft's read barrier.
+   * @returns undefined if the read need not wait
+   */
   beforeRead(freshness: Freshness, deadline: Deadline): Promise<void> | undefined {
     const machine = this.#machine;
-    // The new shard may already have accepted writes, so a sealed state is of unknown age.
+    // The new shard may already have accepted writes, so a sealed replica's data may be stale.
     const isAnyAge = freshness.type === "stale" && freshness.maxStalenessMs === 0;
     const isReady = (): boolean =>
       (isAnyAge || !machine.isSealed) && machine.generation >= (freshness.generation ?? 0);
     return isReady() ? undefined : this.#wait(isReady, deadline);
   }
 
-  /** Call it with no `await` before the read. @throws KvError `WRONG_SHARD`, `NOT_SERVING` */
+  /**
+   * Checks that this replica may serve the read. No `await` may come between this check and the read.
+   * @throws KvError `WRONG_SHARD`, `NOT_SERVING`
+   */
   assert(generation: number | undefined): void {
     const machine = this.#machine;
     if (machine.lacksClone) {

@@ -41,12 +41,13 @@ export class StoreCloner {
     return this.hasBegun(seal) && !this.isRunning;
   }
 
-  /** Joins the last attempt for this seal, unless that has failed. */
+  /** Starts cloning, or reuses the previous attempt for the same seal if that has not failed. */
   clone(seal: Seal, { db, store }: Opened): Promise<void> {
     const last = this.#last;
     if (last?.revision === seal.revision && last.outcome !== "failed") return last.done;
     const copy = async (path: string): Promise<void> => {
-      // The parent must not lose its seal in a power cut that the clone survives.
+      // Make the seal durable first, so that a power cut cannot leave a clone beside an unsealed
+      // parent.
       await this.#deps.syncLog?.();
       await store.write();
       await db.clone(path);
