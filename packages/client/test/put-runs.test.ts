@@ -63,7 +63,7 @@ test.each(["CLIENT_ABORTED", "CLIENT_CLOSED", "CLIENT_TIMEOUT"])(
     await arrived;
     if (code === "CLIENT_ABORTED") stop.abort();
     else if (code === "CLIENT_CLOSED") await client.close();
-    else await clock.advance(101);
+    else clock.advance(101);
     expect(await failure).toMatchObject({ code, outcome: "unknown" });
   },
 );
