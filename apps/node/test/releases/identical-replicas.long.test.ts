@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { withTemporaryDirectory } from "@titan/testkit";
 import fc from "fast-check";
 import * as codec from "../../src/shard/commands/command-codec.js";
@@ -121,10 +122,11 @@ testWith(from)(
         bodies,
         fc.constantFrom(1_000, 262_144),
         async (all, bufferBytes) => {
-          assert.deepEqual(
-            await replicate(today, all, bufferBytes),
-            await replicate(released, all, 65_536),
-          );
+          const actual = await replicate(today, all, bufferBytes);
+          const expected = await replicate(released, all, 65_536);
+          // A diff of so many bytes would exhaust the memory.
+          for (const name of ["log", "buffered", "stored", "history"] as const)
+            assert(isDeepStrictEqual(actual[name], expected[name]), `the replicas differ: ${name}`);
         },
       );
       const { TITAN_RUNS = 20, TITAN_SEED = Date.now() } = process.env;
