@@ -112,27 +112,30 @@ export function createBackupService(
     renewPins: read(BACKUP_STEP, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
     })),
-    readPin: read(
-      READ_PAGE,
-      async (request: ReadPinRequest, { timeoutMs, memory }: RequestScope) => {
-        const { keyspaceId } = request;
-        if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
-          throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
-        }
-        const { map, meta } = parts();
-        if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
-        checkReader(mapOfData(map), request);
-        const wanted = Math.min(request.pages ?? 1, MAX_JOINED_PAGES);
-        return withPages(memory, wanted, BACKUP_PAGE_BYTES, (pages) =>
-          parts().pins.read({ ...request, pages }, timeoutMs),
-        );
-      },
-    ),
+    readPin: read(READ_PAGE, (request: ReadPinRequest, scope) => readPin(parts, request, scope)),
     restoreEntries: calls.unary(
       { ...RESTORE, requestBytes: bytesOf, responseBytes: SMALL, serve: restore },
       requestTimeoutMs,
     ),
   };
+}
+
+async function readPin(
+  parts: () => Parts,
+  request: ReadPinRequest,
+  { timeoutMs, memory }: RequestScope,
+) {
+  const { keyspaceId } = request;
+  if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
+    throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
+  }
+  const { map, meta } = parts();
+  if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
+  checkReader(mapOfData(map), request);
+  const wanted = Math.min(request.pages ?? 1, MAX_JOINED_PAGES);
+  return withPages(memory, wanted, BACKUP_PAGE_BYTES, (pages) =>
+    parts().pins.read({ ...request, pages }, timeoutMs),
+  );
 }
 
 /** Before its fork was found, a node may have adopted a map that lacks some of its keyspaces. */
