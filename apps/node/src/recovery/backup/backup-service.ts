@@ -112,7 +112,9 @@ export function createBackupService(
     renewPins: read(BACKUP_STEP, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
     })),
-    readPin: read(READ_PAGE, (request: ReadPinRequest, scope) => readPin(parts, request, scope)),
+    readPin: read(READ_PAGE, (request: ReadPinRequest, scope: RequestScope) =>
+      readPin(parts, request, scope),
+    ),
     restoreEntries: calls.unary(
       { ...RESTORE, requestBytes: bytesOf, responseBytes: SMALL, serve: restore },
       requestTimeoutMs,
