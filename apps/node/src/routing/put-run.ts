@@ -5,6 +5,7 @@
  * when `routePuts` returns, so no later call overtakes it.
  */
 
+import { traced } from "../model/call-trace.js";
 import { addTo } from "../model/collections.js";
 import { layoutOf } from "../model/map/shard-layout.js";
 import type { RequestScope } from "../model/request-scope.js";
@@ -56,21 +57,21 @@ async function putOnShard(
       void settle(put, () => requests.writeKey(put.body, undefined, put.scope));
     return;
   }
-  const steps = puts.map(({ scope }) => scope.trace?.begin("raft.propose", shard));
-  (await proposed).forEach((result, at) => {
+  proposed.forEach((result, at) => {
     const put = puts[at] as PutOfRun;
-    if (result.status === "rejected") {
-      const failed = { node: view.nodeNumber, error: result.reason as unknown, startedMs };
-      steps[at]?.end(failed.error);
-      void settle(put, () => requests.resumePut(target, put.body, failed, put.scope));
-      return;
-    }
-    steps[at]?.end();
-    try {
-      put.resolve((decodeResult(result.value) as AnswerTo<"put">).revision, shard);
-    } catch (error) {
-      put.reject(error);
-    }
+    traced(put.scope, "raft.propose", shard, result).then(
+      (bytes) => {
+        try {
+          put.resolve((decodeResult(bytes) as AnswerTo<"put">).revision, shard);
+        } catch (error) {
+          put.reject(error);
+        }
+      },
+      (error: unknown) => {
+        const failed = { node: view.nodeNumber, error, startedMs };
+        void settle(put, () => requests.resumePut(target, put.body, failed, put.scope));
+      },
+    );
   });
 }
 

@@ -84,7 +84,7 @@ class RunCounter {
       const proposeAll = group.proposeAll.bind(group);
       group.proposeAll = (commands, options) => {
         const proposed = proposeAll(commands, options);
-        void proposed.then((results) => {
+        void Promise.allSettled(proposed).then((results) => {
           this.puts += results.length;
           for (const { status } of results) this.#cluster.count(`proposals of runs ${status}`);
         });

@@ -6,7 +6,7 @@
  */
 
 import type { PutRequest } from "@titan/proto";
-import { type CallScope, type FinishTry, takesScopes, wholeMs } from "../model/call-scope.js";
+import { type CallScope, type FinishTry, takesScopes } from "../model/call-scope.js";
 import type { CallOptions } from "../model/requests.js";
 import type { Route } from "../routing/endpoint-pool.js";
 import type { RetryPolicy } from "../transport/failure-mapping.js";
@@ -92,9 +92,9 @@ export class PutRun {
     shared: CallScope,
     finishTry: FinishTry,
   ): Promise<void> {
-    const left = { ...this.options, timeoutMs: wholeMs(shared.remainingMs()) };
     // A scope that has ended allows no further try, and gives the put its error.
-    const scope = shared.end === undefined ? this.#caller.openScope(left) : shared;
+    const scope = shared.end === undefined ? this.#caller.openScope(this.options) : shared;
+    if (scope !== shared) scope.endWith(shared);
     scope.slot = slot;
     attempts.moveTo(scope);
     let isAnswered = false;

@@ -122,6 +122,13 @@ export class CallScope extends Deadline {
     this.#wake(this.timeoutMs, nowMs);
   }
 
+  /** Takes over the deadline of a scope that began earlier. */
+  endWith(earlier: CallScope): void {
+    this.#cancelTimer?.();
+    this.endMs = earlier.endMs;
+    this.#wake(Math.max(0, this.remainingMs()));
+  }
+
   /** Stops the deadline, for while a stream waits for its reader. */
   disarm(): void {
     this.#cancelTimer?.();

@@ -14,15 +14,15 @@ test("proposeAll gives each command its own entry and outcome", async () => {
     yield new Uint8Array(2 ** 25);
     yield reused.fill("b");
   }
-  expect(await world.settled(leader.proposeAll(commands()))).toMatchObject([
+  expect(await world.settled(Promise.allSettled(leader.proposeAll(commands())))).toMatchObject([
     { status: "fulfilled", value: { result: bytes("1") } },
     { status: "rejected", reason: { code: "RAFT_ENTRY_TOO_LARGE" } },
     { status: "fulfilled", value: { result: bytes("2") } },
   ]);
-  expect(await leader.proposeAll([])).toEqual([]);
-  await expect(leader.proposeAll([bytes("c"), "text" as never])).rejects.toThrow(TypeError);
+  expect(leader.proposeAll([])).toEqual([]);
+  expect(() => leader.proposeAll([bytes("c"), "text" as never])).toThrow(TypeError);
   const follower = groups.find((group) => group !== leader)!;
-  expect(await world.settled(follower.proposeAll([bytes("d")]))).toMatchObject([
+  expect(await world.settled(Promise.allSettled(follower.proposeAll([bytes("d")])))).toMatchObject([
     { reason: { code: "RAFT_NOT_LEADER", outcome: "not-applied" } },
   ]);
   await world.run(200);

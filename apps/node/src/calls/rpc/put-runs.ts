@@ -56,6 +56,8 @@ export class PutRuns {
     const requests = messages.map(({ call }) => call?.value as PutRequest);
     const keyspace = raftKeyspaceOf(router, requests[0] as PutRequest);
     if (keyspace === undefined || admission.memory?.isPacing === true) return false;
+    // A standby checks its calls as it adapts them.
+    if (caller.adapt !== undefined) return false;
     if (!requests.every((request) => caller.allowsAtOnce?.(rules, request))) return false;
     const client = clientOf(caller);
     const startMs = recent?.nowMs() ?? 0;
