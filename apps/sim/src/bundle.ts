@@ -33,7 +33,7 @@ const STREAMS_IN_MEMORY = {
  */
 const SMALL_WATCH_CREDIT = {
   name: "small watch credit",
-  file: "packages/client/src/transport/watch-stream.ts",
+  file: "packages/client/src/transport/watch-credit.ts",
   before: "const CREDIT_BYTES = 128 * 1024;",
   after: "const CREDIT_BYTES = 128;",
 };
