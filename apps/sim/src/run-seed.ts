@@ -7,13 +7,14 @@ import { internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
 import { createCollections } from "./collections/application.js";
+import type { PlannedFault } from "./fault-schedule.js";
 import { describeGroups, unsettled } from "./placement-check.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
 import { runDisaster, startRecovery } from "./recovery/phases.js";
 import { runRollback } from "./rollback.js";
-import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
+import { ALL_FAULTS, type FaultName, type Scenario } from "./scenario.js";
 import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
 import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions/phases.js";
@@ -43,7 +44,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else addClients(cluster, scenario);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
-    await Promise.all(scenario.faults.map((fault) => context(cluster, fault)));
+    await Promise.all(scenario.faults.map((fault) => injectFault(cluster, fault)));
     await cluster.finishChanges();
     await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
     world.note("world", "the faults are over");
@@ -95,7 +96,7 @@ function anyAddress({ cluster, random }: SimClient): string | undefined {
   return node.raft === undefined ? undefined : node.address;
 }
 
-async function context(cluster: SimCluster, fault: PlannedFault): Promise<void> {
+async function injectFault(cluster: SimCluster, fault: PlannedFault<FaultName>): Promise<void> {
   const { world } = cluster;
   await world.sleep(fault.atMs);
   const random = new TestRandom(fault.seed);

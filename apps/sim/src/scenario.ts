@@ -11,6 +11,7 @@ import { TestRandom } from "@titan/testkit/world";
 import { bulkPlanOf } from "./bulk/plan.js";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { COLLECTION_FAULTS, collectionPlanOf } from "./collections/plan.js";
+import { burstsOf, type PlannedFault, scheduleOf } from "./fault-schedule.js";
 import { FAULTS } from "./faults.js";
 import { HEALING_FAULTS } from "./healing/faults.js";
 import { withOutage } from "./healing/plan.js";
@@ -50,19 +51,9 @@ export const MODES = [
 ] as const;
 export type Mode = (typeof MODES)[number];
 
-export interface PlannedFault {
-  /** The fault's position in the full schedule. It does not change when other faults are left out. */
-  readonly number: number;
-  readonly name: FaultName;
-  /** When the fault starts, measured from the start of the workloads. */
-  readonly atMs: number;
-  readonly forMs: number;
-  readonly seed: number;
-}
-
 export interface Scenario extends ClusterPlan {
   readonly workloads: readonly WorkloadName[];
-  readonly faults: readonly PlannedFault[];
+  readonly faults: readonly PlannedFault<FaultName>[];
 }
 
 type Draft = Omit<Scenario, "burstsMs">;
@@ -107,7 +98,6 @@ const SPLITS: readonly FaultName[] = [
 ];
 const LONG_EVERY = 20;
 const NEW_FACTOR_EVERY = 50;
-const MAX_CALM_MS = 3_600_000;
 /** Simulating idle hours costs mostly ticks and checksum audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
 const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTicks: 60 };
@@ -481,30 +471,4 @@ function turnsOf({ faults, workloads }: Draft, random: TestRandom) {
   });
   const others = order.filter((name) => !turns.some(({ workload }) => workload === name));
   return [...turns, ...others.map((workload) => ({ workload, atMs: random.pick(turns).atMs }))];
-}
-
-/** Returns the times of a fault's bursts: its start, its end and, if it is long, after a failover. */
-function burstsOf({ name, atMs, forMs }: PlannedFault): number[] {
-  // These two faults cause replica moves throughout, so their bursts are spread over that time.
-  if (name === "lasting outage")
-    return [atMs, atMs + 0.8 * forMs, atMs + forMs, atMs + 1.3 * forMs];
-  if (name === "replication factor")
-    return Array.from({ length: 7 }, (_, at) => atMs + (at * forMs) / 6);
-  return [atMs, atMs + forMs, ...(forMs > 2_500 ? [atMs + forMs - 1_000] : [])];
-}
-
-function scheduleOf(
-  random: TestRandom,
-  isLong: boolean,
-  names: readonly FaultName[],
-  maxDurationsMs: readonly number[],
-): PlannedFault[] {
-  const longMs = random.pick(maxDurationsMs);
-  let atMs = 0;
-  return Array.from({ length: 2 + random.nextInt(5) }, (_, index) => {
-    atMs += random.nextInt(random.pick([50, 1_000, 1_000, 3_000, longMs]));
-    if (isLong) atMs += random.nextInt(MAX_CALM_MS);
-    const forMs = random.nextInt(random.pick([300, 2_000, 5_000, longMs]));
-    return { number: index + 1, name: random.pick(names), atMs, forMs, seed: random.fork().seed };
-  });
 }
