@@ -40,7 +40,7 @@ describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
     ["zod", z, role.catch("user").optional(), "owner", "user"],
     ["zod3", z3, z3.enum(["user"]).catch("user"), "owner", "user"],
     ["valibot", v, v.fallback(v.picklist(["user"]), "user"), "owner", "user"],
-    ["pipe", v, v.pipe(v.fallback(v.picklist(["user"]), "user"), v.trim()), "owner", "user"],
+    ["pipe", v, v.pipe(v.fallback(v.picklist(["user"]), "user"), v.readonly()), "owner", "user"],
     ["array", z, z.array(role.catch("user")), ["owner"], ["user"]],
     ["object", z, z.object({ role }).catch({ role: "user" }), { role: "owner" }, { role: "user" }],
   ])(

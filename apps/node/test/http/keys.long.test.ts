@@ -216,22 +216,19 @@ describe("preconditions", () => {
     [{ "if-match": "*", "if-none-match": '"1N"' }, 200, 200, 412],
     [{ "if-match": '"N"', "if-none-match": '"N"' }, 304, 412, 412],
     [{ "if-match": "*", "if-none-match": "*" }, 304, 412, 412],
-  ])(
-    "%j give status %i for a read, %i for a write and %i for a write to a missing key",
-    async (given, read, written, missing) => {
-      for (const method of ["PUT", "DELETE"]) {
-        const { revision } = await client.put("cond", "old");
-        const headers = JSON.parse(JSON.stringify(given).replaceAll("N", String(revision)));
-        expect((await api.send("GET /v1/kv/cond", undefined, headers)).status).toBe(read);
-        const answer = await api.send(`${method} /v1/kv/cond`, undefined, headers);
-        expect(answer.status).toBe(written);
-        expect((await client.get("cond")) === "old").toBe(written === 412);
-        expect(answer.headers.etag === `"${revision}"`).toBe(written === 412);
-        await client.delete("cond");
-        expect((await api.send(`${method} /v1/kv/cond`, undefined, headers)).status).toBe(missing);
-      }
-    },
-  );
+  ])("%j: read %i, write %i, missing key %i", async (given, read, written, missing) => {
+    for (const method of ["PUT", "DELETE"]) {
+      const { revision } = await client.put("cond", "old");
+      const headers = JSON.parse(JSON.stringify(given).replaceAll("N", String(revision)));
+      expect((await api.send("GET /v1/kv/cond", undefined, headers)).status).toBe(read);
+      const answer = await api.send(`${method} /v1/kv/cond`, undefined, headers);
+      expect(answer.status).toBe(written);
+      expect((await client.get("cond")) === "old").toBe(written === 412);
+      expect(answer.headers.etag === `"${revision}"`).toBe(written === 412);
+      await client.delete("cond");
+      expect((await api.send(`${method} /v1/kv/cond`, undefined, headers)).status).toBe(missing);
+    }
+  });
 
   test.each(["/v1/kv", "/v1/kv?prefix=none", "/v1/watch", "/v1/openapi.json", "/readyz"])(
     "are evaluated for %s, which has no ETag",
