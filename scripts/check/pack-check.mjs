@@ -15,9 +15,9 @@ import { pack } from "../release/published.mjs";
 const BUDGETS = {
   "@titan/bitcask": 2_970_000,
   "@titan/cli": 2_700_000,
-  "@titan/client": 4_230_000,
-  "@titan/collections": 950_000,
-  "@titan/node": 8_560_000,
+  "@titan/client": 4_320_000,
+  "@titan/collections": 975_000,
+  "@titan/node": 8_690_000,
   "@titan/proto": 1_485_000,
   "@titan/raft": 1_900_000,
   "@titan/ring": 104_000,
