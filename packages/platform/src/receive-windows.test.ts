@@ -70,6 +70,13 @@ test("a link that turns out to be slow gets no more than it carries in two secon
   expect(receive(MIB, { msPerFrame: 100 }).connection).toBe(20 * FRAME.length);
 });
 
+test("a burst after a lost packet does not give a slow link a wide window", () => {
+  const { receive } = createReceiver().open();
+  receive(MIB, { msPerFrame: 100 });
+  expect(receive(BASE).connection).toBeLessThan(MIB / 2);
+  expect(receive(20 * MIB).connection).toBeGreaterThan(4 * MIB);
+});
+
 test("connections share the pool, and idle ones give their windows up", () => {
   const { world, open } = createReceiver(12 * MIB);
   const wide = Array.from({ length: 64 }, () => open().receive(BASE)).filter(

@@ -102,6 +102,8 @@ class ConnectionWindow {
   readonly #backlogged = new Set<Http2Stream>();
   /** The window that the current period justifies. */
   #wantedBytes = 0;
+  /** On a link that has been slow, a burst may only be the data that waited behind a lost packet. */
+  #wasSlow = false;
   /** The window while nothing holds the connection back. */
   #bytes: number;
   /** When the connection last had a use for its window. */
@@ -140,11 +142,14 @@ class ConnectionWindow {
     const { baseBytes } = this.#options;
     const endedBytes = this.#period.add(bytes, nowMs);
     // Only a period with a transfer shows that the link is slower than the window assumes.
-    if (endedBytes >= baseBytes && 2 * this.#wantedBytes < this.#bytes)
-      this.#bytes = this.#wantedBytes;
+    if (endedBytes >= baseBytes) {
+      this.#wasSlow = 2 * this.#wantedBytes < BURST.windowBytes;
+      if (2 * this.#wantedBytes < this.#bytes) this.#bytes = this.#wantedBytes;
+    }
     if (endedBytes > 0) this.#wantedBytes = 0;
     this.#burst.add(bytes, nowMs);
-    const leastBytes = this.#burst.bytes >= BURST.share * baseBytes ? BURST.windowBytes : 0;
+    const isFast = !this.#wasSlow && this.#burst.bytes >= BURST.share * baseBytes;
+    const leastBytes = isFast ? BURST.windowBytes : 0;
     this.#wantedBytes = Math.max(this.#wantedBytes, 2 * this.#period.bytes, leastBytes);
     if (this.#wantedBytes >= this.#bytes) this.#usedAtMs = nowMs;
     // Each change costs a message, so small ones are left out.
