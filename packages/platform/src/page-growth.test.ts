@@ -46,3 +46,18 @@ test("partly filled steps allow only what their rate can carry, and a failure st
 test("steps shrink when the link slows down", async () => {
   expect((await stepsOf((_, step) => (step < 7 ? 30 : 900))).slice(6)).toEqual([16, 8, 4, 2]);
 });
+
+test("steps stay within a short timeout, and concurrent steps share a long one", async () => {
+  const time = { nowMs: 0 };
+  const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 65_536, 64);
+  const run = async (pages: number) => {
+    time.nowMs += 30 + 12 * pages;
+    return pages;
+  };
+  const step = (timeoutMs: number) => growth.step(run, (pages) => pages * 65_536, timeoutMs);
+  for (let count = 0; count < 10; count += 1) expect(await step(100)).toBe(1);
+  for (let count = 0; count < 10; count += 1) await step(2_000);
+  expect(growth.pages).toBe(8);
+  const sizes = await Promise.all(Array.from({ length: 32 }, () => step(2_000)));
+  expect(12 * sizes.reduce((sum, pages) => sum + pages)).toBeLessThan(1_000);
+});

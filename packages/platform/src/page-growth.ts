@@ -15,12 +15,17 @@ const LONG_MS = 400;
 const BULK_BYTES = 32 * 1024;
 /** A transfer with no more steps than this stays at one page. */
 const SHORT_STEPS = 2;
+/** All steps in flight are sized to take at most this share of a step's timeout. */
+const TIMEOUT_SHARE = 1 / 3;
 
 export class PageGrowth {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #pageBytes: number;
   readonly #maxPages: number;
   #pages = 1;
+  #pagesInFlight = 0;
+  /** The rate of the latest large step, including its round trip. */
+  #msPerPage = 0;
   #bulkSteps = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
 
@@ -39,13 +44,20 @@ export class PageGrowth {
   async step<Answer>(
     run: (pages: number) => Promise<Answer>,
     bytesOf: (answer: Answer) => number,
+    timeoutMs: number = Number.POSITIVE_INFINITY,
   ): Promise<Answer> {
-    const pages = this.#pages;
+    const pages = this.#pagesWithin(timeoutMs);
     const startMs = this.#clock.monotonicMs();
-    const answer = await run(pages).catch((error: unknown) => {
+    let answer: Answer;
+    this.#pagesInFlight += pages;
+    try {
+      answer = await run(pages);
+    } catch (error) {
       this.#pages = 1;
       throw error;
-    });
+    } finally {
+      this.#pagesInFlight -= pages;
+    }
     const elapsedMs = this.#clock.monotonicMs() - startMs;
     this.#shortestMs = Math.min(this.#shortestMs, elapsedMs);
     if (this.#shortestMs < NEAR_MS) this.#pages = 1;
@@ -53,15 +65,22 @@ export class PageGrowth {
     return answer;
   }
 
+  #pagesWithin(timeoutMs: number): number {
+    const affordable = Math.floor((TIMEOUT_SHARE * timeoutMs) / this.#msPerPage);
+    const left = affordable - this.#pagesInFlight;
+    return left > 1 ? Math.min(this.#pages, left) : 1;
+  }
+
   #resize(pages: number, bytes: number, elapsedMs: number): void {
     if (bytes < BULK_BYTES) return;
     this.#bulkSteps += 1;
+    this.#msPerPage = (elapsedMs * this.#pageBytes) / bytes;
     if (this.#bulkSteps <= SHORT_STEPS) return;
     const targetMs = Math.min(LONG_MS, ROUND_TRIPS * this.#shortestMs);
     if (elapsedMs < targetMs) this.#pages = Math.min(this.#maxPages, 2 * pages);
     else if (elapsedMs > 2 * targetMs) this.#pages = Math.ceil(pages / 2);
     // This step may not have filled its pages, and the next one may.
-    const provenPages = Math.floor((2 * LONG_MS * bytes) / elapsedMs / this.#pageBytes);
+    const provenPages = Math.floor((2 * LONG_MS) / this.#msPerPage);
     this.#pages = Math.max(1, Math.min(this.#pages, provenPages));
   }
 }

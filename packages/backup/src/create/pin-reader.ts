@@ -33,7 +33,11 @@ export class PinReader {
       const response = await calls.read("readPin", { ...request, pages });
       return { ...response, isJoined: pages > 1 };
     };
-    return growth.step(ask, ({ entries }) => entries.reduce((sum, one) => sum + sizeOf(one), 0));
+    return growth.step(
+      ask,
+      ({ entries }) => entries.reduce((sum, one) => sum + sizeOf(one), 0),
+      calls.options.timeoutMs,
+    );
   }
 }
 

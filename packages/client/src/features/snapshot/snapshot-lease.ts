@@ -60,7 +60,8 @@ export class SnapshotHandle {
       return (await lease.caller.call(method, whole as UnaryCalls[M][0], options)).answer;
     };
     try {
-      return await lease.growth.step(ask, bytesOf);
+      const timeoutMs = options.timeoutMs ?? lease.caller.options.timeoutMs;
+      return await lease.growth.step(ask, bytesOf, timeoutMs);
     } catch (error) {
       if (isLost(error)) void lease.lose(error.message, error);
       throw error;
