@@ -163,12 +163,6 @@ export const EXCLUSIONS = {
     },
   ],
   b4920257: [
-    {
-      file: "examples/test/doc-comments.test.ts",
-      test: "the examples compile",
-      corrected:
-        "It compiles today's doc comments with a fixed list of imports, which lacks `openQueue`. Today's copy adds only that import.",
-    },
     ...[
       "waiting writes share commits, and each keeps its own result",
       "an aborted call says whether its shared commit had been sent",

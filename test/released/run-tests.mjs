@@ -46,6 +46,11 @@ const MOVED_TESTS = [
   ["apps/node/test/cluster/founding", "apps/node/test/cluster/bootstrap"],
   ["packages/bitcask/test/behaviour/bench-store", "packages/bitcask/test/behaviour/store-fixture"],
 ];
+/** A released test compiles today's doc comments, so its list of imports needs the later exports too. */
+const ADDED_IMPORTS = {
+  '"@titan/collections";\ndeclare const error':
+    '"@titan/collections";\nimport { openQueue } from "@titan/collections/queue";\ndeclare const error',
+};
 const { values: flags, positionals: filters } = parseArgs({
   options: { all: { type: "boolean" }, release: { type: "string" } },
   allowPositionals: true,
@@ -149,7 +154,7 @@ function passes(cwd, mode, tests, exclusions) {
 /** @returns the number of test files that the arguments select */
 function check(release, root) {
   const packed = testsOf(release);
-  for (const [before, today] of Object.entries(MOVED_SOURCES)) {
+  for (const [before, today] of Object.entries({ ...MOVED_SOURCES, ...ADDED_IMPORTS })) {
     for (const test of Object.keys(packed.tests))
       packed.files[test] = packed.files[test].replaceAll(before, today);
   }
