@@ -10,6 +10,12 @@ const NESTED_SCAN = {
   test: "no more than maxConcurrentScans are open, and each end makes room",
   corrected: "A scan failed if all slots belonged to scans whose readers were waiting for it.",
 };
+const SLOW_RESTART = {
+  file: "apps/cli/test/follow-command.long.test.ts",
+  test: "a follower continues after kill -9",
+  corrected:
+    "A restart of over five seconds, in which nothing was saved, was listed as restorable. Today's copy differs only in expecting that gap.",
+};
 
 /**
  * Tests of a release that expect a wrong result, and so are not run against today's build. `test` is
@@ -86,6 +92,7 @@ export const EXCLUSIONS = {
   ],
   "9c69d673": [
     NESTED_SCAN,
+    SLOW_RESTART,
     {
       file: "packages/bitcask/test/shared/processes.long.test.ts",
       test: "reads and waiting takes go on, and a write in flight is unknown",
@@ -135,6 +142,7 @@ export const EXCLUSIONS = {
   ],
   "2d6265e2": [
     NESTED_SCAN,
+    SLOW_RESTART,
     {
       file: "packages/client/test/conditions.test.ts",
       test: "a result of the client stands for its revision when it is written back",
