@@ -9,6 +9,7 @@ const KEPT_CAUSES = 4;
 const CAUSE_LENGTH = 200;
 /** The title of a failed test or seed, or the message of an error. */
 const CAUSE = /^\s*(FAIL(ED)?\b|\w*Error:)/;
+const TITLE = /^FAIL/;
 
 export class FailedOutput {
   /** @type {Map<string, string[]>} by the prefix that turbo gives a task's lines */
@@ -35,7 +36,11 @@ export class FailedOutput {
     if (!CAUSE.test(text)) return;
     const cause = text.trim().slice(0, CAUSE_LENGTH);
     const others = (this.#causes.get(task) ?? []).filter((one) => one !== cause);
-    this.#causes.set(task, [...others, cause].slice(-KEPT_CAUSES));
+    const all = [...others, cause];
+    // Tests that pass can print errors too, which must not displace the titles of failed ones.
+    const titles = all.filter((one) => TITLE.test(one)).slice(-KEPT_CAUSES);
+    const errors = all.filter((one) => !TITLE.test(one)).slice(-KEPT_CAUSES);
+    this.#causes.set(task, [...titles, ...errors]);
   }
 
   /** @returns {string[]} the last lines of each task that failed */
