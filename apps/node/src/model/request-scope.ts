@@ -34,6 +34,8 @@ export function unlessCancelled<Result>(
 export interface RequestScope {
   /** Milliseconds that the call may take from now on. */
   readonly timeoutMs: number;
+  /** How much longer a write waits for its result if it is in the Raft log when the time is over. */
+  readonly lateAnswerMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly trace?: CallTrace | undefined;
   /** Must be taken for the values that the call reads. */
@@ -69,8 +71,11 @@ export class Deadline extends BaseDeadline {
 
   /** The scope of the next attempt, which may take at most `maxMs`. */
   scope(maxMs: number = Infinity): RequestScope {
-    const { signal, trace, memory } = this.#scope;
+    const { signal, trace, memory, lateAnswerMs } = this.#scope;
     const timeoutMs = Math.min(maxMs, this.leftMs);
+    // An attempt that ends before the deadline must leave its time to the next one.
+    if (lateAnswerMs !== undefined && timeoutMs < maxMs)
+      return { timeoutMs, signal, trace, memory, lateAnswerMs };
     return signal === undefined
       ? { timeoutMs, trace, memory }
       : { timeoutMs, signal, trace, memory };

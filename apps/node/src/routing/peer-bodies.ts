@@ -60,6 +60,14 @@ const PROPOSAL: Codec<{ readonly shard: number; readonly command: Uint8Array }> 
   },
 };
 export const PROPOSE = peerCall(1, "propose", "monitored", PROPOSAL, BYTES);
+/** As {@link PROPOSE}. The last `lateAnswerMs` of the call's time are only for awaiting the result. */
+export const PROPOSE_AND_AWAIT = peerCall(
+  82,
+  "propose",
+  "monitored",
+  struct({ shard: varint, lateAnswerMs: varint, command: sizedBytes }),
+  BYTES,
+);
 
 export interface ReadCall {
   readonly shard: number;

@@ -5,6 +5,7 @@
 
 import { KvError } from "../model/kv/kv-error.js";
 import { MAX_TAKE_BYTES } from "../model/kv/limits.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import { type MemoryBudget, type ReadMemory, takeMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { PeerCalls, PeerScope } from "../peer/peer-calls.js";
@@ -20,6 +21,7 @@ import {
   INSPECT,
   type PlannedPart,
   PROPOSE,
+  PROPOSE_AND_AWAIT,
   READ,
   type ReadCall,
   SCAN,
@@ -56,10 +58,13 @@ export class ShardAccess {
     command: Uint8Array,
     scope: RequestScope,
   ): Promise<Uint8Array> {
-    if (node !== this.#view.nodeNumber) {
-      return this.#view.peers.call(node, PROPOSE, { shard, command }, scope);
-    }
-    return replicaOf(this.#view, shard).propose(command, scope);
+    const view = this.#view;
+    if (node === view.nodeNumber) return replicaOf(view, shard).propose(command, scope);
+    const { lateAnswerMs } = scope;
+    if (lateAnswerMs === undefined || featureLevelOf(view.map) < FEATURE_LEVELS.lateAnswers)
+      return view.peers.call(node, PROPOSE, { shard, command }, scope);
+    const longer = { ...scope, timeoutMs: scope.timeoutMs + lateAnswerMs };
+    return view.peers.call(node, PROPOSE_AND_AWAIT, { shard, lateAnswerMs, command }, longer);
   }
 
   /** With `scope.memory`, it reads only the first keys that fit in it and in one answer. */
@@ -213,6 +218,12 @@ export function servePeers(
         ? { timeoutMs, trace, memory, signal: scope.signal }
         : { timeoutMs, trace, memory },
     );
+  });
+  // Only puts use this call, and their results are too small to need a reservation.
+  peers.serve(PROPOSE_AND_AWAIT, ({ shard, lateAnswerMs, command }, { timeoutMs, trace }) => {
+    const replica = replicaOf(view, shard);
+    if (!replica.isLeader) throw notLeader(replica);
+    return replica.propose(command, { timeoutMs: timeoutMs - lateAnswerMs, lateAnswerMs, trace });
   });
   peers.serve(READ, ({ shard, keyspace, keys, freshness }, { timeoutMs, trace, memory }) => {
     const scope = { timeoutMs, trace, memory: upToAnswerSize(memory) };

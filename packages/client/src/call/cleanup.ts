@@ -47,6 +47,8 @@ const RETRY_MS = 1_000;
 /** Beyond these bounds, what was taken is left to expire. */
 const MAX_ROUNDS = 10;
 const MAX_RUNNING = 16_384;
+/** How long after its call has given up a cleanup can still use an answer. */
+export const LATE_ANSWER_MS: number = (MAX_ROUNDS - 1) * RETRY_MS;
 /** After one of these errors, a release would fail in the same way. */
 const PERMANENT: ReadonlySet<ClientErrorCode> = new Set([
   "CLIENT_CLOSED",

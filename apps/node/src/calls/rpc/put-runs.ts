@@ -112,7 +112,8 @@ function plainPutOf(message: PipelineCall | undefined): PutRequest | undefined {
   if (message?.call?.$case !== "put") return undefined;
   const { traceparent, commit, getMany, firstPage } = message;
   const put = message.call.value;
-  const extra = traceparent ?? commit ?? getMany ?? firstPage ?? put.writeId ?? put.quorum;
+  const extra =
+    traceparent ?? commit ?? getMany ?? firstPage ?? put.writeId ?? put.quorum ?? put.lateAnswerMs;
   return extra === undefined && put.key.length + put.value.length <= MAX_PUT_BYTES
     ? put
     : undefined;

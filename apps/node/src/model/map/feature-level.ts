@@ -86,6 +86,8 @@ export const FEATURE_LEVELS = {
   hostZones: 10,
   /** Placement ignores every node that has been silent for `--replace-after`. */
   healing: 10,
+  /** A leader waits beyond the timeout for the result of a forwarded put that asks for it. */
+  lateAnswers: 10,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

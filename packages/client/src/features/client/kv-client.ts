@@ -14,6 +14,7 @@ import {
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
+import { LATE_ANSWER_MS } from "../../call/cleanup.js";
 import { forMany, putAll } from "../../call/many.js";
 import { READ, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import type { CallScope } from "../../model/call-scope.js";
@@ -391,6 +392,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
         const retryUnknown = call?.retryUnknown === true;
         const policy = { writes: true, retryUnknown, needsRaftFor: "a lease" };
         const request = bytes.codec.put(key, value, call?.ttlMs);
+        // Only its revision identifies a put that has timed out, so the cleanup needs the answer.
+        request.lateAnswerMs = LATE_ANSWER_MS;
         return (await this.shared.caller.call("put", request, call, policy)).answer;
       },
     };

@@ -4679,6 +4679,7 @@ function writePutRequest($w: WireWriter, $m: kv.DeepPartial<kv.PutRequest>): voi
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(32, $m.ttlMs);
   if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
   if ($m.quorum != null) { $w.open(50); writeQuorumOptions($w, $m.quorum); $w.close(); }
+  if ($m.lateAnswerMs != null) { $w.uint32(56, $m.lateAnswerMs); }
 }
 
 function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
@@ -4688,6 +4689,7 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
   let ttlMs: kv.PutRequest["ttlMs"] = 0;
   let writeId: kv.PutRequest["writeId"] = undefined;
   let quorum: kv.PutRequest["quorum"] = undefined;
+  let lateAnswerMs: kv.PutRequest["lateAnswerMs"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4709,12 +4711,15 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
       case 50:
         quorum = readQuorumOptions($r, $r.nestedEnd());
         break;
+      case 56:
+        lateAnswerMs = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, value, keyspace, ttlMs, writeId, quorum };
+  return { key, value, keyspace, ttlMs, writeId, quorum, lateAnswerMs };
 }
 
 function completePutRequest($m: kv.DeepPartial<kv.PutRequest>): kv.PutRequest {
@@ -4725,6 +4730,7 @@ function completePutRequest($m: kv.DeepPartial<kv.PutRequest>): kv.PutRequest {
     ttlMs: $m.ttlMs ?? 0,
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
     quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
+    lateAnswerMs: $m.lateAnswerMs ?? undefined,
   };
 }
 

@@ -235,7 +235,15 @@ export interface PutRequest {
     | WriteId
     | undefined;
   /** Only for quorum keyspaces. */
-  quorum?: QuorumOptions | undefined;
+  quorum?:
+    | QuorumOptions
+    | undefined;
+  /**
+   * If the put is in its shard's Raft log when the call's timeout ends, the node waits this much longer
+   * for its result, and at most 10 s. A unary gRPC call still ends at its deadline. Releases up to 0.5.0
+   * ignore it.
+   */
+  lateAnswerMs?: number | undefined;
 }
 
 /** Response to a PutRequest. */
