@@ -8,6 +8,9 @@
  * - When a stream has more unread data than the base window allows, the connection's streams return
  *   to that window. The sender learns of this before it gets any further credit, so all its streams
  *   together pile up at most one wide window more than they could without it.
+ * - A server announces that return only once the client has used up the connection's credit. Go's
+ *   net/http may send a frame of the old window after it has confirmed the new one, and Node would
+ *   then reset the stream.
  * - While the receiver is busy, the whole connection returns to the base window. Close to its limit,
  *   a connection that has had a wide window gets even less, to make up for what it sent early.
  */
@@ -23,6 +26,10 @@ const POOL_SHARE = 0.25;
 /** Node allows ten unconfirmed settings. Beyond this many, only a return to the base window is sent. */
 const MAX_UNCONFIRMED = 6;
 const NARROW_WINDOW_BYTES = 8 * 1024;
+/** Gives next to no credit. Node would never renew a window of 0, since only data makes it do so. */
+const CLOSED_WINDOW_BYTES = 1;
+/** The `type` of a server's session. */
+const SERVER_SESSION = 0;
 const FRAME_BYTES = 16 * 1024;
 /** A window is twice what arrives in this time, since Node renews it when half of it is used. */
 const PERIOD_MS = 1_000;
@@ -184,8 +191,12 @@ class ConnectionWindow {
     const session = this.#session;
     const announced = this.#announced;
     const backlogBytes = this.#backlogBytes();
-    const stream = backlogBytes > 0 ? baseBytes : this.#bytes;
+    // For a slower link it is enough to narrow the connection's window, which resets no stream.
+    const isWide = backlogBytes === 0 && this.#bytes > baseBytes;
+    const stream = isWide ? Math.max(this.#bytes, announced.stream) : baseBytes;
+    const isDraining = backlogBytes > 0 && stream < announced.stream && this.#clientHasCredit();
     if (
+      !isDraining &&
       stream !== announced.stream &&
       (stream === baseBytes || this.#unconfirmed < MAX_UNCONFIRMED)
     ) {
@@ -196,7 +207,7 @@ class ConnectionWindow {
         this.#announce();
       });
     }
-    const connection = this.#connectionBytes();
+    const connection = isDraining ? CLOSED_WINDOW_BYTES : this.#connectionBytes();
     if (connection !== announced.connection) {
       announced.connection = connection;
       session.setLocalWindowSize(connection);
@@ -210,6 +221,11 @@ class ConnectionWindow {
       if (this.#heldBytes === 0) this.#holders.delete(this);
     }
   };
+
+  #clientHasCredit(): boolean {
+    const { type, state } = this.#session;
+    return type === SERVER_SESSION && (state.localWindowSize ?? 0) > CLOSED_WINDOW_BYTES;
+  }
 
   #connectionBytes(): number {
     const load = this.#options.load?.() ?? "light";
