@@ -9,6 +9,8 @@ import { ReceiveWindows } from "./receive-windows.js";
 
 const MIB = 1024 * 1024;
 const BASE = 65_535;
+/** More than the burst of a slow link. */
+const FAST = MIB / 2;
 const FRAME = Buffer.alloc(16 * 1024);
 
 class FakeSession extends EventEmitter {
@@ -32,12 +34,12 @@ class FakeSession extends EventEmitter {
   }
 }
 
-function createReceiver(poolBytes = 64 * MIB) {
+function createReceiver(poolBytes = 64 * MIB, baseBytes = BASE) {
   const world = { nowMs: 0, load: "light" as "light" | "busy" | "nearly-full" };
   const clock = { monotonicMs: () => world.nowMs };
   const windows = new ReceiveWindows({
     clock,
-    baseBytes: BASE,
+    baseBytes,
     poolBytes,
     load: () => world.load,
   });
@@ -60,14 +62,26 @@ function createReceiver(poolBytes = 64 * MIB) {
 
 test("a fast link gets a wide window at once, and a wider one when it uses that", () => {
   const { receive } = createReceiver().open();
-  expect(receive(BASE)).toEqual({ stream: 2 * MIB, connection: 2 * MIB });
+  expect(receive(FAST)).toEqual({ stream: 2 * MIB, connection: 2 * MIB });
   expect(receive(20 * MIB)).toEqual({ stream: 8 * MIB, connection: 8 * MIB });
+});
+
+test("a slow link that begins with a burst gets a window of twice what it has delivered", () => {
+  const { receive } = createReceiver().open();
+  expect(receive(8 * FRAME.length).connection).toBe(16 * FRAME.length);
+  expect(receive(MIB, { msPerFrame: 125 }).connection).toBe(16 * FRAME.length);
 });
 
 test("a link that turns out to be slow gets no more than it carries in two seconds", () => {
   const { receive } = createReceiver().open();
-  receive(BASE);
+  receive(FAST);
   expect(receive(MIB, { msPerFrame: 100 }).connection).toBe(20 * FRAME.length);
+});
+
+test("a link that carries less than a large base window in a second returns to that window", () => {
+  const { receive } = createReceiver(64 * MIB, MIB / 2).open();
+  expect(receive(FAST).connection).toBe(2 * MIB);
+  expect(receive(MIB, { msPerFrame: 125 }).connection).toBe(MIB / 2);
 });
 
 test("a burst after a lost packet does not give a slow link a wide window", () => {
@@ -79,19 +93,19 @@ test("a burst after a lost packet does not give a slow link a wide window", () =
 
 test("connections share the pool, and idle ones give their windows up", () => {
   const { world, open } = createReceiver(12 * MIB);
-  const wide = Array.from({ length: 64 }, () => open().receive(BASE)).filter(
+  const wide = Array.from({ length: 64 }, () => open().receive(FAST)).filter(
     ({ stream }) => stream > BASE,
   );
   expect(wide.reduce((sum, { stream }) => sum + stream, 0)).toBeLessThanOrEqual(12 * MIB);
   world.nowMs += 2_000;
-  expect(open().receive(BASE).stream).toBe(2 * MIB);
+  expect(open().receive(FAST).stream).toBe(2 * MIB);
   expect(wide[0]).toEqual({ stream: BASE, connection: BASE });
 });
 
 test("a busy receiver slows a connection to the base window, and a nearly full one further", () => {
   const { world, open } = createReceiver();
   const { receive } = open();
-  receive(BASE);
+  receive(FAST);
   world.load = "busy";
   expect(receive(1).connection).toBe(BASE);
   world.load = "nearly-full";
@@ -103,6 +117,7 @@ test("a busy receiver slows a connection to the base window, and a nearly full o
 
 test("streams get the wide window back as soon as an unread one has been read", async () => {
   const { session, stream, receive } = createReceiver().open();
+  receive(FAST);
   expect(receive(MIB, { isRead: false }).stream).toBe(BASE);
   stream.push(null);
   await once(stream.resume(), "end");
@@ -111,7 +126,7 @@ test("streams get the wide window back as soon as an unread one has been read", 
 
 test("a sender that ignores the return to the base window is disconnected", async () => {
   const { session, receive } = createReceiver(8 * MIB).open();
-  receive(BASE);
+  receive(FAST);
   session.confirms = false;
   expect(receive(2 * MIB, { isRead: false }).stream).toBe(BASE);
   await setImmediate();
@@ -125,6 +140,8 @@ test("unread streams pile up one wide window together, and all complete once the
   const streams: Http2Stream[] = [];
   const server = createServer().on("stream", (stream) => {
     windows.add(stream);
+    if (stream.id === 1)
+      return void stream.resume().on("end", () => stream.respond({}, { endStream: true }));
     streams.push(
       stream
         .on("data", () => {})
@@ -141,6 +158,7 @@ test("unread streams pile up one wide window together, and all complete once the
     server.close();
   });
   await once(client, "connect");
+  await once(client.request({ ":method": "POST" }).end(Buffer.alloc(FAST)).resume(), "close");
   const body = Buffer.alloc(2 * MIB);
   for (let count = 0; count < 8; count += 1)
     client

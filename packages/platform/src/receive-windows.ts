@@ -33,7 +33,14 @@ const SERVER_SESSION = 0;
 const FRAME_BYTES = 16 * 1024;
 /** A window is twice what arrives in this time, since Node renews it when half of it is used. */
 const PERIOD_MS = 1_000;
-/** A link that delivers most of the base window at once is fast, and skips the smaller windows. */
+/** A period with less data says nothing about the link. */
+const TRANSFER_BYTES = 65_535;
+/**
+ * A link is fast once it has delivered `bytes` more than this rate allows. Less proves nothing,
+ * since the shaper of a slow link lets a burst through at full speed.
+ */
+const PROOF = { bytes: MIB / 2, bytesPerMs: MIB / 2 / 1_000 };
+/** A fast link skips the smaller windows, for as long as it delivers most of the base window at once. */
 const BURST = { ms: 25, share: 0.75, windowBytes: 2 * MIB };
 
 export interface ReceiveWindowsOptions {
@@ -57,8 +64,11 @@ export class ReceiveWindows {
     this.#options = options;
   }
 
-  /** Must be called for every stream of a connection, before its data arrives. */
-  add(stream: Http2Stream): void {
+  /**
+   * Must be called for every stream of a connection, before its data arrives.
+   * @param onData is told the size of that data, even while the stream is paused
+   */
+  add(stream: Http2Stream, onData?: (bytes: number) => void): void {
     const { session } = stream;
     if (session === undefined || !this.#isSupported) return;
     const window = this.#windows.get(session) ?? this.#open(session);
@@ -66,7 +76,9 @@ export class ReceiveWindows {
     const push = stream.push.bind(stream);
     stream.push = (chunk: Uint8Array | null) => {
       const wantsMore = push(chunk);
-      if (chunk !== null) window.onData(stream, chunk.length);
+      if (chunk === null) return wantsMore;
+      window.onData(stream, chunk.length);
+      onData?.(chunk.length);
       return wantsMore;
     };
   }
@@ -111,6 +123,9 @@ class ConnectionWindow {
   #wantedBytes = 0;
   /** On a link that has been slow, a burst may only be the data that waited behind a lost packet. */
   #wasSlow = false;
+  #isProven = false;
+  /** How far the link was ahead of the rate of {@link PROOF} when data last arrived. */
+  readonly #lead = { bytes: 0, atMs: 0 };
   /** The window while nothing holds the connection back. */
   #bytes: number;
   /** When the connection last had a use for its window. */
@@ -149,25 +164,37 @@ class ConnectionWindow {
     const { baseBytes } = this.#options;
     const endedBytes = this.#period.add(bytes, nowMs);
     // Only a period with a transfer shows that the link is slower than the window assumes.
-    if (endedBytes >= baseBytes) {
+    if (endedBytes >= TRANSFER_BYTES) {
       this.#wasSlow = 2 * this.#wantedBytes < BURST.windowBytes;
-      if (2 * this.#wantedBytes < this.#bytes) this.#bytes = this.#wantedBytes;
+      if (2 * this.#wantedBytes < this.#bytes) this.#bytes = Math.max(baseBytes, this.#wantedBytes);
     }
     if (endedBytes > 0) this.#wantedBytes = 0;
     this.#burst.add(bytes, nowMs);
-    const isFast = !this.#wasSlow && this.#burst.bytes >= BURST.share * baseBytes;
+    this.#prove(bytes, nowMs);
+    const isFast = this.#isProven && !this.#wasSlow && this.#burst.bytes >= BURST.share * baseBytes;
     const leastBytes = isFast ? BURST.windowBytes : 0;
     this.#wantedBytes = Math.max(this.#wantedBytes, 2 * this.#period.bytes, leastBytes);
     if (this.#wantedBytes >= this.#bytes) this.#usedAtMs = nowMs;
     // Each change costs a message, so small ones are left out.
     const worthwhileBytes = 1.25 * this.#bytes;
-    if (this.#wantedBytes < 2 * this.#bytes || worthwhileBytes > MAX_WINDOW_BYTES) return;
+    const isEnough = this.#wantedBytes < 2 * this.#bytes && leastBytes <= this.#bytes;
+    if (isEnough || worthwhileBytes > MAX_WINDOW_BYTES) return;
     const offeredBytes = Math.min(this.#wantedBytes, MAX_WINDOW_BYTES, this.#shareOfPool(nowMs));
     if (offeredBytes < worthwhileBytes) return;
     this.#bytes = offeredBytes;
     this.#heldBytes = Math.max(this.#heldBytes, this.#mostInFlight());
     this.#widestBytes = Math.max(this.#widestBytes, offeredBytes);
     this.#holders.add(this);
+  }
+
+  #prove(bytes: number, nowMs: number): void {
+    const lead = this.#lead;
+    lead.bytes = Math.max(0, lead.bytes - (nowMs - lead.atMs) * PROOF.bytesPerMs) + bytes;
+    lead.atMs = nowMs;
+    if (lead.bytes < PROOF.bytes) return;
+    lead.bytes = 0;
+    this.#isProven = true;
+    this.#wasSlow = false;
   }
 
   /** If the pool is short, connections that have no use for their windows lose them. */

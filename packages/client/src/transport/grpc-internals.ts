@@ -32,6 +32,10 @@ export const ANSWER_TOO_LARGE = /^Received message .*larger than/;
 /** grpc-js says this when a proxy refuses the size of a request (RFC 9110, status 413). */
 export const BODY_TOO_LARGE = /HTTP status code 413/;
 
+/** A few small responses must not hide that the server receives nothing. */
+const PING_ANSWER_BYTES = 64 * 1024;
+
+type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) => void;
 type SubchannelPool = Record<
   string,
   { subchannel?: { transport?: { session?: ClientHttp2Session } } }[]
@@ -56,12 +60,40 @@ export function keepAliveWhileDraining(channel: Channel): void {
 export function adaptWindow(channel: Channel, windows: ReceiveWindows): void {
   for (const session of sessionsOf(channel)) {
     const request = session.request.bind(session);
+    const onData = answerPingsByData(session);
     session.request = (headers, options) => {
       const stream = request(headers, options);
-      windows.add(stream);
+      windows.add(stream, onData);
       return stream;
     };
   }
+}
+
+/**
+ * On a slow link, the answer to a keepalive waits behind a window of responses, and grpc-js would
+ * drop the connection while they arrive. So a ping also counts as answered by enough data.
+ * @returns the function to call with the size of all data that arrives
+ */
+export function answerPingsByData(session: ClientHttp2Session): (bytes: number) => void {
+  allowPingsWhileDraining(session);
+  const ping = session.ping.bind(session);
+  let latest: { missingBytes: number; readonly answer: PingCallback } | undefined;
+  session.ping = ((callback: PingCallback): boolean => {
+    let isAnswered = false;
+    const answer: PingCallback = (...result) => {
+      if (!isAnswered) callback(...result);
+      isAnswered = true;
+    };
+    latest = { missingBytes: PING_ANSWER_BYTES, answer };
+    return ping(answer);
+  }) as ClientHttp2Session["ping"];
+  return (bytes) => {
+    if (latest === undefined) return;
+    latest.missingBytes -= bytes;
+    if (latest.missingBytes > 0) return;
+    latest.answer(null, 0, Buffer.alloc(0));
+    latest = undefined;
+  };
 }
 
 function sessionsOf(channel: Channel): ClientHttp2Session[] {
