@@ -28,6 +28,8 @@ export interface PutRequest extends DeleteRequest {
 export interface ListRequest extends QuorumLevels {
   readonly range: ShardRange;
   readonly page: PageSize;
+  /** How many pages `page` joins, which raises the replicas' own limits. @default 1 */
+  readonly pages?: number | undefined;
   /** @default all shards */
   readonly shard?: number | undefined;
   /** Lists all that `shard` owned when there were this many shards. @default as many as now */

@@ -6,13 +6,15 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import { flag, list, struct, type ValueOf, varint } from "../../model/layout.js";
+import { flag, list, struct, trailing, type ValueOf, varint } from "../../model/layout.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline, RequestScope } from "../../model/request-scope.js";
 import { BYTES, lenient } from "../../peer/peer-call.js";
+import { behind } from "../../routing/scan-range.js";
 import { RANGE_FIELDS } from "../../shard/commands/fields.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
 import { fencedCall, isForkRefusal } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
@@ -29,9 +31,10 @@ import { checkRecordSize } from "./replica-calls.js";
 import { recordKey } from "./store-keys.js";
 import { acrossEpochs, limitToReachable, requirementsOf, Tally } from "./tally.js";
 
-/** These limit the work of one call, even if it finds only tombstones or omits the values. */
+/** These limit the work of one page, even if it finds only tombstones or omits the values. */
 const MAX_EXAMINED_KEYS = 1024;
 const MAX_EXAMINED_BYTES = 16 * 1024 * 1024;
+export const MAX_LISTED_PAGES = 4;
 
 /** The space reserved in a page for the flags and the key length that accompany a record. */
 const FRAMING_BYTES = 16;
@@ -40,6 +43,8 @@ const REQUEST = struct({
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
   shards: list(varint, 1),
+  // How many times the usual keys and bytes a replica may send. Older releases ignore it.
+  pages: trailing(varint),
 });
 /** The response is raw bytes: a replica encodes records as it reads them, until the page is full. */
 const QUORUM_LIST = fencedCall(64, "quorumList", lenient(REQUEST), BYTES);
@@ -54,6 +59,7 @@ interface RecordPage {
 export function listQuorum(
   parts: QuorumParts,
   request: Pick<ValueOf<typeof REQUEST>, "range" | "page"> & {
+    readonly pages?: number | undefined;
     readonly onForked?: ((node: number) => void) | undefined;
   },
   shardsOf: (layout: ShardLayout) => readonly number[],
@@ -68,7 +74,8 @@ export function listQuorum(
     nodes.filter((node) => (isForked ? node === parts.self : calls.isReachable(node)));
   return acrossEpochs(deadline, async () => {
     const shards = shardsOf(placement.table.layout);
-    const body = { range: request.range, page: request.page, shards };
+    const { range, page, pages: wanted = 1 } = request;
+    const body = { range, page, shards, pages: wanted > 1 ? wanted : undefined };
     const strict =
       isForked && r === 1
         ? [{ nodes: [parts.self], count: 1 }]
@@ -123,18 +130,22 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 export function serveLists(parts: QuorumParts): void {
   const { epochs, local, placement, salvage, self } = parts;
   const serve = async (
-    { range, page, shards }: ValueOf<typeof REQUEST>,
+    { range, page, shards, pages: wanted = 1 }: ValueOf<typeof REQUEST>,
     { memory }: RequestScope,
   ) => {
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
-    const keys = local.keys(range, MAX_EXAMINED_KEYS);
+    const pages = Math.max(1, Math.min(wanted, MAX_LISTED_PAGES));
     const maxBytes = Math.min(page.maxBytes, MAX_CALL_BYTES);
     const writer = new ByteWriter();
-    let through = keys[MAX_EXAMINED_KEYS - 1];
+    let through: Uint8Array | undefined;
+    let examined = 0;
+    let roomBytes = maxBytes;
     let live = 0;
     let examinedBytes = 0;
-    for (const key of keys) {
+    for (const key of keysOf(local, range, pages)) {
+      examined += 1;
+      if (examined === pages * MAX_EXAMINED_KEYS) through = key;
       if (!held.has(placement.table.shardOf(key))) continue;
       const own = local.read(recordKey(range.keyspace, key));
       const record = page.keysOnly ? withoutValues(own) : own;
@@ -148,7 +159,11 @@ export function serveLists(parts: QuorumParts): void {
       writeRecord(writer, record);
       examinedBytes += sizeOfRecord(own);
       if (own.siblings.length > 0) live += 1;
-      if (live < page.maxKeys && writer.length < maxBytes && examinedBytes < MAX_EXAMINED_BYTES)
+      const wantsRoom =
+        writer.length >= roomBytes && roomBytes < Math.min(page.maxBytes, pages * maxBytes);
+      if (wantsRoom && memory?.take(maxBytes) !== false)
+        roomBytes = Math.min(page.maxBytes, roomBytes + maxBytes);
+      if (live < page.maxKeys && writer.length < roomBytes && examinedBytes < MAX_EXAMINED_BYTES)
         continue;
       through = key;
       break;
@@ -158,6 +173,21 @@ export function serveLists(parts: QuorumParts): void {
     return writer.finish();
   };
   epochs.serve(QUORUM_LIST, serve, undefined, true);
+}
+
+/** Lists a page of keys at a time, since large values end a response after a few of them. */
+function* keysOf(
+  local: QuorumParts["local"],
+  range: ShardRange,
+  pages: number,
+): Generator<Uint8Array> {
+  let rest: ShardRange | undefined = range;
+  for (let page = 0; page < pages && rest !== undefined; page += 1) {
+    const keys = local.keys(rest, MAX_EXAMINED_KEYS);
+    yield* keys;
+    const last = keys[MAX_EXAMINED_KEYS - 1];
+    rest = last && behind(rest, last);
+  }
 }
 
 function decodePage(response: Uint8Array): RecordPage {

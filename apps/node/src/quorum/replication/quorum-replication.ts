@@ -118,7 +118,7 @@ export class QuorumReplication implements Replication {
       const size = isPeek ? FIRST_KEY : joined(onePage, pages, Math.max(maxKeys, wanted));
       const page = await this.#calls.list(
         this.#keyspace(request.keyspace),
-        { page: size, r, range, shard: this.#onlyShard(request) },
+        { page: size, pages, r, range, shard: this.#onlyShard(request) },
         { ...scope, memory },
       );
       const entries = page.entries.map((versions) => ({

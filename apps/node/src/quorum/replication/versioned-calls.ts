@@ -198,7 +198,7 @@ export class VersionedCalls implements VersionedKeys {
     while (range !== undefined && entries.length === 0 && !isFull) {
       const { records, through } = await listQuorum(
         parts,
-        { range, page, onForked: request.onForked },
+        { range, page, pages: request.pages, onForked: request.onForked },
         shardsOf,
         levels,
         this.#deadline(scope),

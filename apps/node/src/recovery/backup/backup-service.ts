@@ -16,9 +16,9 @@ import type {
 import { ADMIN, ADMIN_STEP } from "../../calls/rpc/access-rules.js";
 import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
-import { withPages } from "../../calls/rpc/joined-pages.js";
 import { toKeyspaceMessage } from "../../calls/rpc/quorum-codec.js";
 import { BACKUP_PAGE_BYTES, ENTRIES, SMALL, sum } from "../../calls/rpc/response-sizes.js";
+import { withPages } from "../../model/joined-pages.js";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
@@ -28,7 +28,7 @@ import { maxMessageBytes, type Settings } from "../../model/settings/settings.js
 import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
 import { areDisksFull, nodeCapacities } from "./node-capacities.js";
-import { checkReader, restoreSiblings } from "./quorum-entries.js";
+import { checkReader, quorumPageBytes, restoreSiblings } from "./quorum-entries.js";
 import type { RescuePins } from "./rescue/rescue-pins.js";
 import {
   createRestoreService,
@@ -135,7 +135,8 @@ async function readPin(
   if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
   checkReader(mapOfData(map), request);
   const wanted = Math.min(request.pages ?? 1, MAX_JOINED_PAGES);
-  return withPages(memory, wanted, BACKUP_PAGE_BYTES, (pages) =>
+  const pageBytes = request.quorum ? quorumPageBytes(map.current) : BACKUP_PAGE_BYTES;
+  return withPages(memory, wanted, pageBytes, (pages) =>
     parts().pins.read({ ...request, pages }, timeoutMs),
   );
 }

@@ -2,12 +2,15 @@
 
 import type { KeyValue, ReadPinRequest, ReadPinResponse } from "@titan/proto";
 import type { Cluster } from "../../cluster/admin/cluster.js";
+import { withPages } from "../../model/joined-pages.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, holdersOf, type MapKeyspace } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { MAX_LISTED_PAGES } from "../../quorum/replication/quorum-list.js";
 import { acrossEpochs } from "../../quorum/replication/tally.js";
 import { withUnknownOutcome } from "../../routing/attempts.js";
+import { joined } from "../../routing/growing-fetches.js";
 import type { Router } from "../../routing/router.js";
 import { behind, toShardRange } from "../../routing/scan-range.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
@@ -23,6 +26,11 @@ interface ReaderDeps {
   readonly router: Pick<Router, "quorum">;
   readonly clock: Pick<Cluster["clock"], "wallMs">;
   readonly localPins: Pick<LocalPins, "shardCountOf">;
+}
+
+/** The memory that a page takes: each replica sends its own copy, and the response is another. */
+export function quorumPageBytes({ replicationFactor }: ClusterMap): number {
+  return (replicationFactor + 1) * PAGE_BYTES;
 }
 
 /** A client that does not know quorum keyspaces would save them as empty. @throws KvError */
@@ -80,10 +88,21 @@ export async function readQuorumPage(
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
   const refused = new Set(forked);
   const onForked = (node: number): void => void refused.add(node);
-  const listing = { range, page: PAGE, shard, shardCount, onForked };
-  let page: Awaited<ReturnType<typeof router.quorum.list>>;
+  const list = (pages: number): ReturnType<typeof router.quorum.list> => {
+    const size = joined(PAGE, pages, Infinity);
+    return router.quorum.list(
+      strict,
+      { range, page: size, pages, shard, shardCount, onForked },
+      scope,
+    );
+  };
+  const wanted = Math.max(1, Math.min(request.pages ?? 1, MAX_LISTED_PAGES));
+  let page: Awaited<ReturnType<typeof list>>;
   try {
-    page = await router.quorum.list(strict, listing, scope);
+    // A call without memory is from this node, whose service has reserved the pages.
+    page = await (scope.memory === undefined
+      ? list(wanted)
+      : withPages(scope.memory, wanted, quorumPageBytes(map), list));
   } catch (error) {
     if (refused.size === forked.size) throw error;
     // Late refusals of this attempt must not change the next one's set.

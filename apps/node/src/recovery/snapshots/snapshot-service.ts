@@ -6,11 +6,11 @@ import { onKeys, READ_RANGE, SESSION, users } from "../../calls/rpc/access-rules
 import { clientOf } from "../../calls/rpc/admission.js";
 import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { CallScope, Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
-import { withPages } from "../../calls/rpc/joined-pages.js";
 import { toBounds } from "../../calls/rpc/kv-codec.js";
 import { needsRaft } from "../../calls/rpc/quorum-codec.js";
 import { ENTRIES, RESULTS, SMALL, sum } from "../../calls/rpc/response-sizes.js";
 import type { Cluster } from "../../cluster/admin/cluster.js";
+import { withPages } from "../../model/joined-pages.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { checkKey, type KvLimits } from "../../model/kv/limits.js";
 import { scopeOf } from "../../model/kv/snapshot-id.js";

@@ -3,7 +3,7 @@
  * several pages to save round trips, and gets them if the node's memory budget has enough room.
  */
 
-import { type ReadMemory, Reservation } from "../../model/memory-budget.js";
+import { type ReadMemory, Reservation } from "./memory-budget.js";
 
 /** Extra pages may fill the budget only up to this fraction, so that they never delay other calls. */
 const BUDGET_SHARE = 0.25;
