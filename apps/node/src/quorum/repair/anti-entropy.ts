@@ -36,7 +36,8 @@ export async function compareWith(
     );
     let sent = 0;
     const ranges = differing.map((branch) => rangeOf(map, shard, branch));
-    for await (const runs of records.scan(ranges)) sent += await push(context, map, peer, runs);
+    for await (const runs of records.scan(ranges, () => peers.pagesFor([peer])))
+      sent += await push(context, map, peer, runs);
     // No record differed, so the tree may be wrong. Rebuild these branches, or this would recur.
     if (sent === 0) for (const branch of differing) index.invalidate(shard, branch);
   }

@@ -17,7 +17,7 @@ export async function copyMovingShards(
   map: ClusterMap,
   only?: number,
 ): Promise<void> {
-  const { self, records, isReachable } = context;
+  const { self, records, peers, isReachable } = context;
   for (const { shard, replicas, move } of map.shards) {
     if (move === undefined) continue;
     if (only !== undefined && shard !== only) continue;
@@ -28,7 +28,7 @@ export async function copyMovingShards(
       const own = Number(self !== move.remove);
       if ((targets.length + own) * 2 <= remaining.length + own) throw tooFewReachable(shard);
     }
-    for await (const runs of records.scan([rangeOf(map, shard)])) {
+    for await (const runs of records.scan([rangeOf(map, shard)], () => peers.pagesFor(targets))) {
       for (const target of targets) await push(context, map, target, runs);
     }
   }
@@ -43,10 +43,11 @@ export async function handOver(
   map: ClusterMap,
   place: MapShard,
 ): Promise<void> {
-  const { self, epochs, records, counters, isReachable } = context;
+  const { self, epochs, records, peers, counters, isReachable } = context;
   const holders = holdersOf(place);
   if (holders.includes(self)) return;
-  for await (const runs of records.scan([rangeOf(map, place.shard)])) {
+  const pages = (): number => peers.pagesFor(holders.filter(isReachable));
+  for await (const runs of records.scan([rangeOf(map, place.shard)], pages)) {
     const targets = holders.filter(isReachable);
     if (targets.length * 2 <= holders.length) throw tooFewReachable(place.shard);
     for (const target of targets) await push(context, map, target, runs);

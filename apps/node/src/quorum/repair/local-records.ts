@@ -119,8 +119,11 @@ export class LocalRecords {
     this.#signal.throwIfAborted();
   }
 
-  /** Reads ranges in batches of about one page. */
-  async *scan(ranges: Iterable<KeyRange>): AsyncGenerator<readonly Run[]> {
+  /** Reads ranges in batches of about one page, or as many as `wantedPages` returns. */
+  async *scan(
+    ranges: Iterable<KeyRange>,
+    wantedPages: () => number = () => 1,
+  ): AsyncGenerator<readonly Run[]> {
     let runs: Run[] = [];
     let pages = 0;
     for (const { from: first, to } of ranges) {
@@ -130,7 +133,7 @@ export class LocalRecords {
         from = next;
         if (summaries.length > 0) runs.push(summaries);
         for (const { bytes } of summaries) pages += Math.max(1 / PAGE_RECORDS, bytes / PAGE_BYTES);
-        if (pages < 1) continue;
+        if (pages < wantedPages()) continue;
         yield runs;
         runs = [];
         pages = 0;

@@ -83,7 +83,7 @@ async function send(
   };
   for (const key of keys) {
     for (const body of records.encoded(key)) {
-      if (bytes + body.length > PAGE_BYTES) await flush();
+      if (bytes + body.length > peers.pagesFor([peer]) * PAGE_BYTES) await flush();
       batch.push(key);
       bodies.push(body);
       bytes += body.length;

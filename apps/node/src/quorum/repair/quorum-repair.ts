@@ -74,7 +74,7 @@ export class QuorumRepair {
     const records = new LocalRecords(quorum, clock, signal);
     const index = new RecordIndex(map, records);
     const handle = (message: RepairMessage): Promise<RepairAnswer> => serve(message);
-    const peers = new RepairCalls({ self, epochs, signal, counters, handle });
+    const peers = new RepairCalls({ self, epochs, clock, signal, counters, handle });
     this.#context = {
       self,
       map,

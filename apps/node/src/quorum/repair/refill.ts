@@ -23,7 +23,8 @@ export async function refill(
   for (const place of map.shards) {
     if (only !== undefined && place.shard !== only) continue;
     if (!place.replicas.includes(context.self) || !holdersOf(place).includes(node)) continue;
-    for await (const runs of context.records.scan([rangeOf(map, place.shard)]))
+    const pages = (): number => context.peers.pagesFor([node]);
+    for await (const runs of context.records.scan([rangeOf(map, place.shard)], pages))
       await push(context, map, node, runs);
   }
 }

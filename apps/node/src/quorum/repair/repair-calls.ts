@@ -1,5 +1,6 @@
 /** The peer calls of repair. A request is a JSON header followed by the records that it carries. */
 
+import { type Clock, PageGrowth } from "@titan/platform";
 import { z } from "zod";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { decodeStart, encode, list, sizedBytes, struct } from "../../model/layout.js";
@@ -7,6 +8,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { BYTES } from "../../peer/peer-call.js";
 import { fencedCall } from "../replication/epochs.js";
 import type { Quorum } from "../replication/quorum.js";
+import { PAGE_BYTES, PAGE_RECORDS } from "./local-records.js";
 
 const count = z.int().min(0);
 const hex = z.string().regex(/^[0-9a-f]*$/);
@@ -64,18 +66,23 @@ export interface RepairMessage {
 interface RepairCallsDeps {
   readonly self: number;
   readonly epochs: Quorum["epochs"];
+  readonly clock: Pick<Clock, "monotonicMs">;
   readonly signal: AbortSignal;
   readonly counters: { bytesSent: number };
   readonly handle: (message: RepairMessage) => Promise<RepairAnswer>;
 }
 
 const TIMEOUT_MS = 5_000;
+const MAX_PAGES = 4;
 const BODY = struct({ header: sizedBytes, records: list(sizedBytes, 1) });
 /** `RepairCalls` encodes the bodies, since it counts their bytes and picks the answer's schema. */
 const QUORUM_REPAIR = fencedCall(69, "quorumRepair", BYTES, BYTES);
 
 export class RepairCalls {
   readonly #deps: RepairCallsDeps;
+  /** By peer. Every call shows its distance, and those with records show the rate. */
+  readonly #growths = new Map<number, PageGrowth>();
+  #mergesInFlight = 0;
 
   constructor(deps: RepairCallsDeps) {
     this.#deps = deps;
@@ -88,6 +95,15 @@ export class RepairCalls {
     });
   }
 
+  /**
+   * How many pages to compare or send at once. Only one call at a time has more than one page of
+   * records, which bounds their memory however many shards are being repaired.
+   */
+  pagesFor(peers: readonly number[]): number {
+    if (this.#mergesInFlight > 0) return 1;
+    return Math.min(MAX_PAGES, ...peers.map((peer) => this.#growths.get(peer)?.pages ?? 1));
+  }
+
   /** @param to may be this node */
   async call<Request extends RepairRequest>(
     to: number,
@@ -96,13 +112,23 @@ export class RepairCalls {
     records: readonly Uint8Array[] = [],
   ): Promise<RepairAnswer<Request["type"]>> {
     type Answer = RepairAnswer<Request["type"]>;
-    const { self, epochs, signal, counters, handle } = this.#deps;
+    const { self, epochs, clock, signal, counters, handle } = this.#deps;
     signal.throwIfAborted();
     const scope: RequestScope = { timeoutMs: TIMEOUT_MS, signal };
     if (to === self) return (await handle({ scope, epoch, request, records })) as Answer;
     const body = encode(BODY, { header: encodeJson(request), records });
     counters.bytesSent += body.length;
-    const answer = await epochs.call(to, QUORUM_REPAIR, epoch, body, scope);
-    return decodeJson<RepairAnswer>(ANSWERS[request.type], answer) as Answer;
+    const growth = this.#growths.get(to) ?? new PageGrowth(clock, PAGE_BYTES, MAX_PAGES);
+    this.#growths.set(to, growth);
+    const merges = request.type === "merge" ? 1 : 0;
+    const bytes = merges * Math.max(body.length, (records.length * PAGE_BYTES) / PAGE_RECORDS);
+    this.#mergesInFlight += merges;
+    try {
+      const send = (): Promise<Uint8Array> => epochs.call(to, QUORUM_REPAIR, epoch, body, scope);
+      const answer = await growth.step(send, () => bytes);
+      return decodeJson<RepairAnswer>(ANSWERS[request.type], answer) as Answer;
+    } finally {
+      this.#mergesInFlight -= merges;
+    }
   }
 }
