@@ -8470,6 +8470,7 @@ function writeListChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ListC
   }
   if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(42, $m.prefix);
   if ($m.era != null) { $w.uint64(48, $m.era); }
+  if ($m.pages != null) { $w.uint32(56, $m.pages); }
 }
 
 function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesRequest {
@@ -8479,6 +8480,7 @@ function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesR
   let keyspaces: feed.ListChangesRequest["keyspaces"] = [];
   let prefix: feed.ListChangesRequest["prefix"] = EMPTY_BYTES;
   let era: feed.ListChangesRequest["era"] = undefined;
+  let pages: feed.ListChangesRequest["pages"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -8500,12 +8502,15 @@ function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesR
       case 48:
         era = $r.safeUint64();
         break;
+      case 56:
+        pages = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { snapshotId, shard, position, keyspaces, prefix, era };
+  return { snapshotId, shard, position, keyspaces, prefix, era, pages };
 }
 
 function completeListChangesRequest($m: feed.DeepPartial<feed.ListChangesRequest>): feed.ListChangesRequest {
@@ -8516,6 +8521,7 @@ function completeListChangesRequest($m: feed.DeepPartial<feed.ListChangesRequest
     keyspaces: $m.keyspaces?.map(completeKeyspaceId) ?? [],
     prefix: $m.prefix ?? EMPTY_BYTES,
     era: $m.era ?? undefined,
+    pages: $m.pages ?? undefined,
   };
 }
 

@@ -74,7 +74,14 @@ export interface ListChangesRequest {
   /** Only keys that begin with this are listed. */
   prefix: Uint8Array;
   /** For the first page: the `era` of this shard at the earlier cut, if it existed then. */
-  era?: number | undefined;
+  era?:
+    | number
+    | undefined;
+  /**
+   * Asks for up to this many pages in one response, which saves a distant client round trips. The
+   * node may send fewer. Absent or 0: one page.
+   */
+  pages?: number | undefined;
 }
 
 /** A page of changes. */
