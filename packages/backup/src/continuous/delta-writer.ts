@@ -5,13 +5,16 @@
  * they arrive. `close` then creates the object of cut 42, with its record and the last 4 MiB.
  */
 
+import { ByteReader } from "@titan/platform";
 import type { ListChangesRequest, ListChangesResponse, TakeCutResponse } from "@titan/proto";
 import { deltaName, partName } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
 import type { Spool } from "./spool.js";
 
-const SHARDS_AT_ONCE = 16;
+/** The shards that are being read share this many pages, which bounds the follower's memory. */
+const PAGES_AT_ONCE = 16;
+const PAGE_BYTES = 1024 * 1024;
 const FRAME_BYTES = 1024 * 1024;
 /** A delta that is larger than this has parts, which bounds the follower's memory. */
 const PART_BYTES = 8 * 1024 * 1024;
@@ -61,16 +64,29 @@ export class DeltaWriter {
     const failures: unknown[] = [];
     let hasOverflowed = false;
     const isUseless = (): boolean => hasOverflowed || this.hasDiverged;
+    let lanes = Math.min(PAGES_AT_ONCE, shards.length);
+    const list = (
+      request: ListChangesRequest,
+      wantedPages: number,
+    ): Promise<ListChangesResponse> => {
+      const pages = Math.min(wantedPages, Math.floor(PAGES_AT_ONCE / lanes));
+      return calls.read("listChanges", pages > 1 ? { ...request, pages } : request);
+    };
     const copyShards = async (): Promise<void> => {
       for (let next = shards.pop(); next !== undefined; next = shards.pop()) {
         const { shard, revision } = next;
+        const growth = calls.createGrowth(PAGE_BYTES);
         let position: ListChangesResponse["next"];
         position = { after: revision, through: 0, lastKey: NOTHING };
         // The first page is read in any case, for its era.
         for (let era = eras[shard]; position !== undefined && failures.length === 0; ) {
           const request: ListChangesRequest = { ...wanted, snapshotId, shard, position, era };
           if (isUseless()) request.keyspaces = [];
-          const page = await calls.read("listChanges", request);
+          const page = await growth.step(
+            (pages) => list(request, pages),
+            ({ changes }) => changes.length,
+            calls.options.timeoutMs,
+          );
           this.eras[shard] = page.era;
           if (page.diverged) this.hasDiverged = true;
           if (page.overflowed) hasOverflowed = true;
@@ -79,9 +95,10 @@ export class DeltaWriter {
           [position, era] = [page.next, undefined];
         }
       }
+      lanes -= 1;
     };
     const lane = () => copyShards().catch((error: unknown) => void failures.push(error));
-    await Promise.all(Array.from({ length: Math.min(SHARDS_AT_ONCE, shards.length) }, lane));
+    await Promise.all(Array.from({ length: lanes }, lane));
     if (failures.length > 0) throw failures[0];
     return !hasOverflowed;
   }
@@ -112,7 +129,7 @@ export class DeltaWriter {
     if (count === 0) return;
     this.changes += count;
     this.bytes += bytes;
-    this.#pages.push(changes);
+    this.#pages.push(...(changes.length > FRAME_BYTES ? fieldsOf(changes) : [changes]));
     this.#pendingBytes += changes.length;
     if (this.#pendingBytes < PART_BYTES) return;
     const name = partName(this.#sequence, this.#id, this.parts);
@@ -135,5 +152,20 @@ export class DeltaWriter {
     this.#pages = [];
     this.#pendingBytes = 0;
     return frames.map((pages) => Buffer.concat(pages));
+  }
+}
+
+/**
+ * Separates joined pages, so that the memory that a restore needs does not depend on distance.
+ * Each field of the message has the changes of one keyspace in one page, and is a message by itself.
+ */
+function* fieldsOf(changes: Uint8Array): Generator<Uint8Array> {
+  const reader = new ByteReader(changes);
+  while (reader.remaining > 0) {
+    const start = changes.length - reader.remaining;
+    // The field's tag, and then its content.
+    reader.varint();
+    reader.sizedBytes();
+    yield changes.subarray(start, changes.length - reader.remaining);
   }
 }

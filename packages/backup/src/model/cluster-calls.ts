@@ -1,7 +1,7 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
 import type { CallOptions } from "@titan/kv-common";
-import { NEAR_MS, sleep, waitFor } from "@titan/platform";
+import { NEAR_MS, PageGrowth, sleep, waitFor } from "@titan/platform";
 import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
 import {
   type ClusterConnection,
@@ -14,6 +14,9 @@ import type { BackupKeyspace, BackupPlan } from "./manifest.js";
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const KEYSPACE_RETRY_MS = 50;
+const MAX_JOINED_PAGES = 8;
+/** Joined pages take at most this share of a message, which leaves room for a large value. */
+const MESSAGE_SHARE = 1 / 8;
 
 export class ClusterCalls {
   readonly connection: ClusterConnection;
@@ -31,6 +34,13 @@ export class ClusterCalls {
     this.clock = connection.clock;
     this.random = connection.random;
     this.options = { timeoutMs, signal };
+  }
+
+  /** Sizes the reads of a transfer whose pages a node can join. */
+  createGrowth(pageBytes: number): PageGrowth {
+    const { maxMessageBytes = 0 } = this.connection;
+    const maxPages = Math.min(MAX_JOINED_PAGES, (MESSAGE_SHARE * maxMessageBytes) / pageBytes);
+    return new PageGrowth(this.clock, pageBytes, maxPages);
   }
 
   wallMs(): number {

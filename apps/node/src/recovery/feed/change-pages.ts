@@ -47,12 +47,33 @@ export type ChangePage = Omit<ListChangesResponse, "era" | "diverged">;
 type Request = Pick<ListChangesRequest, "position" | "keyspaces" | "prefix">;
 
 export const PAGE_BYTES = 1024 * 1024;
+export const MAX_JOINED_PAGES = 8;
 /** A batch ends with the revision that reaches this, so that it usually fits a page. */
 const BATCH_BYTES = 768 * 1024;
 /** What a change counts beside its key and value. */
 const CHANGE_BYTES = 32;
 const NOTHING = new Uint8Array(0);
 const OVERFLOWED = { changes: NOTHING, count: 0, bytes: 0, overflowed: true };
+
+/** Joins up to `pages` consecutive pages. Concatenated protobuf messages decode as one. */
+export async function readChangePages(
+  source: ChangeSource,
+  request: Request,
+  pages: number,
+): Promise<ChangePage> {
+  let last = await readChangePage(source, request);
+  let { count, bytes } = last;
+  const parts = [last.changes];
+  while (last.next !== undefined && parts.length < pages) {
+    await sleep(source.clock, 0);
+    last = await readChangePage(source, { ...request, position: last.next });
+    if (last.overflowed) return last;
+    parts.push(last.changes);
+    count += last.count;
+    bytes += last.bytes;
+  }
+  return parts.length === 1 ? last : { ...last, changes: Buffer.concat(parts), count, bytes };
+}
 
 export async function readChangePage(source: ChangeSource, request: Request): Promise<ChangePage> {
   const { revision } = source.view;

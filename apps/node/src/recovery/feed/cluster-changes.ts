@@ -1,6 +1,7 @@
 /** Routes a continuous backup's request for changes to a node that has the shard's snapshot. */
 
 import { ListChangesRequest, ListChangesResponse } from "@titan/proto";
+import { withPages } from "../../model/joined-pages.js";
 import { scopeOf } from "../../model/kv/snapshot-id.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { peerCall, protobuf } from "../../peer/peer-call.js";
@@ -11,7 +12,7 @@ import type { ShardHistory } from "../../shard/shard-replica.js";
 import { hasMark, lastMarkMsOf } from "../../shard/state/transaction-records.js";
 import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 import type { SnapshotLeases } from "../snapshots/snapshot-leases.js";
-import { readChangePage } from "./change-pages.js";
+import { MAX_JOINED_PAGES, PAGE_BYTES, readChangePages } from "./change-pages.js";
 
 interface ClusterChangesDeps {
   readonly routing: RoutingDeps;
@@ -22,6 +23,15 @@ interface ClusterChangesDeps {
 const LAG_PAUSE_MS = 20;
 const PAGE = protobuf(ListChangesResponse);
 const LIST_CHANGES = peerCall(55, "listChanges", "plain", protobuf(ListChangesRequest), PAGE);
+
+function withSparePages(
+  { pages = 1 }: ListChangesRequest,
+  { memory }: RequestScope,
+  list: (pages: number) => Promise<ListChangesResponse>,
+): Promise<ListChangesResponse> {
+  // A page is held both by itself and in the response.
+  return withPages(memory, Math.min(pages, MAX_JOINED_PAGES), 2 * PAGE_BYTES, list);
+}
 
 export class ClusterChanges {
   readonly #deps: ClusterChangesDeps;
@@ -34,18 +44,26 @@ export class ClusterChanges {
 
   /** Registers the peers' call. It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
-    peers.serve(LIST_CHANGES, (request, scope) => this.#listHere(request, scope));
+    peers.serve(LIST_CHANGES, (request, scope, from) => {
+      const list = (pages: number): Promise<ListChangesResponse> =>
+        this.#listHere(request, pages, scope);
+      // The pages of this node's own client are reserved already.
+      if (from === this.#deps.routing.view.nodeNumber) return list(request.pages ?? 1);
+      return withSparePages(request, scope, list);
+    });
   }
 
   list(request: ListChangesRequest, scope: RequestScope): Promise<ListChangesResponse> {
     const { peers } = this.#deps.routing.view;
     const { snapshotId, shard } = request;
-    return this.#deps.snapshots.atHolder(snapshotId, shard, scope, (node, left) =>
-      peers.call(node, LIST_CHANGES, request, left),
+    return withSparePages(request, scope, (pages) =>
+      this.#deps.snapshots.atHolder(snapshotId, shard, scope, (node, left) =>
+        peers.call(node, LIST_CHANGES, { ...request, pages }, left),
+      ),
     );
   }
 
-  async #listHere(request: ListChangesRequest, scope: RequestScope) {
+  async #listHere(request: ListChangesRequest, pages: number, scope: RequestScope) {
     const { routing, leases } = this.#deps;
     const { clock } = routing;
     const deadline = new Deadline(clock, scope);
@@ -64,7 +82,7 @@ export class ClusterChanges {
       const { era, position } = request;
       const diverged = era !== undefined && !hasMark(view.store, era, position?.after ?? 0);
       const identity = { era: lastMarkMsOf(view.store), diverged };
-      return { ...(await readChangePage(source, request)), ...identity };
+      return { ...(await readChangePages(source, request, pages)), ...identity };
     } catch (error) {
       // This throws the loss in the form that makes the caller try another replica.
       if (!view.isOpen) held();
