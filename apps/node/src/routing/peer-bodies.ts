@@ -6,6 +6,7 @@ import { ByteReader, ByteWriter } from "@titan/platform";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
 import {
   decode,
+  decodeStart,
   encode,
   flag,
   join,
@@ -209,27 +210,29 @@ export interface ChangesCall {
   readonly waitMs: number;
   /** With "now": the keys whose locks to wait for, instead of all. Needs feature level 6. */
   readonly range?: ShardRange | undefined;
+  /** With a revision: the most pages to send at once. Needs feature level 10. @default 1 */
+  readonly pages?: number | undefined;
 }
 
-const CHANGES_FIELDS = struct({
-  shard: varint,
-  isNow: flag,
-  from: varint,
-  waitMs: DURATION,
-  range: trailing(RANGE),
-});
+export const MAX_CHANGES_PAGES = 4;
+/** The memory for a page of changes, which has 1 MiB and is also held in its encoded form. */
+export const CHANGES_PAGE_BYTES: number = 2 * 1024 * 1024;
+
+const CHANGES_FIELDS = { shard: varint, isNow: flag, from: varint, waitMs: DURATION };
+const CHANGES_HEAD = struct(CHANGES_FIELDS);
+const CHANGES_FROM_NOW = struct({ ...CHANGES_FIELDS, range: trailing(RANGE) });
+const CHANGES_AFTER = struct({ ...CHANGES_FIELDS, pages: trailing(varint) });
 
 const CHANGES_CALL: Codec<ChangesCall> = {
-  encode({ shard, from, waitMs, range }) {
-    const isNow = from === "now";
-    return encode(
-      CHANGES_FIELDS,
-      { shard, isNow, from: isNow ? 0 : from, waitMs, range },
-      HEAD_BYTES,
-    );
+  encode({ shard, from, waitMs, range, pages }) {
+    return from === "now"
+      ? encode(CHANGES_FROM_NOW, { shard, isNow: true, from: 0, waitMs, range }, HEAD_BYTES)
+      : encode(CHANGES_AFTER, { shard, isNow: false, from, waitMs, pages }, HEAD_BYTES);
   },
   decode(body) {
-    const { isNow, from, ...call } = decode(CHANGES_FIELDS, body);
+    const { isNow, from, ...call } = decodeStart(CHANGES_HEAD, body).isNow
+      ? decode(CHANGES_FROM_NOW, body)
+      : decode(CHANGES_AFTER, body);
     return { ...call, from: isNow ? "now" : from };
   },
 };

@@ -3,6 +3,7 @@
  * bypass the peer handlers, which apply a peer's limits on memory, response size and cancellation.
  */
 
+import { withPages } from "../model/joined-pages.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import { type MemoryBudget, type ReadMemory, takeMemory } from "../model/memory-budget.js";
@@ -15,9 +16,11 @@ import { type GroupAnswer, type GroupCall, SCAN_GROUP } from "./group-bodies.js"
 import { GroupReader } from "./group-reader.js";
 import {
   CHANGES,
+  CHANGES_PAGE_BYTES,
   type ChangesCall,
   COUNT,
   INSPECT,
+  MAX_CHANGES_PAGES,
   type PlannedPart,
   PROPOSE,
   READ,
@@ -237,9 +240,12 @@ export function servePeers(
   peers.serve(VALIDATE, ({ shard, part, revision, generation = 0 }, { timeoutMs, trace }) =>
     replicaOf(view, shard).validate({ ...part, generation }, revision, { timeoutMs, trace }),
   );
-  peers.serve(CHANGES, ({ shard, from, waitMs, range }, scope) =>
-    replicaOf(view, shard).changes(from, waitMs, scope, range),
-  );
+  peers.serve(CHANGES, ({ shard, from, waitMs, range, pages: wanted = 1 }, scope) => {
+    const read = (pages: number): Promise<ShardHistory> =>
+      replicaOf(view, shard).changes(from, waitMs, scope, range, pages);
+    if (wanted < 2) return read(1);
+    return withPages(scope.memory, Math.min(wanted, MAX_CHANGES_PAGES), CHANGES_PAGE_BYTES, read);
+  });
 }
 
 /** The caller asks again for the keys that an answer leaves out. */

@@ -86,6 +86,8 @@ export const FEATURE_LEVELS = {
   hostZones: 10,
   /** Placement ignores every node that has been silent for `--replace-after`. */
   healing: 10,
+  /** Peers send several pages of a shard's changes at once. */
+  joinedChanges: 10,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

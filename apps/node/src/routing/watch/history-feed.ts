@@ -6,8 +6,10 @@
 
 import { SpanTree, type TextSpan } from "@titan/kv-common";
 import { addTo } from "../../model/collections.js";
+import type { Reservation } from "../../model/memory-budget.js";
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 import { lockName } from "../../shard/state/lock-index.js";
+import { isBulk } from "./history-pages.js";
 import type { HistoryReader } from "./history-reader.js";
 
 /** The part of a watch that follows one shard. */
@@ -15,6 +17,8 @@ export interface HistoryFeedMember {
   readonly shard: number;
   /** The revision up to which the member has read all changes. */
   readonly at: number;
+  /** The memory of its watch, from which the feed may borrow for a larger read. */
+  readonly memory?: Reservation | undefined;
   /**
    * Receives changes of the watched keys.
    * @returns false if the member cannot accept them, in which case it leaves the feed
@@ -117,9 +121,14 @@ export class HistoryFeed {
 
   async #run(): Promise<void> {
     const { signal } = this.#end;
-    while (!signal.aborted) {
-      const answer = await this.#deps.reader.read(this.#shard, this.#at, POLL_MS, signal);
+    const { reader } = this.#deps;
+    for (let waitMs = POLL_MS; !signal.aborted; ) {
+      const [lender] = this.#members;
+      const spare = lender?.memory;
+      const answer = await reader.read(this.#shard, this.#at, waitMs, signal, undefined, spare);
       if (answer === undefined || signal.aborted) return;
+      // Only a read that does not wait can have several pages.
+      waitMs = isBulk(answer) ? 0 : POLL_MS;
       // Each member then checks for itself how much history remains.
       if (answer.type === "compacted") this.#close();
       else this.#tell(answer);

@@ -19,6 +19,7 @@ import type { ShardHistory, ShardRange } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
 import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";
+import { HistoryPages } from "./history-pages.js";
 import { lastSplitOf } from "./lineage.js";
 
 /** The timeout of a call to a replica. A long poll adds the time for which it may wait for changes. */
@@ -47,6 +48,7 @@ interface Probe {
 
 export class HistoryReader {
   readonly #deps: RoutingDeps;
+  readonly #pages: HistoryPages;
   readonly #probes = new Map<number, Probe>();
   readonly #silentSinceMs = new Map<number, number>();
   readonly #splitListeners = new Set<() => void>();
@@ -54,6 +56,7 @@ export class HistoryReader {
 
   constructor(deps: RoutingDeps) {
     this.#deps = deps;
+    this.#pages = new HistoryPages(deps);
   }
 
   /** The current cluster map. It includes every split that precedes a response returned so far. */
@@ -94,6 +97,7 @@ export class HistoryReader {
    * Returns the changes after revision `from`, and waits up to `waitMs` if there are none yet. The
    * result is "compacted" if no responding replica still has that part of the history.
    * @param memory the reservation for the response, which the caller resizes to what it keeps
+   * @param spare the memory for further pages from a distant replica
    * @returns undefined if `signal` has aborted
    */
   async read(
@@ -102,6 +106,7 @@ export class HistoryReader {
     waitMs: number,
     signal: AbortSignal,
     memory?: Reservation,
+    spare: Reservation | undefined = memory,
   ): Promise<ShardHistory | undefined> {
     const scope = { timeoutMs: waitMs + CALL_MS, signal };
     for (let round = 0; !signal.aborted; round += 1) {
@@ -114,7 +119,7 @@ export class HistoryReader {
       // the poll, and the watch cannot start on the child shard until this read has reached the split.
       const isBeforeSplit = from < lastSplitOf(this.map, shard);
       const call = { shard, from, waitMs: isBeforeSplit ? 0 : waitMs };
-      const answer = await this.#ask(call, scope, isBeforeSplit ? from + 1 : from);
+      const answer = await this.#ask(call, scope, isBeforeSplit ? from + 1 : from, spare);
       if (answer !== undefined) return answer;
       memory?.resize(0);
       await this.#pause(round, signal);
@@ -164,8 +169,9 @@ export class HistoryReader {
     call: ChangesCall,
     scope: RequestScope,
     atLeast = 0,
+    spare?: Reservation,
   ): Promise<ShardHistory | undefined> {
-    const { routes, access } = this.#deps;
+    const { routes } = this.#deps;
     const tried: Tried = { nodes: new Set(), hint: undefined };
     let compacted: Compacted | undefined;
     for (;;) {
@@ -173,7 +179,7 @@ export class HistoryReader {
       if (node === undefined) return compacted;
       tried.nodes.add(node);
       try {
-        const answer = await access.changes(node, call, scope);
+        const answer = await this.#pages.read(node, call, scope, spare);
         if (answer.type === "compacted") {
           // Another replica may remember more than one that was just started.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;

@@ -93,6 +93,10 @@ export class ShardWatchReader implements HistoryFeedMember {
     return this.#at ?? 0;
   }
 
+  get memory(): Reservation | undefined {
+    return this.#memory;
+  }
+
   get buffered(): ShardHistory | undefined {
     return this.#buffered;
   }
