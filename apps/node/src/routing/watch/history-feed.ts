@@ -125,7 +125,7 @@ export class HistoryFeed {
     for (let waitMs = POLL_MS; !signal.aborted; ) {
       const [lender] = this.#members;
       const spare = lender?.memory;
-      const answer = await reader.read(this.#shard, this.#at, waitMs, signal, undefined, spare);
+      const answer = await reader.read(this.#shard, this.#at, waitMs, signal, { spare });
       if (answer === undefined || signal.aborted) return;
       // Only a read that does not wait can have several pages.
       waitMs = isBulk(answer) ? 0 : POLL_MS;

@@ -33,7 +33,7 @@ function createReader({ roundTripMs = 30, featureLevel = 10, budgetBytes = 64 * 
 async function catchUp(options: Parameters<typeof createReader>[0]): Promise<number[]> {
   const { reader, memory, asked } = createReader(options);
   for (let from = 0; from < READS; from += 1)
-    await reader.read(0, from, 0, new AbortController().signal, memory);
+    await reader.read(0, from, 0, new AbortController().signal, { memory });
   memory.resize(0);
   expect(memory.budget.heldBytes).toBe(0);
   return asked;

@@ -36,6 +36,13 @@ export const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
 
 type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
+interface HistoryMemory {
+  /** The reservation for the response, which the caller resizes to what it keeps. */
+  readonly memory?: Reservation | undefined;
+  /** The memory for further pages from a distant replica. @default `memory` */
+  readonly spare?: Reservation | undefined;
+}
+
 /** A shared request for a shard's current revision. */
 interface Probe {
   readonly revision: Promise<number | "locked" | undefined>;
@@ -96,8 +103,6 @@ export class HistoryReader {
   /**
    * Returns the changes after revision `from`, and waits up to `waitMs` if there are none yet. The
    * result is "compacted" if no responding replica still has that part of the history.
-   * @param memory the reservation for the response, which the caller resizes to what it keeps
-   * @param spare the memory for further pages from a distant replica
    * @returns undefined if `signal` has aborted
    */
   async read(
@@ -105,8 +110,7 @@ export class HistoryReader {
     from: number,
     waitMs: number,
     signal: AbortSignal,
-    memory?: Reservation,
-    spare: Reservation | undefined = memory,
+    { memory, spare = memory }: HistoryMemory = {},
   ): Promise<ShardHistory | undefined> {
     const scope = { timeoutMs: waitMs + CALL_MS, signal };
     for (let round = 0; !signal.aborted; round += 1) {

@@ -154,7 +154,8 @@ export class ShardWatchReader implements HistoryFeedMember {
     isBehind: boolean,
     signal: AbortSignal,
   ): Promise<number | undefined> {
-    const read = await this.#deps.reader.read(this.shard, this.at, waitMs, signal, this.#memory);
+    const memory = this.#memory;
+    const read = await this.#deps.reader.read(this.shard, this.at, waitMs, signal, { memory });
     if (read === undefined) return undefined;
     const answer = untilGone(read, (change) => this.#needsValue(change));
     if (answer.type === "compacted" && this.isBystander) {
