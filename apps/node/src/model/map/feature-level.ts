@@ -88,6 +88,8 @@ export const FEATURE_LEVELS = {
   healing: 10,
   /** A leader waits beyond the timeout for the result of a forwarded put that asks for it. */
   lateAnswers: 10,
+  /** Peers send several pages of a shard's changes at once. */
+  joinedChanges: 10,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

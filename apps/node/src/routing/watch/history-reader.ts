@@ -19,6 +19,7 @@ import type { ShardHistory, ShardRange } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
 import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";
+import { HistoryPages } from "./history-pages.js";
 import { lastSplitOf } from "./lineage.js";
 
 /** The timeout of a call to a replica. A long poll adds the time for which it may wait for changes. */
@@ -35,6 +36,13 @@ export const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
 
 type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
+interface HistoryMemory {
+  /** The reservation for the response, which the caller resizes to what it keeps. */
+  readonly memory?: Reservation | undefined;
+  /** The memory for further pages from a distant replica. @default `memory` */
+  readonly spare?: Reservation | undefined;
+}
+
 /** A shared request for a shard's current revision. */
 interface Probe {
   readonly revision: Promise<number | "locked" | undefined>;
@@ -47,6 +55,7 @@ interface Probe {
 
 export class HistoryReader {
   readonly #deps: RoutingDeps;
+  readonly #pages: HistoryPages;
   readonly #probes = new Map<number, Probe>();
   readonly #silentSinceMs = new Map<number, number>();
   readonly #splitListeners = new Set<() => void>();
@@ -54,6 +63,7 @@ export class HistoryReader {
 
   constructor(deps: RoutingDeps) {
     this.#deps = deps;
+    this.#pages = new HistoryPages(deps);
   }
 
   /** The current cluster map. It includes every split that precedes a response returned so far. */
@@ -93,7 +103,6 @@ export class HistoryReader {
   /**
    * Returns the changes after revision `from`, and waits up to `waitMs` if there are none yet. The
    * result is "compacted" if no responding replica still has that part of the history.
-   * @param memory the reservation for the response, which the caller resizes to what it keeps
    * @returns undefined if `signal` has aborted
    */
   async read(
@@ -101,7 +110,7 @@ export class HistoryReader {
     from: number,
     waitMs: number,
     signal: AbortSignal,
-    memory?: Reservation,
+    { memory, spare = memory }: HistoryMemory = {},
   ): Promise<ShardHistory | undefined> {
     const scope = { timeoutMs: waitMs + CALL_MS, signal };
     for (let round = 0; !signal.aborted; round += 1) {
@@ -114,7 +123,7 @@ export class HistoryReader {
       // the poll, and the watch cannot start on the child shard until this read has reached the split.
       const isBeforeSplit = from < lastSplitOf(this.map, shard);
       const call = { shard, from, waitMs: isBeforeSplit ? 0 : waitMs };
-      const answer = await this.#ask(call, scope, isBeforeSplit ? from + 1 : from);
+      const answer = await this.#ask(call, scope, isBeforeSplit ? from + 1 : from, spare);
       if (answer !== undefined) return answer;
       memory?.resize(0);
       await this.#pause(round, signal);
@@ -164,8 +173,9 @@ export class HistoryReader {
     call: ChangesCall,
     scope: RequestScope,
     atLeast = 0,
+    spare?: Reservation,
   ): Promise<ShardHistory | undefined> {
-    const { routes, access } = this.#deps;
+    const { routes } = this.#deps;
     const tried: Tried = { nodes: new Set(), hint: undefined };
     let compacted: Compacted | undefined;
     for (;;) {
@@ -173,7 +183,7 @@ export class HistoryReader {
       if (node === undefined) return compacted;
       tried.nodes.add(node);
       try {
-        const answer = await access.changes(node, call, scope);
+        const answer = await this.#pages.read(node, call, scope, spare);
         if (answer.type === "compacted") {
           // Another replica may remember more than one that was just started.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;
