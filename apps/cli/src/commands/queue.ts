@@ -1,7 +1,7 @@
 /** `titan queue` shows the state of a job queue, and retries or discards its dead letters. */
 
 import { Buffer } from "node:buffer";
-import type { Queue } from "@titan/collections/queue";
+import type { StoredQueue } from "@titan/collections/queue";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
@@ -57,12 +57,15 @@ function planQueue(action: Action, name: string, id: string | undefined): Work {
   });
 }
 
-function withQueue(name: string, use: (context: CommandContext, queue: Queue) => Ending): Work {
+function withQueue(
+  name: string,
+  use: (context: CommandContext, queue: StoredQueue) => Ending,
+): Work {
   return async (context) => {
     const { client, call, print } = context;
     // Other commands do not need to load this package.
     const { openQueue } = await import("@titan/collections/queue");
-    let queue: Queue;
+    let queue: StoredQueue;
     try {
       queue = await openQueue(client, name, { ...call, ...EXISTING_QUEUE });
     } catch (error) {
@@ -76,7 +79,7 @@ function withQueue(name: string, use: (context: CommandContext, queue: Queue) =>
   };
 }
 
-async function printStats({ call, print }: CommandContext, queue: Queue): Ending {
+async function printStats({ call, print }: CommandContext, queue: StoredQueue): Ending {
   const stats = await queue.stats(call);
   const { due, delayedOrRunning, dead, oldestWaitMs } = stats;
   const head = ["DUE", "DELAYED OR RUNNING", "DEAD", "OLDEST WAIT"];
@@ -85,7 +88,7 @@ async function printStats({ call, print }: CommandContext, queue: Queue): Ending
   await print.answer({ queue: queue.name, ...stats }, (colors) => table(head, [row], colors));
 }
 
-async function printDeadLetters({ call, print }: CommandContext, queue: Queue): Ending {
+async function printDeadLetters({ call, print }: CommandContext, queue: StoredQueue): Ending {
   let isEmpty = true;
   for await (const letter of queue.deadLetters(call)) {
     isEmpty = false;

@@ -105,14 +105,17 @@ export interface Queue<T = unknown, W = T> {
   /** Counts the jobs that are due, delayed or running. It leaves out dead letters. */
   count(options?: CallOptions): Promise<number>;
 
-  /** Shows whether the workers keep up. It reads no values, and its time grows with the number of jobs. */
-  stats(options?: CallOptions): Promise<QueueStats>;
-
   /** Lists the dead letters, in the order in which their jobs were added. */
   deadLetters(options?: CallOptions): AsyncIterableIterator<DeadLetter<T>>;
 
   /** Makes a dead letter due now, with all its attempts. Returns false if none has this ID. */
   retry(id: string, options?: RecordOptions): Promise<boolean>;
+}
+
+/** What `openQueue` returns: a {@link Queue} with the calls for its operator. */
+export interface StoredQueue<T = unknown, W = T> extends Queue<T, W> {
+  /** Shows whether the workers keep up. It reads no values, and its time grows with the number of jobs. */
+  stats(options?: CallOptions): Promise<QueueStats>;
 
   /** Deletes a dead letter. Returns false if none has this ID. */
   discard(id: string, options?: RecordOptions): Promise<boolean>;

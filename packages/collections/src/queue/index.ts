@@ -8,6 +8,7 @@ export type {
   Queue,
   QueueOptions,
   QueueStats,
+  StoredQueue,
   WorkOptions,
 } from "./api.js";
 export { openQueue } from "./open-queue.js";

@@ -2,7 +2,7 @@ import { type CallOptions, classifyError } from "@titan/kv-common";
 import type { Database } from "../index.js";
 import { CollectionError } from "../model/errors.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
-import type { Queue, QueueOptions } from "./api.js";
+import type { QueueOptions, StoredQueue } from "./api.js";
 import { isolationOf } from "./isolation.js";
 import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
@@ -36,12 +36,12 @@ export function openQueue<T = unknown, W = T>(
   db: Database,
   name: string,
   options?: QueueOptions<T, W>,
-): Promise<Queue<T, W>>;
+): Promise<StoredQueue<T, W>>;
 export async function openQueue(
   db: Database,
   name: string,
   options?: QueueOptions,
-): Promise<Queue> {
+): Promise<StoredQueue> {
   if (typeof db?.view !== "function" || "attempt" in db) {
     throw new TypeError("openQueue() requires an open store or a client as its first argument");
   }

@@ -12,7 +12,7 @@ import {
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { kindOf, wrongType } from "@titan/platform/portable-checks";
 import type { RecordOptions } from "../model/api.js";
-import type { AddOptions, Queue } from "./api.js";
+import type { AddOptions, StoredQueue } from "./api.js";
 import { listDeadLetters, removeDeadLetter } from "./dead-letters.js";
 import { checkDefaultTtl, checkFormat, explainDenial, type QueueContext } from "./queue-context.js";
 import { toDelayMs, toWorkOptions } from "./queue-options.js";
@@ -24,7 +24,7 @@ type ByteTransaction = Transaction<Uint8Array, Key> & Expecting;
 const WRITE_OPTIONS: OptionNames<RecordOptions> = { ...CALL_OPTIONS, independent: true };
 const ADD_OPTIONS: OptionNames<AddOptions> = { delayMs: true, ...WRITE_OPTIONS };
 
-export function createQueue(context: QueueContext): Queue {
+export function createQueue(context: QueueContext): StoredQueue {
   // All jobs of one transaction share a check.
   const checks = new WeakMap<object, Promise<void>>();
   return {
