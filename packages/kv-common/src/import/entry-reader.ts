@@ -79,7 +79,8 @@ export class EntryReader {
    * @throws InputError, or what `source` throws
    */
   async *read(source: AsyncIterable<Uint8Array>, target?: Target): AsyncGenerator<ImportEntry> {
-    const collections = target && new LiveCollections((range) => target.keys(range));
+    const isWriting = target?.put !== undefined;
+    const collections = target && new LiveCollections((range) => target.keys(range), isWriting);
     this.#collections = collections;
     const decoded = decodeText(source, this.#decoder.options.encoding);
     try {

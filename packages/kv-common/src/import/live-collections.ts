@@ -30,14 +30,17 @@ export type DirectWrite = { readonly key: Uint8Array | string } | { readonly pre
 
 export class LiveCollections {
   readonly #list: Lister;
+  readonly #warnsIfUnsure: boolean;
   readonly #checked = new Set<string>();
   readonly #live: string[] = [];
   /** Whether each queue existed before its first key was written, by the root of its keys. */
   readonly #queueExisted = new Map<string, boolean>();
   readonly #liveQueues = new Set<string>();
 
-  constructor(list: Lister) {
+  /** @param warnsIfUnsure whether `note` warns of a collection that it cannot look up */
+  constructor(list: Lister, warnsIfUnsure: boolean = true) {
     this.#list = list;
+    this.#warnsIfUnsure = warnsIfUnsure;
   }
 
   /**
@@ -54,7 +57,8 @@ export class LiveCollections {
     if (definition && value && !toLatin1(value).startsWith('{"format":')) return;
     this.#checked.add(name);
     const hasRecords = await this.#has(name, "#r#");
-    if (hasRecords === false && (await this.#has(name, DEFINITION)) === false) return;
+    const exists = hasRecords === false ? await this.#has(name, DEFINITION) : hasRecords;
+    if (!(exists ?? this.#warnsIfUnsure)) return;
     this.#live.push(keyOf(name).toString());
     return hasRecords ? keyOf(name, UNVERIFIED) : undefined;
   }
@@ -88,12 +92,12 @@ export class LiveCollections {
     const collections = listNames(this.#live, this.#checked.size);
     const queues = listNames([...this.#liveQueues], this.#queueExisted.size);
     const warnings: string[] = [];
-    if (collections !== "") {
+    if (this.#warnsIfUnsure ? collections !== "" : this.#live.length > 0) {
       warnings.push(
         `writing into an existing collection bypasses its indexes: afterwards, call rebuild() on ${collections}${where}`,
       );
     }
-    if (queues !== "") {
+    if (this.#liveQueues.size > 0) {
       warnings.push(
         `writing into an existing queue can repeat finished jobs and duplicate waiting ones: ${queues}${where}; ` +
           "to leave queues out, restore or export each collection with --prefix 'NAME#'",
@@ -107,7 +111,7 @@ export class LiveCollections {
     if (root === undefined || name === undefined) return;
     const existed = this.#queueExisted;
     if (!existed.has(root) && existed.size <= MAX_CHECKED) {
-      existed.set(root, (await this.#has(root, "#")) !== false);
+      existed.set(root, (await this.#has(root, "#")) === true);
     }
     if (format === undefined && existed.get(root)) this.#liveQueues.add(keyOf(name).toString());
   }
@@ -119,7 +123,7 @@ export class LiveCollections {
 
   /**
    * Whether some key begins with `name + suffix`. The result is `undefined` if the listing fails,
-   * as for a user who may only write. Callers then warn, to be safe.
+   * as for a user who may only write.
    */
   async #has(name: string, suffix: string): Promise<boolean | undefined> {
     try {
