@@ -1,5 +1,5 @@
 import { linkSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { link as hardLink, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -39,3 +39,24 @@ test.runIf(process.platform === "linux").each([false, true])(
     await expect(Bitcask.open(root)).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
   },
 );
+
+test("a checkpoint is complete and its source intact if a link is made but reports EIO", async () => {
+  const root = await mkdtemp(join(tmpdir(), "titan-links-"));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const value = "x".repeat(3_000_000);
+  await using db = await Bitcask.open(join(root, "store"), { values: "string" });
+  await db.put("key", value);
+  {
+    using link = vi.spyOn(NodeFileSystem.prototype, "link").mockImplementation(async (from, to) => {
+      await hardLink(from, to);
+      throw Object.assign(new Error("i/o error"), { code: "EIO" });
+    });
+    await db.checkpoint(join(root, "copy"));
+    expect(link).toHaveBeenCalled();
+  }
+  await db.close();
+  for (const name of ["store", "copy"]) {
+    await using reopened = await Bitcask.open(join(root, name), { values: "string" });
+    expect((await reopened.get("key")) === value).toBe(true);
+  }
+});

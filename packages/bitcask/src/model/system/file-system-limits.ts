@@ -22,6 +22,7 @@ export function isUnableToLink(error: unknown): boolean {
 
 /**
  * Hard-links an immutable file, or makes a synced copy where links are not possible.
+ * @param to a new name in a directory that only the caller writes to
  * @param origin the file system of `from`
  */
 export async function linkOrCopy(
@@ -34,6 +35,10 @@ export async function linkOrCopy(
     if (origin === fileSystem) return await fileSystem.link(from, to).then(() => "linked");
   } catch (error) {
     if (!isUnableToLink(error)) throw error;
+    // The link may have been made all the same. Writing through it would destroy the source.
+    if (posixCode(error) === "EIO" && (await fileSystem.stat(to)) !== undefined) {
+      await fileSystem.unlink(to);
+    }
   }
   await copyFile(await origin.open(from, "read"), fileSystem, to);
   return "copied";
