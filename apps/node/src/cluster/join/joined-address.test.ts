@@ -172,6 +172,40 @@ test("a node waits if its interface has only an address of the other IP version"
   expect(await machine.start()).toBe("waiting");
 });
 
+test.each([
+  ["is the only member", [], "10.0.0.4", 3_000],
+  ["finds all others down or moved", ["10.0.0.1:7420"], "10.0.0.4", 3_000],
+  ["is the only member", [], "192.168.0.3", 60_000],
+  ["finds all others down or moved", ["10.0.0.1:7420"], "fd00::3", 60_000],
+])("a node that %s (%j) moves to %s after %i ms", async (_what, known, ip, waitMs) => {
+  const machine = await rebooted(JOIN, { known });
+  machine.addresses = [ip];
+  await machine.start();
+  await machine.clock.advanceAsync(waitMs - 2_500);
+  expect(machine.state).toBe("waiting");
+  expect(await machine.later()).toBe(ip);
+});
+
+test("a node moves from one public address to another after a minute", async () => {
+  const machine = Object.assign(new Machine(), { addresses: ["198.51.100.3"] });
+  await machine.start();
+  machine.addresses = [OTHER];
+  expect(await machine.start()).toBe("waiting");
+  await machine.clock.advanceAsync(60_000);
+  expect(machine.state).toBe(OTHER);
+});
+
+test("waiting never moves a node from a private address to a public one", async () => {
+  const machine = await rebooted(JOIN, { known: [] });
+  await machine.start();
+  await machine.clock.advanceAsync(180_000);
+  expect(machine.state).toBe("waiting");
+  machine.addresses = ["10.0.0.4", OTHER];
+  expect(await machine.later()).toBe("waiting");
+  machine.addresses = [PRIVATE, "10.0.0.4", OTHER];
+  expect(await machine.later()).toBe(PRIVATE);
+});
+
 test("a node that is waiting can be stopped", async () => {
   const machine = await rebooted();
   await machine.start();

@@ -1,10 +1,11 @@
 /**
  * Keeps a node without an entry in `--peers` at its last address. It listens where its route to the
  * others begins, and while that address is late at boot, the default route suggests another one,
- * perhaps a public one. So the node moves only on evidence that the change is real.
+ * perhaps a public one. So the node moves only on evidence that the change is real, or after a wait.
+ * The wait is needed because there may be no evidence, as when no other member is running.
  */
 
-import { isIP } from "node:net";
+import { BlockList, isIP } from "node:net";
 import { waitFor } from "@titan/platform";
 import { withReachableAddress } from "../../model/settings/addresses.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
@@ -33,6 +34,9 @@ interface Start {
 /** An ordinary start waits only this long for a name, which may be out of use. */
 const LOOKUP_MS = 1_000;
 const EVIDENCE_MS = 30_000;
+/** The network is up, but the addresses of one interface may come one by one. */
+const SAME_NETWORK_WAIT_MS = 3_000;
+const OTHER_NETWORK_WAIT_MS = 60_000;
 const ADVICE = "to move the node, start another member, update --join or set --grpc-addr";
 
 /**
@@ -75,8 +79,10 @@ async function waitForAddressOrMove(start: Start, deps: JoinedDeps): Promise<str
     "waiting until this machine has the node's last address, or a member responds from another",
     deps,
   );
+  let route: { readonly ip: string | undefined; readonly sinceMs: number } | undefined;
   for (; ; await pause()) {
     const ip = await routedIp(start, deps);
+    if (route === undefined || route.ip !== ip) route = { ip, sinceMs: deps.clock.monotonicMs() };
     if (ip === last) return last;
     if (ip === undefined) continue;
     const reason = await evidenceOfMove(ip, start, deps);
@@ -88,7 +94,29 @@ async function waitForAddressOrMove(start: Start, deps: JoinedDeps): Promise<str
     }
     // A node that was never admitted may have recorded the wrong address.
     if (deps.routes.isOwn(last)) return deps.clusterId === undefined ? ip : last;
+    if (deps.clock.monotonicMs() - route.sinceMs >= longestWaitMs(last, ip)) {
+      deps.logger.warn({ from: last, to: ip }, "the node moves, since its last address is missing");
+      return ip;
+    }
   }
+}
+
+/** However late a private address is, time alone does not move the node to a public one. */
+function longestWaitMs(from: string, to: string): number {
+  if (isPrivate(from) && !isPrivate(to)) return Infinity;
+  const isSameNetwork = isIP(from) === 4 && to.startsWith(from.replace(/\d+$/, ""));
+  return isSameNetwork ? SAME_NETWORK_WAIT_MS : OTHER_NETWORK_WAIT_MS;
+}
+
+/** The ranges of RFC 1918, RFC 6598 and RFC 4193. */
+function isPrivate(ip: string): boolean {
+  const ranges = new BlockList();
+  ranges.addSubnet("10.0.0.0", 8);
+  ranges.addSubnet("172.16.0.0", 12);
+  ranges.addSubnet("192.168.0.0", 16);
+  ranges.addSubnet("100.64.0.0", 10);
+  ranges.addSubnet("fc00::", 7, "ipv6");
+  return ranges.check(ip, isIP(ip) === 6 ? "ipv6" : "ipv4");
 }
 
 /** @returns undefined while there is no route to any other node */
