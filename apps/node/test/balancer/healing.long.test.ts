@@ -21,6 +21,7 @@ const LAYOUTS: readonly Layout[] = [
   { hosts: "abcdefg", factor: 5 },
   { hosts: "abcdef", zones: "xxyyzz" },
   { hosts: "abcde", zones: "xxyyz" },
+  { hosts: "aabc" },
   { hosts: "aabbcc" },
   { hosts: "aaabcd" },
   { hosts: "aabbccdd" },
@@ -56,7 +57,8 @@ function checkOutage(cluster: ToyCluster): void {
   const factor = cluster.map.replicationFactor;
   const active = activeOf(cluster);
   const live = active.filter(({ number }) => !cluster.down.has(number));
-  const canHeal = live.length >= factor && hostsOf(live) >= Math.min(factor, hostsOf(active));
+  const canHeal = live.length >= factor;
+  const lacksHost = hostsOf(live) < Math.min(factor, hostsOf(active));
   const repairable = [...cluster.facts().shards.keys()];
   const plan = settle(cluster);
   const counts = liveReplicas(cluster);
@@ -70,7 +72,7 @@ function checkOutage(cluster: ToyCluster): void {
   const isDraining = cluster.map.nodes.some(({ state }) => state === "draining");
   const isStuck = isDraining || counts.some((count) => count < Math.min(factor, active.length));
   assert.ok(!isStuck || plan.type === "wait", "the balancer says that all is in its place");
-  if (!canHeal || zonesOf(live) < Math.min(factor, zonesOf(active))) {
+  if (!canHeal || lacksHost || zonesOf(live) < Math.min(factor, zonesOf(active))) {
     assert.equal(activeOf(cluster).length, active.length, "a needed node was removed");
   } else if (repairable.length === counts.length) {
     assert.equal(plan.type, "even", "a replaced node was not removed");

@@ -159,6 +159,29 @@ test("when half of the nodes are lost, their replicas are rebuilt, but removing 
   expect(blockedWork(unconfirmed(), OPTIONS).join()).toContain("must confirm a removal");
 });
 
+test.each([
+  [{ hosts: "aabc" }, [4]],
+  [{ hosts: "aabc", zones: "xxyz" }, [4]],
+  [{ hosts: "aabc", zones: "wxyz" }, [4]],
+  [{ hosts: "aaab" }, [4]],
+  [{ hosts: "aabbcc" }, [5, 6]],
+])(
+  "the layout %j rebuilds the replicas of %j on too few hosts, and spreads them again when they return",
+  (layout, dead) => {
+    const cluster = clusterOf(layout);
+    const placement = () =>
+      cluster.shards.map(({ voters }) => new Set(voters.map((node) => layout.hosts[node - 1])));
+    const before = placement();
+    lose(cluster, dead);
+    settle(cluster);
+    expect(isHealed(cluster)).toBe(true);
+    expect(statesOf(cluster)).toEqual(new Set(["active"]));
+    cluster.down.clear();
+    expect(settle(cluster).type).toBe("even");
+    expect(placement()).toEqual(before);
+  },
+);
+
 describe("during an upgrade", () => {
   test("one missed report does not drain a node before its replicas are rebuilt", () => {
     const cluster = clusterOf({ hosts: "abcdefg", factor: 5, level: 9 });
@@ -200,7 +223,7 @@ describe("during an upgrade", () => {
 describe("blocked work names its cause and the remedy", () => {
   test.each([
     [{ hosts: "abcdef", factor: 5 }, /node5 and node6 .* 5 responding nodes .* has 4: .*--join/],
-    [{ hosts: "aabbcc" }, /node5 and node6 .* 3 responding hosts .*: .*another host/],
+    [{ hosts: "aabbcc" }, /keeps nodes node5 and node6, .*few hosts: .*another host/],
     [{ hosts: "abcdef", zones: "xxyyzz" }, /keeps nodes node5 and node6, .*zones: .*leave node6/],
     [{ hosts: "abcdef", factor: 1 }, /^[^`]*majority, which needs nodes node5 and node6[^`]*$/],
   ])("when two nodes of the layout %j are lost", (layout, sentence) => {

@@ -45,19 +45,20 @@ export class HealingInvariant {
   obstacle(): string | undefined {
     const cluster = this.#cluster;
     if (!this.hasMajority(META_GROUP)) return "the map has no majority";
-    const answering = this.#answering();
-    if (answering.length < factorOf(cluster)) return "too few nodes answer";
-    const hosts = Math.min(factorOf(cluster), countHosts(activeNodes(cluster)));
-    return countHosts(answering) < hosts ? "too few hosts answer" : undefined;
+    return this.#answering().length < factorOf(cluster) ? "too few nodes answer" : undefined;
   }
 
   *problems(): Generator<string, void> {
     const cluster = this.#cluster;
     const mustHeal = this.obstacle() === undefined;
+    const [active, answering] = [activeNodes(cluster), this.#answering()];
+    const lacksHost = countHosts(answering) < Math.min(factorOf(cluster), countHosts(active));
+    // A rebuild on too few hosts can spread a group only as far as those hosts allow.
+    const candidates = mustHeal && lacksHost ? answering : active;
     for (const group of groupsOf(cluster).filter((one) => this.hasMajority(one))) {
       if (mustHeal) yield* this.#groupProblems(group);
       if (mustHeal || this.#wereSpread.includes(group)) {
-        yield* hostProblems(cluster, this.live, group);
+        yield* hostProblems(cluster, this.live, group, candidates);
       }
     }
     if (!mustHeal || !groupsOf(cluster).every((group) => this.hasMajority(group))) return;

@@ -28,12 +28,12 @@ export function watchRemovals(cluster: SimCluster, down: readonly SimNode[]): vo
   });
 }
 
-/** The zones of several nodes that are down entirely, if the others are too few for the replicas. */
+/** The zones that are down entirely, if the others are too few for the replicas. */
 function nodesOfNeededZones(cluster: SimCluster, down: readonly SimNode[]): SimNode[] {
   const active = activeNodes(cluster);
   if (countZones(active.filter((node) => !down.includes(node))) >= factorOf(cluster)) return [];
   return active.filter((node) => {
     const zone = active.filter((other) => zoneOf(other) === zoneOf(node));
-    return zone.length > 1 && zone.every((other) => down.includes(other));
+    return zone.every((other) => down.includes(other));
   });
 }

@@ -67,17 +67,21 @@ export function haveMajority(nodes: readonly SimNode[], config: ConfigState | un
   );
 }
 
-/** No host may have the majority of a group, if the other hosts have nodes enough to avoid it. */
+/**
+ * No host may have the majority of a group, if the other hosts have nodes enough to avoid it.
+ * @param candidates the nodes that can take replicas
+ */
 export function* hostProblems(
   cluster: SimCluster,
   witnesses: readonly SimNode[],
   group: number,
+  candidates: readonly SimNode[] = activeNodes(cluster),
 ): Generator<string, void> {
-  if (!hasThreeHosts(cluster)) return;
+  if (countHosts(candidates) < 3) return;
   const config = configOf(witnesses, group);
   for (const { host } of cluster.nodes) {
     const onHost = cluster.nodes.filter((node) => node.host === host);
-    const others = activeNodes(cluster).filter((node) => node.host !== host);
+    const others = candidates.filter((node) => node.host !== host);
     if (2 * others.length < factorOf(cluster)) continue;
     if (haveMajority(onHost, config)) yield `host ${host} has the majority of ${groupName(group)}`;
   }

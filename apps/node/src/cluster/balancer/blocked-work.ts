@@ -10,11 +10,13 @@ import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { Outage } from "../control/outage.js";
 import type { ClusterFacts, Move, PlanOptions } from "./facts.js";
 import {
+  lacksHost,
+  lacksNodes,
   lacksZone,
   needsSilentNodes,
   outageOf,
+  respondingNodes,
   shardsWithoutMajority,
-  shortageOf,
   silentNodes,
 } from "./lost-nodes.js";
 import { type Placement, placementOf } from "./placement.js";
@@ -63,10 +65,9 @@ function delayedRebuild(
   );
   if (nodes.length === 0) return undefined;
   const subject = `the replicas of ${nodesNamed(nodes)}`;
-  const shortage = shortageOf(facts);
-  if (shortage !== undefined) {
-    const { of, needed, responding } = shortage;
-    return `${subject} cannot be rebuilt, because that needs ${counted(needed, `responding ${of}`)} and the cluster has ${responding}: ${restart(nodes)}, or add a node${of === "host" ? " on another host" : ""} with --join`;
+  if (lacksNodes(facts)) {
+    const needed = counted(facts.map.replicationFactor, "responding node");
+    return `${subject} cannot be rebuilt, because that needs ${needed} and the cluster has ${respondingNodes(facts).length}: ${restart(nodes)}, or add a node with --join`;
   }
   const remedy = restartOrRemove(facts, nodes);
   if (options.replaceAfterMs === Infinity) {
@@ -104,6 +105,9 @@ function keptNodes(facts: ClusterFacts, { lost }: Outage): string | undefined {
   if (lost.length === 0) return undefined;
   const nodes = silentNodes(facts).filter(({ number }) => lost.includes(number));
   const remedy = restartOrRemove(facts, nodes);
+  if (lacksHost(facts)) {
+    return `the cluster keeps ${nodesNamed(nodes)}, because the others are on too few hosts: add a node on another host, or ${remedy}`;
+  }
   if (lacksZone(facts)) {
     return `the cluster keeps ${nodesNamed(nodes)}, because the others cover too few zones: add a node in another zone, or ${remedy}`;
   }

@@ -24,7 +24,7 @@ export function outageOf(facts: ClusterFacts, options: PlanOptions): Outage {
     .map(({ number }) => number)
     .filter((node) => !reachable.has(node) && isOverdue(silentMs.get(node), options));
   if (overdue.length === 0) return NO_OUTAGE;
-  const canIgnore = shortageOf(facts) === undefined && isUpgraded(facts, overdue);
+  const canIgnore = !lacksNodes(facts) && isUpgraded(facts, overdue);
   return { overdue, lost: canIgnore ? overdue : [] };
 }
 
@@ -32,20 +32,18 @@ function isOverdue(silentMs: number | undefined, options: PlanOptions): boolean 
   return (silentMs ?? 0) >= options.replaceAfterMs;
 }
 
-interface Shortage {
-  readonly of: "node" | "host";
-  readonly needed: number;
-  readonly responding: number;
+/** Whether too few nodes respond to hold all replicas of a shard. */
+export function lacksNodes(facts: ClusterFacts): boolean {
+  return respondingNodes(facts).length < facts.map.replicationFactor;
 }
 
-/** Reports if too few nodes or hosts respond to keep the replicas as widely spread as before. */
-export function shortageOf(facts: ClusterFacts): Shortage | undefined {
-  const factor = facts.map.replicationFactor;
-  const nodes = respondingNodes(facts);
-  if (nodes.length < factor) return { of: "node", needed: factor, responding: nodes.length };
-  const needed = Math.min(factor, countHosts(activeNodes(facts)));
-  const responding = countHosts(nodes);
-  return responding < needed ? { of: "host", needed, responding } : undefined;
+/**
+ * Whether the responding nodes are on fewer hosts than the replicas of a shard should be. That
+ * delays only the removal: a second replica on one host is better than a missing one.
+ */
+export function lacksHost(facts: ClusterFacts): boolean {
+  const needed = Math.min(facts.map.replicationFactor, countHosts(activeNodes(facts)));
+  return countHosts(respondingNodes(facts)) < needed;
 }
 
 /**
@@ -83,7 +81,10 @@ export function shardsWithoutMajority({
 
 export function needsSilentNodes(facts: ClusterFacts): boolean {
   return (
-    shortageOf(facts) !== undefined || lacksZone(facts) || shardsWithoutMajority(facts).length > 0
+    lacksNodes(facts) ||
+    lacksHost(facts) ||
+    lacksZone(facts) ||
+    shardsWithoutMajority(facts).length > 0
   );
 }
 
