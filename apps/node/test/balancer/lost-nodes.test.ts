@@ -120,6 +120,47 @@ test("while all nodes respond, a move needs only room for the finished replica",
   expect(lackWith({ room: { diskBytes: 999 } })).toContain("disk space");
 });
 
+describe("a join or a leave waits only if the replica certainly does not fit", () => {
+  const move = { shard: 0, add: 1, remove: 2 };
+
+  test("the keys of a disk index count with 64 bytes each, and with 128 in a rebuild", () => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    const { leader } = cluster.shards[0]!;
+    const [add, remove] = [1, 2, 3, 4].filter((node) => node !== leader) as [number, number];
+    const lackWith = (maxBytes: number) => {
+      const room = { keyMemory: { usedBytes: 0, maxBytes } };
+      const facts = reporting(cluster, (node) => (node === add ? { room } : {}))();
+      return lackOfRoom(facts, { shard: 0, add, remove });
+    };
+    expect(lackWith(640)).toBeUndefined();
+    expect(lackWith(639)).toContain("key memory");
+    lose(cluster, [remove]);
+    expect(lackWith(1_279)).toContain("key memory");
+  });
+
+  test("quorum records count on disk only if their size is known", () => {
+    const lackWith = (records: readonly number[]) => {
+      const facts = reporting(clusterOf({ hosts: "abcd" }), () => ({
+        shards: records.map((quorumRecords, shard) => ({ shard, ...SHARD, quorumRecords })),
+        quorum: { keys: 100, tombstones: 0 },
+        room: { diskBytes: 10_000, quorumBytes: 1_000_000 },
+      }))();
+      return lackOfRoom(facts, move);
+    };
+    expect(lackWith([50, 50])).toBeUndefined();
+    expect(lackWith([100, 0])).toContain("disk space");
+  });
+
+  test("a leave needs no margin while another node is silent", () => {
+    const cluster = clusterOf({ hosts: "abcde" });
+    cluster.down.add(5);
+    cluster.setState(2, "draining");
+    const facts = reporting(cluster, () => ({ room: { diskBytes: 1_000 } }))();
+    expect(facts.shards.has(0)).toBe(true);
+    expect(lackOfRoom(facts, move)).toBeUndefined();
+  });
+});
+
 test("removing a silent node lifts the margin for rebuilds", () => {
   const cluster = clusterOf({ hosts: "abcd" });
   lose(cluster, [4]);

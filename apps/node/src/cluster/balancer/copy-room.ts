@@ -2,8 +2,9 @@
  * Checks that nodes have the disk space and the memory for a new replica, before it is copied.
  *
  * While a node is silent and is not leaving, replicas move without an operator, so a copy needs room
- * for the worst case. Otherwise, as in a join or a leave, it needs only room for the finished replica.
+ * for the worst case. In a leave, or while all nodes respond, it needs only room for the finished replica.
  * For example, a shard of 4 GiB needs 9 GiB to be rebuilt automatically, and 4 GiB to be moved.
+ * Where a size is not measured, the first case takes an estimate, and the second a lower bound.
  */
 import { formatSize } from "@titan/platform";
 import { nodeOf } from "../../model/map/cluster-map.js";
@@ -15,6 +16,8 @@ import { silentNodes } from "./lost-nodes.js";
 const REBUILD_DISK_FACTOR = 2.25;
 /** The memory that a key is assumed to take if the sender has a disk index. */
 const KEY_BYTES = 128;
+/** No key takes less in a memory index. */
+const MIN_KEY_BYTES = 64;
 /** A full node makes all its shards refuse new keys, so an automatic rebuild leaves this share free. */
 const MEMORY_RESERVE = 0.1;
 
@@ -37,13 +40,15 @@ export function lackOfRoom(
   if (add === undefined) return undefined;
   const [node, report] = [nodeOf(map, add), reports?.get(add)];
   if (node === undefined || report === undefined) return undefined;
-  const isOutage = silentNodes(facts).some(({ state }) => state === "active");
-  let { diskBytes, memoryBytes } = sizeOf(facts, shard);
+  const isLeave = remove !== undefined && nodeOf(map, remove)?.state === "draining";
+  const isOutage = !isLeave && silentNodes(facts).some(({ state }) => state === "active");
+  const basis = isOutage ? "estimate" : "lower bound";
+  let { diskBytes, memoryBytes } = sizeOf(facts, shard, basis);
   for (const other of [...copiesUnderWay(facts), ...recentCopies, ...beside]) {
     const receiver = other.add === undefined ? undefined : nodeOf(map, other.add);
     // The nodes of one host may share a disk.
     if (receiver === undefined || hostOfNode(receiver) !== hostOfNode(node)) continue;
-    const size = sizeOf(facts, other.shard);
+    const size = sizeOf(facts, other.shard, basis);
     diskBytes += size.diskBytes;
     if (receiver === node && !recentCopies.includes(other)) memoryBytes += size.memoryBytes;
   }
@@ -68,7 +73,7 @@ export function lackOfRoomToSend(facts: ClusterFacts, shard: number): string | u
   const leader = facts.shards.get(shard)?.leader;
   if (leader === undefined) return undefined;
   const freeBytes = facts.reports?.get(leader)?.room?.diskBytes ?? Infinity;
-  const { snapshotBytes } = sizeOf(facts, shard);
+  const { snapshotBytes } = sizeOf(facts, shard, "estimate");
   if (freeBytes >= snapshotBytes) return undefined;
   return `node ${nodeOf(facts.map, leader)?.id}, which needs ${shown(snapshotBytes)} of disk space above --min-free-bytes to send shard ${shard} and has ${shown(freeBytes)}: free some`;
 }
@@ -79,8 +84,12 @@ function copiesUnderWay({ map }: ClusterFacts): readonly Move[] {
     .map(({ shard, move }) => ({ shard, add: move?.add, remove: move?.remove }));
 }
 
-/** What a new replica takes, estimated from the leader's. */
-function sizeOf({ shards, reports }: ClusterFacts, shard: number): Size {
+/** What a new replica takes, judging by the leader's. */
+function sizeOf(
+  { shards, reports }: ClusterFacts,
+  shard: number,
+  basis: "estimate" | "lower bound",
+): Size {
   const leader = shards.get(shard)?.leader;
   const report = leader === undefined ? undefined : reports?.get(leader);
   const status = report?.shards.find((one) => one.shard === shard);
@@ -89,6 +98,18 @@ function sizeOf({ shards, reports }: ClusterFacts, shard: number): Size {
   }
   const { keyMemory, quorumBytes = 0 } = report.room ?? {};
   const quorumKeys = (report.quorum?.keys ?? 0) + (report.quorum?.tombstones ?? 0);
+  const snapshotBytes = status.liveBytes + status.deadBytes;
+  const measuredBytes = keyMemory && status.indexBytes;
+  if (basis === "lower bound") {
+    const { keys, quorumRecords = 0 } = status;
+    // The size of the shard's quorum records is known only if the leader has no others.
+    const hasAll = quorumRecords > 0 && quorumRecords >= quorumKeys;
+    return {
+      snapshotBytes,
+      diskBytes: snapshotBytes + (hasAll ? quorumBytes : 0),
+      memoryBytes: (measuredBytes ?? keys * MIN_KEY_BYTES) + quorumRecords * MIN_KEY_BYTES,
+    };
+  }
   // A node has one store for its quorum data, which is divided by the shards' numbers of records.
   const share =
     status.quorumRecords === undefined
@@ -96,8 +117,7 @@ function sizeOf({ shards, reports }: ClusterFacts, shard: number): Size {
       : status.quorumRecords / Math.max(1, quorumKeys);
   const allKeys = report.shards.reduce((sum, { keys }) => sum + keys, quorumKeys);
   const keyBytes = keyMemory === undefined ? KEY_BYTES : keyMemory.usedBytes / Math.max(1, allKeys);
-  const indexBytes = (keyMemory && status.indexBytes) ?? status.keys * keyBytes;
-  const snapshotBytes = status.liveBytes + status.deadBytes;
+  const indexBytes = measuredBytes ?? status.keys * keyBytes;
   return {
     snapshotBytes,
     diskBytes: snapshotBytes + share * quorumBytes,
