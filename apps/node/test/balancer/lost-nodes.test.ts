@@ -120,6 +120,47 @@ test("while all nodes respond, a move needs only room for the finished replica",
   expect(lackWith({ room: { diskBytes: 999 } })).toContain("disk space");
 });
 
+describe("a join or a leave waits only if the replica certainly does not fit", () => {
+  const move = { shard: 0, add: 1, remove: 2 };
+
+  test("the keys of a disk index count with 64 bytes each, and with 128 in a rebuild", () => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    const { leader } = cluster.shards[0]!;
+    const [add, remove] = [1, 2, 3, 4].filter((node) => node !== leader) as [number, number];
+    const lackWith = (maxBytes: number) => {
+      const room = { keyMemory: { usedBytes: 0, maxBytes } };
+      const facts = reporting(cluster, (node) => (node === add ? { room } : {}))();
+      return lackOfRoom(facts, { shard: 0, add, remove });
+    };
+    expect(lackWith(640)).toBeUndefined();
+    expect(lackWith(639)).toContain("key memory");
+    lose(cluster, [remove]);
+    expect(lackWith(1_279)).toContain("key memory");
+  });
+
+  test("quorum records count on disk only if their size is known", () => {
+    const lackWith = (records: readonly number[]) => {
+      const facts = reporting(clusterOf({ hosts: "abcd" }), () => ({
+        shards: records.map((quorumRecords, shard) => ({ shard, ...SHARD, quorumRecords })),
+        quorum: { keys: 100, tombstones: 0 },
+        room: { diskBytes: 10_000, quorumBytes: 1_000_000 },
+      }))();
+      return lackOfRoom(facts, move);
+    };
+    expect(lackWith([50, 50])).toBeUndefined();
+    expect(lackWith([100, 0])).toContain("disk space");
+  });
+
+  test("a leave needs no margin while another node is silent", () => {
+    const cluster = clusterOf({ hosts: "abcde" });
+    cluster.down.add(5);
+    cluster.setState(2, "draining");
+    const facts = reporting(cluster, () => ({ room: { diskBytes: 1_000 } }))();
+    expect(facts.shards.has(0)).toBe(true);
+    expect(lackOfRoom(facts, move)).toBeUndefined();
+  });
+});
+
 test("removing a silent node lifts the margin for rebuilds", () => {
   const cluster = clusterOf({ hosts: "abcd" });
   lose(cluster, [4]);
@@ -158,6 +199,29 @@ test("when half of the nodes are lost, their replicas are rebuilt, but removing 
   expect(statesOf(cluster)).toEqual(new Set(["active"]));
   expect(blockedWork(unconfirmed(), OPTIONS).join()).toContain("must confirm a removal");
 });
+
+test.each([
+  [{ hosts: "aabc" }, [4]],
+  [{ hosts: "aabc", zones: "xxyz" }, [4]],
+  [{ hosts: "aabc", zones: "wxyz" }, [4]],
+  [{ hosts: "aaab" }, [4]],
+  [{ hosts: "aabbcc" }, [5, 6]],
+])(
+  "the layout %j rebuilds the replicas of %j on too few hosts, and spreads them again when they return",
+  (layout, dead) => {
+    const cluster = clusterOf(layout);
+    const placement = () =>
+      cluster.shards.map(({ voters }) => new Set(voters.map((node) => layout.hosts[node - 1])));
+    const before = placement();
+    lose(cluster, dead);
+    settle(cluster);
+    expect(isHealed(cluster)).toBe(true);
+    expect(statesOf(cluster)).toEqual(new Set(["active"]));
+    cluster.down.clear();
+    expect(settle(cluster).type).toBe("even");
+    expect(placement()).toEqual(before);
+  },
+);
 
 describe("during an upgrade", () => {
   test("one missed report does not drain a node before its replicas are rebuilt", () => {
@@ -200,7 +264,7 @@ describe("during an upgrade", () => {
 describe("blocked work names its cause and the remedy", () => {
   test.each([
     [{ hosts: "abcdef", factor: 5 }, /node5 and node6 .* 5 responding nodes .* has 4: .*--join/],
-    [{ hosts: "aabbcc" }, /node5 and node6 .* 3 responding hosts .*: .*another host/],
+    [{ hosts: "aabbcc" }, /keeps nodes node5 and node6, .*few hosts: .*another host/],
     [{ hosts: "abcdef", zones: "xxyyzz" }, /keeps nodes node5 and node6, .*zones: .*leave node6/],
     [{ hosts: "abcdef", factor: 1 }, /^[^`]*majority, which needs nodes node5 and node6[^`]*$/],
   ])("when two nodes of the layout %j are lost", (layout, sentence) => {
