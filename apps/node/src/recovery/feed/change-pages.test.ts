@@ -4,7 +4,13 @@ import { toStoreKey } from "../../model/kv/keyspace.js";
 import { type Entry, toRevision } from "../../model/kv/requests.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
-import { type ChangePage, type ChangeSource, PAGE_BYTES, readChangePage } from "./change-pages.js";
+import {
+  type ChangePage,
+  type ChangeSource,
+  PAGE_BYTES,
+  readChangePage,
+  readChangePages,
+} from "./change-pages.js";
 
 interface Cut {
   readonly cutAt?: number;
@@ -116,4 +122,18 @@ test("pages are bounded, and none has a value that a later one replaces", async 
 test("a history that does not reach back far enough is reported", async () => {
   const { pages } = await list(sourceOf([{ key: "a", text: "1" }], { floor: 1 }));
   expect(pages).toMatchObject([{ overflowed: true, count: 0 }]);
+});
+
+test("a value that exceeds a page is not joined with other pages", async () => {
+  const sizes = [0.8, 0.8, 4, 0.8];
+  const writes = sizes.map((size, at) => ({ key: `${at}`, text: "v".repeat(size * PAGE_BYTES) }));
+  const counts: number[] = [];
+  let position: ListChangesResponse["next"] = { after: 0, through: 0, lastKey: NOTHING };
+  while (position !== undefined) {
+    const request = { position, keyspaces: [{ id: 1 }], prefix: NOTHING };
+    const page = await readChangePages(sourceOf(writes), request, 8);
+    counts.push(page.count);
+    position = page.next;
+  }
+  expect(counts).toEqual([2, 1, 1]);
 });

@@ -55,7 +55,10 @@ const CHANGE_BYTES = 32;
 const NOTHING = new Uint8Array(0);
 const OVERFLOWED = { changes: NOTHING, count: 0, bytes: 0, overflowed: true };
 
-/** Joins up to `pages` consecutive pages. Concatenated protobuf messages decode as one. */
+/**
+ * Joins up to `pages` consecutive pages. Concatenated protobuf messages decode as one. A value above
+ * `PAGE_BYTES` is sent alone, since it may be almost as large as a response can be.
+ */
 export async function readChangePages(
   source: ChangeSource,
   request: Request,
@@ -64,10 +67,12 @@ export async function readChangePages(
   let last = await readChangePage(source, request);
   let { count, bytes } = last;
   const parts = [last.changes];
-  while (last.next !== undefined && parts.length < pages) {
+  while (last.next !== undefined && parts.length < pages && last.bytes <= PAGE_BYTES) {
     await sleep(source.clock, 0);
-    last = await readChangePage(source, { ...request, position: last.next });
-    if (last.overflowed) return last;
+    const page = await readChangePage(source, { ...request, position: last.next });
+    if (page.overflowed) return page;
+    if (page.bytes > PAGE_BYTES) break;
+    last = page;
     parts.push(last.changes);
     count += last.count;
     bytes += last.bytes;
