@@ -151,6 +151,19 @@ describe("a join or a leave waits only if the replica certainly does not fit", (
     expect(lackWith([100, 0])).toContain("disk space");
   });
 
+  test("the leave of a silent node counts a shard's share of the quorum data", () => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    const remove = [2, 3].find((node) => node !== cluster.shards[0]!.leader)!;
+    cluster.down.add(remove);
+    cluster.setState(remove, "draining");
+    const facts = reporting(cluster, () => ({
+      shards: [0, 1].map((shard) => ({ shard, ...SHARD, quorumRecords: 50 })),
+      quorum: { keys: 100, tombstones: 0 },
+      room: { diskBytes: 10_000, quorumBytes: 1_000_000 },
+    }))();
+    expect(lackOfRoom(facts, { ...move, remove })).toContain("disk space");
+  });
+
   test("a leave needs no margin while another node is silent", () => {
     const cluster = clusterOf({ hosts: "abcde" });
     cluster.down.add(5);

@@ -33,26 +33,23 @@ interface Size {
  */
 export function lackOfRoom(
   facts: ClusterFacts,
-  { shard, add, remove }: Move,
+  move: Move,
   beside: readonly Move[] = [],
 ): string | undefined {
+  const { shard, add, remove } = move;
   const { map, reports, recentCopies = [] } = facts;
   if (add === undefined) return undefined;
   const [node, report] = [nodeOf(map, add), reports?.get(add)];
   if (node === undefined || report === undefined) return undefined;
-  const isLeave = remove !== undefined && nodeOf(map, remove)?.state === "draining";
-  const isOutage = !isLeave && silentNodes(facts).some(({ state }) => state === "active");
-  const basis = isOutage ? "estimate" : "lower bound";
-  let { diskBytes, memoryBytes } = sizeOf(facts, shard, basis);
+  let { diskBytes, memoryBytes } = roomFor(facts, move);
   for (const other of [...copiesUnderWay(facts), ...recentCopies, ...beside]) {
     const receiver = other.add === undefined ? undefined : nodeOf(map, other.add);
     // The nodes of one host may share a disk.
     if (receiver === undefined || hostOfNode(receiver) !== hostOfNode(node)) continue;
-    const size = sizeOf(facts, other.shard, basis);
+    const size = roomFor(facts, other);
     diskBytes += size.diskBytes;
     if (receiver === node && !recentCopies.includes(other)) memoryBytes += size.memoryBytes;
   }
-  if (isOutage) diskBytes *= REBUILD_DISK_FACTOR;
   const { diskBytes: freeBytes = Infinity, keyMemory } = report.room ?? {};
   if (report.isDiskLow === true || freeBytes < diskBytes) {
     return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for shard ${shard} and has ${shown(freeBytes)}: free some, or add a node`;
@@ -64,7 +61,7 @@ export function lackOfRoom(
   if (freeMemory < memoryBytes) {
     return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for shard ${shard} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
   }
-  if (report.writeRate === undefined || !isOutage) return undefined;
+  if (report.writeRate === undefined || !needsMargin(facts, move)) return undefined;
   return `node ${node.id}, which is too near its memory limit to take shard ${shard}: raise --max-memory, or add a node`;
 }
 
@@ -76,6 +73,22 @@ export function lackOfRoomToSend(facts: ClusterFacts, shard: number): string | u
   const { snapshotBytes } = sizeOf(facts, shard, "estimate");
   if (freeBytes >= snapshotBytes) return undefined;
   return `node ${nodeOf(facts.map, leader)?.id}, which needs ${shown(snapshotBytes)} of disk space above --min-free-bytes to send shard ${shard} and has ${shown(freeBytes)}: free some`;
+}
+
+function needsMargin(facts: ClusterFacts, { remove }: Move): boolean {
+  const isLeave = remove !== undefined && nodeOf(facts.map, remove)?.state === "draining";
+  return !isLeave && silentNodes(facts).some(({ state }) => state === "active");
+}
+
+/** The room that a move needs on its receiver. */
+function roomFor(facts: ClusterFacts, move: Move): Size {
+  const estimate = sizeOf(facts, move.shard, "estimate");
+  if (needsMargin(facts, move))
+    return { ...estimate, diskBytes: REBUILD_DISK_FACTOR * estimate.diskBytes };
+  const least = sizeOf(facts, move.shard, "lower bound");
+  // During an upgrade, the cluster drains a lost node without an operator, which must not fill a disk.
+  const isRebuild = move.remove !== undefined && !facts.reachable.has(move.remove);
+  return isRebuild ? { ...least, diskBytes: estimate.diskBytes } : least;
 }
 
 function copiesUnderWay({ map }: ClusterFacts): readonly Move[] {
