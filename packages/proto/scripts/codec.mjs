@@ -67,7 +67,7 @@ function messageCode(file, message) {
     "    }",
     "  }",
     "  $r.expectEnd($end);",
-    `  return { ${members.map((member) => member.name).join(", ")} };`,
+    `  return ${decodedObject(name, members)};`,
     "}",
     "",
     `function complete${name}(${unused}$m: ${partial}): ${type} {`,
@@ -83,6 +83,15 @@ function messageCode(file, message) {
     `  read${name},`,
     ");",
   ];
+}
+
+/** Released programs compare a decoded `PutRequest` strictly, so its later field is omitted if absent. */
+function decodedObject(messageName, members) {
+  const names = members.map((member) => member.name);
+  const literalOf = (some) => `{ ${some.join(", ")} }`;
+  if (messageName !== "PutRequest") return literalOf(names);
+  const released = names.filter((name) => name !== "lateAnswerMs");
+  return `lateAnswerMs === undefined ? ${literalOf(released)} : ${literalOf(names)}`;
 }
 
 function serviceCode(file, service) {

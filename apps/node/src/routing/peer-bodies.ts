@@ -6,7 +6,6 @@ import { ByteReader, ByteWriter } from "@titan/platform";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
 import {
   decode,
-  decodeStart,
   encode,
   flag,
   join,
@@ -64,7 +63,7 @@ export const PROPOSE = peerCall(1, "propose", "monitored", PROPOSAL, BYTES);
 /** As {@link PROPOSE}. The last `lateAnswerMs` of the call's time are only for awaiting the result. */
 export const PROPOSE_AND_AWAIT = peerCall(
   82,
-  "propose",
+  "proposeAndAwait",
   "monitored",
   struct({ shard: varint, lateAnswerMs: varint, command: sizedBytes }),
   BYTES,
@@ -226,21 +225,25 @@ export const MAX_CHANGES_PAGES = 4;
 /** The memory for a page of changes, which has 1 MiB and is also held in its encoded form. */
 export const CHANGES_PAGE_BYTES: number = 2 * 1024 * 1024;
 
-const CHANGES_FIELDS = { shard: varint, isNow: flag, from: varint, waitMs: DURATION };
-const CHANGES_HEAD = struct(CHANGES_FIELDS);
-const CHANGES_FROM_NOW = struct({ ...CHANGES_FIELDS, range: trailing(RANGE) });
-const CHANGES_AFTER = struct({ ...CHANGES_FIELDS, pages: trailing(varint) });
+const CHANGES_FIELDS = struct({
+  shard: varint,
+  isNow: flag,
+  from: varint,
+  waitMs: DURATION,
+  range: trailing(RANGE),
+});
 
 const CHANGES_CALL: Codec<ChangesCall> = {
-  encode({ shard, from, waitMs, range, pages }) {
-    return from === "now"
-      ? encode(CHANGES_FROM_NOW, { shard, isNow: true, from: 0, waitMs, range }, HEAD_BYTES)
-      : encode(CHANGES_AFTER, { shard, isNow: false, from, waitMs, pages }, HEAD_BYTES);
+  encode({ shard, from, waitMs, range }) {
+    const isNow = from === "now";
+    return encode(
+      CHANGES_FIELDS,
+      { shard, isNow, from: isNow ? 0 : from, waitMs, range },
+      HEAD_BYTES,
+    );
   },
   decode(body) {
-    const { isNow, from, ...call } = decodeStart(CHANGES_HEAD, body).isNow
-      ? decode(CHANGES_FROM_NOW, body)
-      : decode(CHANGES_AFTER, body);
+    const { isNow, from, ...call } = decode(CHANGES_FIELDS, body);
     return { ...call, from: isNow ? "now" : from };
   },
 };
@@ -270,6 +273,15 @@ export const CHANGES = peerCall(4, "changes", "waiting", CHANGES_CALL, {
   },
   decode: (body) => decode(HISTORY, body),
 });
+
+/** As {@link CHANGES} after a revision, with up to `pages` pages in one answer. */
+export const JOINED_CHANGES = peerCall(
+  83,
+  "joinedChanges",
+  "waiting",
+  struct({ shard: varint, from: varint, waitMs: DURATION, pages: varint }),
+  CHANGES.answer,
+);
 
 /** A part of a transaction, with its shard's generation in the plan. */
 export type PlannedPart = Part & { readonly shard: number; readonly generation: number };

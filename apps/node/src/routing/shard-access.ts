@@ -21,6 +21,7 @@ import {
   type ChangesCall,
   COUNT,
   INSPECT,
+  JOINED_CHANGES,
   MAX_CHANGES_PAGES,
   type PlannedPart,
   PROPOSE,
@@ -147,10 +148,12 @@ export class ShardAccess {
   }
 
   async changes(node: number, call: ChangesCall, scope: RequestScope): Promise<ShardHistory> {
-    const { shard, from, waitMs, range } = call;
+    const { shard, from, waitMs, range, pages } = call;
     if (node === this.#view.nodeNumber)
       return replicaOf(this.#view, shard).changes(from, waitMs, scope, range);
-    return await this.#view.peers.call(node, CHANGES, call, scope);
+    const { peers } = this.#view;
+    if (pages === undefined || from === "now") return await peers.call(node, CHANGES, call, scope);
+    return await peers.call(node, JOINED_CHANGES, { shard, from, waitMs, pages }, scope);
   }
 }
 
@@ -251,10 +254,12 @@ export function servePeers(
   peers.serve(VALIDATE, ({ shard, part, revision, generation = 0 }, { timeoutMs, trace }) =>
     replicaOf(view, shard).validate({ ...part, generation }, revision, { timeoutMs, trace }),
   );
-  peers.serve(CHANGES, ({ shard, from, waitMs, range, pages: wanted = 1 }, scope) => {
+  peers.serve(CHANGES, ({ shard, from, waitMs, range }, scope) =>
+    replicaOf(view, shard).changes(from, waitMs, scope, range),
+  );
+  peers.serve(JOINED_CHANGES, ({ shard, from, waitMs, pages: wanted }, scope) => {
     const read = (pages: number): Promise<ShardHistory> =>
-      replicaOf(view, shard).changes(from, waitMs, scope, range, pages);
-    if (wanted < 2) return read(1);
+      replicaOf(view, shard).changes(from, waitMs, scope, undefined, pages);
     return withPages(scope.memory, Math.min(wanted, MAX_CHANGES_PAGES), CHANGES_PAGE_BYTES, read);
   });
 }

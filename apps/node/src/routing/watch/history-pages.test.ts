@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { MemoryBudget, Reservation } from "../../model/memory-budget.js";
-import { CHANGES, type ChangesCall } from "../peer-bodies.js";
+import type { ChangesCall } from "../peer-bodies.js";
 import { HistoryFeeds } from "./history-feed.js";
 import { HistoryReader } from "./history-reader.js";
 
@@ -15,7 +15,7 @@ function createReader({ roundTripMs = 30, featureLevel = 10, budgetBytes = 64 * 
   const asked: number[] = [];
   const changes = async (_node: number, sent: ChangesCall) => {
     if (asked.length === READS) return new Promise(() => {});
-    const { from, pages = 1 } = CHANGES.request.decode(CHANGES.request.encode(sent));
+    const { from, pages = 1 } = sent;
     asked.push(pages);
     clock.advance(roundTripMs);
     const all = Array.from({ length: pages }, () => CHANGE);

@@ -4719,7 +4719,7 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
     }
   }
   $r.expectEnd($end);
-  return { key, value, keyspace, ttlMs, writeId, quorum, lateAnswerMs };
+  return lateAnswerMs === undefined ? { key, value, keyspace, ttlMs, writeId, quorum } : { key, value, keyspace, ttlMs, writeId, quorum, lateAnswerMs };
 }
 
 function completePutRequest($m: kv.DeepPartial<kv.PutRequest>): kv.PutRequest {
