@@ -2,12 +2,12 @@ import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
   isolated: [
-    "test/behaviour/abandoned-scans.test.ts",
+    "test/behaviour/abandoned-scans.long.test.ts",
     "test/behaviour/compression.test.ts",
     "test/behaviour/in-memory.test.ts",
     "test/behaviour/moved-directory.test.ts",
     "test/behaviour/write-through.test.ts",
     "test/disk-index/rebuild-memory.test.ts",
-    "test/golden/later-release.test.ts",
+    "test/golden/later-release.long.test.ts",
   ],
 });

@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { defineConfig, type TestUserConfig } from "vitest/config";
 
 interface PresetOptions extends TestUserConfig {
-  /** Quick files that inspect or change their process, and so need one of their own. */
+  /** Files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
 }
 
@@ -41,6 +41,12 @@ if (NODE_VERSION === 20) setFlagsFromString(LATER_OPTIMIZATION);
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
 const LONG = ["{src,test}/**/*.long.test.ts"];
 
+/** The files of a list that a mode runs. */
+function inMode(files: string[], mode: string): string[] {
+  if (mode !== "quick" && mode !== "long") return files;
+  return files.filter((file) => file.endsWith(".long.test.ts") === (mode === "long"));
+}
+
 export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
   return defineConfig(({ mode }) => ({
     test: {
@@ -60,7 +66,7 @@ export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
         {
           extends: true,
           mode,
-          test: { name: "isolated", include: mode === "long" ? [] : isolated },
+          test: { name: "isolated", include: inMode(isolated, mode) },
         },
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
