@@ -359,7 +359,10 @@ export class Attempts {
     if (phase === "sent") {
       const before = this.#last === undefined ? "" : `; previous attempt: ${this.#last.message}`;
       const message = `${init.endpoint ?? "the server"} did not answer ${within}${before}`;
-      const { reason, metadata } = this.#last ?? {};
+      // A node that answers late sends no timeout error, so the client supplies that error's details.
+      const { reason, metadata } = this.#policy.answersLate
+        ? { reason: "TIMED_OUT", metadata: { outcome: init.outcome } }
+        : (this.#last ?? {});
       const why = { reason, ...(metadata && { metadata }) };
       return new ClientError({ ...init, ...why, code: "CLIENT_TIMEOUT", message });
     }

@@ -20,6 +20,11 @@ export function retryPolicyOf({ kind }: (typeof CALLS)[keyof typeof CALLS]): Ret
   return kind === "write" ? WRITE : REPEATABLE_WRITE;
 }
 
+/** Returns the policy of a write that has a write ID, by which the cluster deduplicates it. */
+export function withWriteId(policy: RetryPolicy | undefined): RetryPolicy {
+  return policy?.answersLate ? { ...RECOGNISED_WRITE, answersLate: true } : RECOGNISED_WRITE;
+}
+
 /** Without a server's reason, these codes come from a gateway that does not pass a method. */
 const GATEWAY_REFUSALS: ReadonlySet<ClientErrorCode> = new Set([
   "CLIENT_INVALID_ARGUMENT",

@@ -85,6 +85,8 @@ export interface RetryPolicy {
   readonly isForLeader?: boolean;
   /** Names a feature that the call belongs to, and that cannot work in a quorum keyspace. */
   readonly needsRaftFor?: string;
+  /** Whether the node is asked to answer after the deadline instead of timing out. @default false */
+  readonly answersLate?: boolean;
 }
 
 export interface Verdict {

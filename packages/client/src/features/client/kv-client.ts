@@ -390,7 +390,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       put: async (key, value, call) => {
         checkOptions(call, { ...WRITE_OPTIONS, retryUnknown: true }, "put()");
         const retryUnknown = call?.retryUnknown === true;
-        const policy = { writes: true, retryUnknown, needsRaftFor: "a lease" };
+        const policy = { writes: true, retryUnknown, needsRaftFor: "a lease", answersLate: true };
         const request = bytes.codec.put(key, value, call?.ttlMs);
         // Only its revision identifies a put that has timed out, so the cleanup needs the answer.
         request.lateAnswerMs = LATE_ANSWER_MS;
