@@ -1,13 +1,14 @@
 /**
- * Bounds the bytes that calls hold, and shares them fairly among connections.
+ * Limits the memory that calls hold, and shares it fairly among connections.
  *
- * Reads learn their size only from the data. They take memory as they find values, and if there is
- * none they give back all that they hold, wait for their size and start again. So nobody waits
- * while holding memory, and reservations cannot deadlock.
+ * A read does not know its size in advance, so it takes memory as it finds values. If no memory is
+ * left, it releases all that it holds, waits until the size it needs is available, and starts
+ * again. No call waits while holding memory, so reservations cannot deadlock.
  *
  * Each call holds a `Reservation`, whose *owner* is the connection that it is charged to. The
  * *reserve* is extra room above the limit, which keeps small calls moving while the budget is full.
- * To *evict* a call is to abort it because its client has stalled while other calls need its memory.
+ * To *evict* a call is to abort it because its client has stalled while other calls need its
+ * memory.
  */
 
 import { KvError } from "./kv/kv-error.js";
@@ -30,28 +31,31 @@ const CHECK_MS = 250;
 /** The memory of one attempt at a call, for the code that reads values. */
 export interface ReadMemory {
   /**
-   * @param at which key of a read the value belongs to
+   * Takes memory for one value.
+   * @param at the index of the value's key among the keys of the read
    * @returns false if the value must be dropped. The attempt must then fail with {@link noMemory}.
    */
   take(bytes: number, at?: number): boolean;
-  /** Whether a read of keys should stop before this one, without reading its value. */
+  /**
+   * Whether a multi-key read should stop before the key at index `at`, without reading its value.
+   */
   defers?(at: number): boolean;
   /** Whether any large value would be refused now. */
   readonly isShort?: boolean;
-  /** Declares that nothing that was taken so far is held any more. */
+  /** Declares that the values taken so far are no longer held, so their memory can be reused. */
   reuse?(): void;
   /** Whether it holds memory that other calls are waiting for. */
   readonly isContended?: boolean;
 }
 
-/** Holds memory until a client has read or sent something. */
+/** A call that holds memory until its client has read or sent something. */
 export interface Stallable {
   readonly owner: string;
   /** Called four times per second, unless the node itself is too busy to make progress. */
   isStalled(): boolean;
-  /** Whether it is late only because its connection is slow, as of the last check. */
+  /** Whether, at the last check, the call was late only because its connection is slow. */
   readonly isSlow?: boolean;
-  /** Must lead to the release of its memory. */
+  /** Aborts the call. This must lead to the release of its memory. */
   evict(): void;
 }
 
@@ -72,7 +76,10 @@ export function takeMemory(memory: ReadMemory | undefined, bytes: number): void 
   if (memory?.take(bytes) === false) throw noMemory();
 }
 
-/** One owner may use half of the limit. The last reservation that is admitted may cross either. */
+/**
+ * The memory that calls share. One owner may use half of the limit. The last reservation to be
+ * admitted may exceed that half, or the limit itself.
+ */
 export class MemoryBudget {
   readonly clock: Timers;
   /** Called for all memory that is taken or refused, since it becomes garbage soon after. */
@@ -81,7 +88,10 @@ export class MemoryBudget {
   #limit: number;
   #total = 0;
   readonly #taken = new Map<string, number>();
-  /** By owner, in order of arrival. The limits on concurrent calls bound them. */
+  /**
+   * The waiting calls of each owner, in order of arrival. The limits on concurrent calls bound
+   * their number.
+   */
   readonly #waiting = new Map<string, Set<() => void>>();
   readonly #stallable = new Set<Stallable>();
   #isChecking = false;
@@ -103,7 +113,10 @@ export class MemoryBudget {
     return this.#waiting.has(owner) || (this.#waiting.size > 0 && this.#total >= this.#limit);
   }
 
-  /** @param share of the original limit */
+  /**
+   * Changes the limit.
+   * @param share the new limit, as a fraction of the original one
+   */
   resize(share: number): void {
     this.#limit = share * this.fullBytes;
     this.#grant();
@@ -132,8 +145,9 @@ export class MemoryBudget {
   }
 
   /**
-   * Calls `onRoom` when it is the owner's turn; it must add its bytes at once.
-   * @returns a function that leaves the queue
+   * Queues a call for memory. `onRoom` is called when it is the owner's turn, and must add its
+   * bytes synchronously.
+   * @returns a function that removes the call from the queue
    */
   enqueue(owner: string, onRoom: () => void): () => void {
     const line = this.#waiting.get(owner) ?? new Set();
@@ -221,7 +235,7 @@ export class MemoryBudget {
 export class Reservation implements ReadMemory {
   readonly budget: MemoryBudget;
   readonly owner: string;
-  /** What an attempt needed when it was refused memory; otherwise 0. */
+  /** The bytes that an attempt needed when it was refused memory, or 0 if it was not refused. */
   wanted = 0;
   /** An attempt that needs more is refused even if there is room. */
   mostBytes = Infinity;
@@ -237,7 +251,7 @@ export class Reservation implements ReadMemory {
     this.#whole = whole;
   }
 
-  /** Includes its parts. */
+  /** The bytes that this reservation and its parts hold. */
   get bytes(): number {
     return this.#bytes + this.#partBytes;
   }
@@ -250,7 +264,10 @@ export class Reservation implements ReadMemory {
     return this.#bytes === 0 && !this.hasRoom(SMALL_BYTES + 1);
   }
 
-  /** A reservation that is released with this one at the latest. Parts have no parts. */
+  /**
+   * Creates a sub-reservation, which is released at the latest when this one is. Parts do not nest:
+   * a part of a part belongs to the top-level reservation.
+   */
   part(): Reservation {
     return new Reservation(this.budget, this.owner, this.#whole ?? this);
   }
@@ -291,7 +308,7 @@ export class Reservation implements ReadMemory {
   }
 
   /**
-   * Gives back what it holds, and reserves `bytes` for the next attempt.
+   * Releases the memory that this reservation holds, and reserves `bytes` for the next attempt.
    * @returns undefined if there was room at once; else a promise that may reject with `OVERLOADED`
    */
   reserve(bytes: number, { timeoutMs, signal }: Limits): Promise<void> | undefined {
@@ -324,8 +341,8 @@ export class Reservation implements ReadMemory {
   }
 
   /**
-   * Runs `attempt` once `bytes` are reserved, and again with more whenever it fails for lack of
-   * memory and has applied nothing. `attempt` gets the time that is left.
+   * Runs `attempt` once `bytes` are reserved. If it fails for lack of memory without applying
+   * anything, it is retried with a larger reservation. `attempt` receives the remaining time.
    */
   async run<Result>(
     bytes: number,

@@ -40,7 +40,10 @@ export class NodeError extends Error {
 
 const ELSEWHERE = "or choose another --data-dir";
 const NEWER = `run a newer titan-node, ${ELSEWHERE}`;
-/** A user in a container may have another name on the host, or none, but has the same number. */
+/**
+ * Names the user by numeric ID, because a container's user may have another name on the host, or
+ * none.
+ */
 const USER = process.getuid === undefined ? "this user" : `user ${process.getuid()}`;
 const RIGHTS = `give ${USER} read and write permission on it, ${ELSEWHERE}`;
 const SPACE = `free space on its disk, ${ELSEWHERE}`;
@@ -113,7 +116,7 @@ export function isDiskError(error: unknown): boolean {
 function hintOf(error: Error): readonly [NodeErrorCode, string] | undefined {
   if (isBitcaskError(error) || isRaftWalError(error)) return HINTS.get(error.code);
   if (isRaftHostError(error)) {
-    // The host wraps the errors of state machines, logs and files, so their causes decide.
+    // The Raft host wraps the errors of state machines, logs and files, so check the cause too.
     return (
       HINTS.get(error.code) ?? (error.cause instanceof Error ? hintOf(error.cause) : undefined)
     );

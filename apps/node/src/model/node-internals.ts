@@ -8,8 +8,8 @@ import type { Readable } from "node:stream";
 import type { SecureContext, Server } from "node:tls";
 
 /**
- * `tls.Server` drops the option `allowPartialTrustChain`. Passing a CA as a `TRUSTED CERTIFICATE`
- * is no alternative, because OpenSSL then ignores its expiry.
+ * Enables `allowPartialTrustChain` directly, because `tls.Server` ignores that option. Passing a CA
+ * as a `TRUSTED CERTIFICATE` would not do, because OpenSSL then ignores its expiry.
  */
 export function allowPartialTrustChain(server: Server): void {
   const context = (server as { _sharedCreds?: SecureContext })._sharedCreds?.context;
@@ -17,17 +17,26 @@ export function allowPartialTrustChain(server: Server): void {
   else process.emitWarning("this Node.js needs the root of every CA in --tls-ca-file: add it");
 }
 
-/** By default, an HTTP server drops the response once a client has closed its sending side. */
+/**
+ * Makes an HTTP server respond even after a client has closed its sending side. By default, it
+ * drops the response.
+ */
 export function answerHalfClosed(server: HttpServer): void {
   Object.assign(server, { httpAllowHalfOpen: true });
 }
 
-/** Whether the system's send buffer is full. HTTP/2 writes past the socket's `writableLength`. */
+/**
+ * Whether the operating system's send buffer is full. `writableLength` cannot tell, because HTTP/2
+ * writes bypass it.
+ */
 export function hasQueuedWrites(socket: Socket): boolean {
   return queuedBytes(socket) > 0;
 }
 
-/** How much the system has taken. `bytesWritten` counts a large write at once, however slow. */
+/**
+ * Returns the bytes that the operating system has accepted for sending. `bytesWritten` alone counts
+ * a large write in full at once, however slowly it is sent.
+ */
 export function deliveredBytes(socket: Socket): number {
   // Only the TCP socket beneath TLS has a queue.
   const tcp = (socket as { _parent?: Socket | null })._parent ?? socket;

@@ -20,7 +20,10 @@ export function checkScope(scope: RequestScope): void {
   if (refusal !== undefined) throw refusal;
 }
 
-/** As `promise`, but rejects as soon as the call is cancelled: nobody waits for it any more. */
+/**
+ * Settles like `promise`, but rejects as soon as the call is cancelled, since the result is then no
+ * longer needed.
+ */
 export function unlessCancelled<Result>(
   promise: Promise<Result>,
   { signal }: RequestScope,
@@ -34,11 +37,11 @@ export function unlessCancelled<Result>(
 export interface RequestScope {
   /** Milliseconds that the call may take from now on. */
   readonly timeoutMs: number;
-  /** How much longer a write waits for its result if it is in the Raft log when the time is over. */
+  /** How long past the deadline a write waits for its result if it is already in the Raft log. */
   readonly lateAnswerMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly trace?: CallTrace | undefined;
-  /** Must be taken for the values that the call reads. */
+  /** The call must take memory from here for each value that it reads. */
   readonly memory?: ReadMemory | undefined;
   /** The memory of a scan, whose pages are reserved as parts of it. */
   readonly stream?: Reservation | undefined;
@@ -50,13 +53,13 @@ export interface RequestScope {
 export class Deadline extends BaseDeadline {
   readonly #scope: RequestScope;
 
-  /** @param startedMs monotonic, when the request began */
+  /** @param startedMs the monotonic time at which the request began */
   constructor(clock: Timers, scope: RequestScope, startedMs?: number) {
     super(clock, scope.timeoutMs, undefined, startedMs);
     this.#scope = scope;
   }
 
-  /** It is read only when needed, because the scope of a peer call makes it on demand. */
+  /** The signal is read lazily, because the scope of a peer call creates it on first access. */
   override get callerSignal(): AbortSignal | undefined {
     return this.#scope.signal;
   }
@@ -73,7 +76,8 @@ export class Deadline extends BaseDeadline {
   scope(maxMs: number = Infinity): RequestScope {
     const { signal, trace, memory, lateAnswerMs } = this.#scope;
     const timeoutMs = Math.min(maxMs, this.leftMs);
-    // An attempt that ends before the deadline must leave its time to the next one.
+    // Only an attempt that runs until the deadline may wait for a late answer. A shorter one must
+    // leave time for the next attempt.
     if (lateAnswerMs !== undefined && timeoutMs < maxMs)
       return { timeoutMs, signal, trace, memory, lateAnswerMs };
     return signal === undefined

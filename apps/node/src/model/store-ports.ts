@@ -10,7 +10,7 @@ import { type CpuUsage, systemCpuUsage } from "./cpu-usage.js";
 import { type MachineTime, systemMachineTime } from "./time/cluster-clock.js";
 
 export interface StorePorts extends BitcaskPorts {
-  /** It must be of the same machine as `clock`. */
+  /** The boot ID and uptime. They must come from the same machine as `clock`. */
   readonly machineTime?: MachineTime | undefined;
   /** Without it, the node reports no CPU use. */
   readonly cpuUsage?: (() => CpuUsage) | undefined;

@@ -35,12 +35,12 @@ export function endOf(outer: AbortSignal | undefined): SharedEnd {
   return end;
 }
 
-/** The longest interval that Node knows. */
+/** The longest timer interval that Node supports. */
 const MAX_INTERVAL_MS = 2 ** 31 - 1;
 
 /**
- * Keeps the process alive until `work` has settled. The clock's timers do not, so a stopping node
- * without connections would otherwise end halfway, with its data open and its locks taken.
+ * Keeps the process alive until `work` has settled. The clock's timers do not keep it alive, so a
+ * stopping node without connections could otherwise exit with its data still open and locked.
  */
 export async function keepProcessAlive<Result>(work: Promise<Result>): Promise<Result> {
   const timer = setInterval(() => undefined, MAX_INTERVAL_MS);
@@ -62,7 +62,8 @@ export class BackgroundLoop<Result> {
 
   /**
    * @param task must not reject
-   * @param pauseAfter gives the milliseconds until the next run; undefined waits for `runIn`
+   * @param pauseAfter returns the milliseconds until the next run, or undefined to wait for a call
+   *   of `runIn`
    */
   constructor(
     clock: Pick<Clock, "schedule">,

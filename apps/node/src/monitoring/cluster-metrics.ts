@@ -39,7 +39,8 @@ function declareMembers(add: Sampler<Cluster>): void {
     "Shards that have too few replicas on the nodes that this node reaches.",
     ({ map, calls }) => {
       const { shards, nodes, replicationFactor } = map.current;
-      // Nodes that have left count too, so only a cluster that was always small is exempt.
+      // Nodes that have left are counted too, so fewer replicas are expected only in a cluster that
+      // has always been small.
       const wanted = Math.min(replicationFactor, nodes.length);
       const live = shards.map(({ replicas }) => replicas.filter((node) => calls.isReachable(node)));
       return live.filter(({ length }) => length < wanted).length;

@@ -1,4 +1,7 @@
-/** Confirms that a key prefix names a collection. The prefixes of plain keys may be secret. */
+/**
+ * Checks that a key prefix is the name of a collection before it is shown in reports. The prefixes
+ * of ordinary keys may be secret.
+ */
 
 import type { Clock } from "@titan/platform";
 import { definitionKey, isDefinition } from "../model/kv/collection-keys.js";
@@ -10,7 +13,7 @@ interface Lookup {
   expiresAtMs: number;
 }
 
-/** Such a read needs no leader and waits for no lock. */
+/** A read at this level needs no leader and waits for no lock. */
 const ANY_REPLICA: ReadLevel = { consistency: "stale", maxStalenessMs: 0, atLeast: new Map() };
 const LOOKUP_MS = 500;
 const RETRY_AFTER_MS = 1_000;

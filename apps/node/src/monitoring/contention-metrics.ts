@@ -3,7 +3,10 @@
 import type { HotSpot } from "@titan/proto";
 import { Gauge, type Registry } from "prom-client";
 
-/** Prometheus keeps every series that it has seen, so this bound holds for the life of a node. */
+/**
+ * The maximum number of collections with their own label. It applies to the node's whole lifetime,
+ * because Prometheus keeps every series that it has seen.
+ */
 const MAX_COLLECTIONS = 64;
 const OTHER = { keyspace: "(other)", collection: "(other)" };
 /** Matches the hash tag in a name. Tags often identify customers, and their number is unbounded. */

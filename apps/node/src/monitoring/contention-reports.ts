@@ -33,7 +33,7 @@ const NO_KEY = new Uint8Array(0);
 export class ContentionReports {
   readonly #deps: ContentionReportsDeps;
 
-  /** It must be made before the transport starts. */
+  /** It must be constructed before the peer transport starts. */
   constructor(deps: ContentionReportsDeps) {
     this.#deps = deps;
     deps.contention.onHot = () => void this.#log();
@@ -43,13 +43,16 @@ export class ContentionReports {
     });
   }
 
-  /** What this node has counted. Never rejects. */
+  /** Returns the hot spots that this node has counted. Never rejects. */
   async own(table: "collections" | "keys" = "collections"): Promise<HotSpot[]> {
     const places = this.#deps.contention.recent(table).slice(0, MAX_SPOTS);
     return hottest((await Promise.all(places.map((place) => this.#named(place)))).flat());
   }
 
-  /** @param reachable the nodes to ask, so that one that hangs does not delay a status twice */
+  /**
+   * Collects the hot spots of all nodes.
+   * @param reachable the nodes to ask, so that a hung node does not delay a status call twice
+   */
   async ofCluster(
     detail: ContentionDetail,
     reachable: readonly number[],

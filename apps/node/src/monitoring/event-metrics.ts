@@ -63,7 +63,7 @@ export function raftMetrics(registry: Registry): HostObserver {
     "titan_raft_transfers_received_total",
     "Elections that this node began because the leader handed over.",
   );
-  /** The groups that are in a pre-vote, which only a transfer skips. */
+  /** The groups that are in a pre-vote. An election without a pre-vote is a leadership transfer. */
   const preVoting = new Set<number>();
   const snapshots = counter(
     "titan_raft_snapshots_total",

@@ -1,7 +1,7 @@
 /**
- * The HTTP port. Each connection carries one request and has a fixed time for everything, from the
- * handshake to reading the answer. At the limit of connections the oldest one makes room, so
- * silent connections cannot keep probes and scrapes out.
+ * The HTTP port for metrics and probes. Each connection carries one request, and has one deadline
+ * for everything from the handshake to reading the response. At the connection limit the oldest
+ * connection is closed, so idle connections cannot lock out probes and scrapes.
  */
 
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -16,9 +16,12 @@ export const MAX_CONNECTIONS = 256;
 /** Probes must get through when clients have used up their file descriptors. */
 const RESERVED_CONNECTIONS = 16;
 export const CONNECTION_MS = 15_000;
-/** The probes of Kubernetes and of load balancers have no client certificate. */
+/**
+ * These paths need no client certificate, because the probes of Kubernetes and of load balancers
+ * have none.
+ */
 const OPEN_PATHS = new Set(["/livez", "/readyz", "/rolloutz"]);
-/** HAProxy checks with OPTIONS by default, so that gets the status that GET would. */
+/** HAProxy's health checks use OPTIONS by default, so OPTIONS returns the same status as GET. */
 const METHODS = ["GET", "HEAD", "OPTIONS"];
 
 export interface Page {

@@ -14,10 +14,13 @@ import type { PeerCalls } from "../peer/peer-calls.js";
 
 const PEER_TIMEOUT_MS = 3_000;
 const LEVELS = [...LOG_LEVELS, "default"] as const;
-/** No call may turn off the log that would record it. */
+/** The audit log's level cannot be changed, or a call could turn off the log that records it. */
 const CHANGEABLE = COMPONENTS.filter((name) => name !== "audit");
 const pairSchema = z.object({ component: z.string(), level: z.string() });
-/** Between peers, in JSON: a request lists the levels to set, and its answer all levels. */
+/**
+ * The JSON messages between peers. A request lists the levels to set, and the response lists all
+ * levels.
+ */
 const pairsSchema = z.array(pairSchema);
 type Pair = z.output<typeof pairSchema>;
 const SET_LEVELS = peerCall(12, "logLevels", "plain", json(pairsSchema), json(pairsSchema));

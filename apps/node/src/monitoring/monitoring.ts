@@ -1,4 +1,6 @@
-/** Puts together the monitoring that the settings ask for. What is off is not even loaded. */
+/**
+ * Sets up the monitoring that the settings enable. The modules of disabled features are not loaded.
+ */
 
 import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";

@@ -10,7 +10,7 @@ import { KvError } from "../kv/kv-error.js";
 import { type Timers, waitFor } from "../waiting.js";
 import type { ClusterMap } from "./cluster-map.js";
 
-/** It must not throw. */
+/** A listener must not throw. */
 type MapListener = (map: ClusterMap) => void;
 
 export type MapView = Pick<MapSource, "current" | "onChange" | "reach"> & {
@@ -42,8 +42,8 @@ export function canFollow(later: ClusterMap, earlier: ClusterMap): boolean {
 }
 
 /**
- * Whether quorum records may be removed once they have been passed on. Those of a dropped keyspace
- * are stored nowhere else, so the node's own log must confirm the drop first.
+ * Whether this node may delete quorum records after handing them to other nodes. The records of a
+ * dropped keyspace are stored nowhere else, so the node's own log must confirm the drop first.
  */
 export function mayHandOver({ isForked, current, applied = current }: MapView): boolean {
   if (isForked === true) return false;
@@ -56,11 +56,14 @@ export class MapSource implements MapView {
   /** Set if this node's map belongs to a forked history. It then neither changes nor is passed on. */
   isForked = false;
   /**
-   * Applies all that the meta group has committed. Never rejects.
+   * Applies every entry that the meta group has committed. Never rejects.
    * @returns false if that is not possible, or there is no leader within `maxWaitMs`
    */
   catchUp: ((maxWaitMs: number) => Promise<boolean>) | undefined;
-  /** The latest map from this node's log. `current` may be a peer's, and so of another history. */
+  /**
+   * The latest map from this node's own log. In contrast, `current` may have come from a peer,
+   * whose history may have forked.
+   */
   applied: ClusterMap;
   #current: ClusterMap;
   readonly #listeners = new Set<MapListener>();
@@ -71,12 +74,12 @@ export class MapSource implements MapView {
     this.applied = first;
   }
 
-  /** Other nodes may know a newer one. */
+  /** The newest map that this node knows. Other nodes may know a newer one. */
   get current(): ClusterMap {
     return this.#current;
   }
 
-  /** Takes a map from the log. An older one, as from a replay, does not become current. */
+  /** Accepts a map from the log. An older map, as seen during a replay, does not become current. */
   offer(map: ClusterMap): void {
     if (map.clusterId === this.#current.clusterId) this.applied = map;
     this.#advance(map);

@@ -11,7 +11,7 @@ type Shards = Pick<ClusterMap, "shards">;
 
 const MAX_SIZE = 1024;
 
-/** The tokens from `start` up to, but without, `end`, which is at most 2^64. */
+/** The tokens from `start` (inclusive) to `end` (exclusive). `end` is at most 2^64. */
 export interface TokenRange {
   readonly start: bigint;
   readonly end: bigint;
@@ -52,7 +52,10 @@ export class ShardLayout {
     return this.order.length;
   }
 
-  /** The width of each shard's range, by number, in multiples of the narrowest, up to 1,024. */
+  /**
+   * The width of each shard's range, indexed by shard number. Widths are relative to the narrowest
+   * range, and are at most 1,024.
+   */
   get sizes(): readonly number[] {
     const widths = this.#parents.map((_, shard) => {
       const { start, end } = this.rangeOf(shard);
@@ -85,19 +88,22 @@ export class ShardLayout {
     return this.#children[shard]?.at(-1) ?? 0;
   }
 
-  /** Oldest first. */
+  /** Returns the shards that were split from `shard`, oldest first. */
   childrenOf(shard: number): readonly number[] {
     return this.#children[shard] ?? [];
   }
 
-  /** The shards that own what `shard` has given away since it had `generation`, by number. */
+  /**
+   * Returns the shards that now own the tokens that `shard` has lost to splits since `generation`,
+   * sorted by shard number.
+   */
   descendantsOf(shard: number, generation = 0): readonly number[] {
     const found = this.childrenOf(shard).filter((child) => child > generation);
     for (const one of found) found.push(...this.childrenOf(one));
     return found.toSorted((a, b) => a - b);
   }
 
-  /** The parent first, and an initial shard last. */
+  /** Returns the shard's ancestors, from its parent back to one of the cluster's initial shards. */
   ancestorsOf(shard: number): readonly number[] {
     const parent = this.#parents[shard];
     return parent === undefined ? [] : [parent, ...this.ancestorsOf(parent)];

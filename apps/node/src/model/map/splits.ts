@@ -19,7 +19,7 @@ import {
 } from "./map-command.js";
 import { formatToken, layoutOf } from "./shard-layout.js";
 
-/** The reason of a growth that an operator asked for. */
+/** The reason that is recorded when an operator asks for more shards. */
 export const REQUESTED = "requested";
 export const SPLIT_REASONS = [REQUESTED, "size", "keys", "nodes", "load"] as const;
 const MAX_FAILURE_LENGTH = 300;
@@ -106,7 +106,10 @@ export function finishSplit(
   return fenced(withGrowth(changed(map, { shards }), isReached ? undefined : map.growth));
 }
 
-/** Succeeds without a change if the intent is gone: the resulting map tells how it ended. */
+/**
+ * Cancels a split. If its intent is already gone, this succeeds without a change, and the caller
+ * can see in the resulting map how the split ended.
+ */
 export function cancelSplit(
   map: ClusterMap,
   { shard: number, epoch, failure }: FieldsOf<"cancel-split">,

@@ -28,10 +28,13 @@ type StandbyCommand = Extract<MapCommand, { readonly type: `${string}-standby` }
 
 /** Holds the restorer's progress. The map does not list it, so no client can name it. */
 export const PROGRESS_KEYSPACE = 2;
-/** The metadata by which a restorer knows that it has lost its term. */
+/** The error metadata that tells a restorer that it has lost its term. */
 export const SUPERSEDED = { restore: "superseded" } as const;
 
-/** What the first map of a standby has. Earlier releases would accept writes, so they cannot join. */
+/**
+ * The initial fields of a standby's map. The feature level keeps earlier releases from joining,
+ * because they would accept writes.
+ */
 export const NEW_STANDBY: Partial<ClusterMap> = {
   featureLevel: FEATURE_LEVELS.standbys,
   nextKeyspaceNumber: PROGRESS_KEYSPACE + 1,
@@ -73,7 +76,7 @@ export function changeStandby(map: ClusterMap, command: StandbyCommand): MapChan
   }
   const { standby: _, ...promoted } = map;
   const droppedKeyspaces = [...map.droppedKeyspaces, PROGRESS_KEYSPACE];
-  // The quorum writes of the promotion's own term were admitted until now.
+  // Quorum writes with the promotion's own term were accepted until now, so fence them off.
   return fenced(changed(promoted, { droppedKeyspaces, promotion: command.promotion }));
 }
 

@@ -8,7 +8,9 @@ type Members = Pick<ClusterMap, "nodes" | "replicationFactor" | "featureLevel">;
 /** With three hosts, three or more replicas can be placed so that no host has a majority. */
 const ENOUGH_HOSTS = 3;
 
-/** The nodes that advertise one host in their Raft addresses fail together. */
+/**
+ * Returns the host of a node's Raft address. Nodes on the same host are assumed to fail together.
+ */
 export function hostOfNode({ raftAddr }: Pick<MapNode, "raftAddr">): string {
   return hostOf(raftAddr).toLowerCase();
 }
@@ -17,14 +19,17 @@ export function countHosts(nodes: readonly MapNode[]): number {
   return new Set(nodes.map(hostOfNode)).size;
 }
 
-/** Whether placement keeps the nodes of one host apart. Too few hosts would only be loaded unevenly. */
+/**
+ * Whether replicas are spread across hosts. With too few hosts they are not, because that would
+ * only load the hosts unevenly.
+ */
 export function separatesHosts(map: Members): boolean {
   if (featureLevelOf(map) < FEATURE_LEVELS.hostZones) return false;
   const active = map.nodes.filter(({ state }) => state === "active");
   return countHosts(active) >= Math.max(2, Math.min(map.replicationFactor, ENOUGH_HOSTS));
 }
 
-/** A value that is equal for the nodes of one zone. */
+/** Returns a key for the node's zone. All nodes of one zone have the same key. */
 export function zoneOf(map: Members, node: number): string {
   const zones = zonesByMap.get(map) ?? zonesOf(map);
   zonesByMap.set(map, zones);
@@ -46,7 +51,7 @@ function zonesOf(map: Members): ReadonlyMap<number, string> {
   }
   const active = map.nodes.filter(({ state }) => state === "active");
   const isOneZone = new Set(active.map(({ number }) => zones.get(number))).size === 1;
-  // A zone that contains every node separates nothing, so its hosts take its place.
+  // If all nodes are in one zone, zones cannot separate replicas, so each host counts as a zone.
   if (!usesHosts || !isOneZone) return zones;
   return new Map(map.nodes.map((node) => [node.number, `host ${hostOfNode(node)}`]));
 }

@@ -36,18 +36,22 @@ type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers
 type Placement = Pick<PlacedSettings, "grpcAddr" | "secondGrpcAddr">;
 
 export interface Routes {
-  /** The address that this machine would send from to a host; undefined without a route. */
+  /**
+   * Returns the local address that this machine would use to reach a host, or undefined if there is
+   * no route.
+   */
   sourceOf(host: string, port: number): Promise<string | undefined>;
   isOwn(address: string): boolean;
 }
 
 /**
- * Chooses where to listen when `--grpc-addr` is not given. The default is loopback, which suits
- * only a node alone. Otherwise it is this node's address in `--peers`, if that is an IP address of
- * this machine, or else the address from which this machine reaches the others.
+ * Chooses where to listen when `--grpc-addr` is not given. A standalone node listens on loopback,
+ * the default. Any other node uses its address in `--peers` if that is an IP address of this
+ * machine, or else the address from which this machine reaches the other nodes.
  *
- * Releases up to 0.3.0 ignored the entry of the only node in `--peers`. Its clients may use the
- * default address, and a proxy may hold that of the entry, so such a node keeps the default too.
+ * A node that is the only entry in `--peers` also keeps the default address. Releases up to 0.3.0
+ * ignored such an entry, so clients may still use the default, and a proxy may be listening at the
+ * entry's address.
  * @param known the gRPC addresses of other nodes in the saved map
  * @throws NodeError `NODE_ADDRESS` when there is no route to any of them
  */
@@ -108,7 +112,10 @@ export const systemRoutes: Routes = {
 
 const LINK_LOCAL = /^(169\.254\.|fe80:)/;
 
-/** Names the interface on which `ip` is the only address of its family, link-local ones aside. */
+/**
+ * Returns the name of the network interface whose only address of that family is `ip`, ignoring
+ * link-local addresses.
+ */
 export function interfaceWithOnly(ip: string): string | undefined {
   for (const [name, all = []] of Object.entries(networkInterfaces())) {
     const alike = all.filter(
@@ -119,7 +126,10 @@ export function interfaceWithOnly(ip: string): string | undefined {
   return undefined;
 }
 
-/** Asks the routing table. Sends nothing. */
+/**
+ * Finds the source address by connecting a UDP socket, which consults the routing table but sends
+ * nothing.
+ */
 async function sourceOf(host: string, port: number): Promise<string | undefined> {
   try {
     const [address = host] = await hostLookups().resolve(host);

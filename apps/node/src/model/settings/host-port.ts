@@ -2,7 +2,7 @@
 
 const WILDCARD_HOSTS: ReadonlySet<string> = new Set(["0.0.0.0", "[::]", "[::0]"]);
 
-/** An IPv6 host keeps its brackets. */
+/** Splits an address into host and port. An IPv6 host keeps its brackets. */
 export function splitAddress(address: string): { readonly host: string; readonly port: number } {
   const at = address.lastIndexOf(":");
   return { host: address.slice(0, at), port: Number(address.slice(at + 1)) };

@@ -96,21 +96,26 @@ export function memoryPlanOf(settings: MemorySettings, machineBytes: number = me
   };
 }
 
-/** What the calls of a node may hold. */
+/** Returns the limits on the memory that a node's calls may hold, and on its watches. */
 export function callPlanOf({ maxBytes }: MemoryPlan) {
   return {
     /** The values that clients' calls have read and not yet sent. */
     answerBytes: Math.floor(maxBytes / 10),
     /** The same for the calls of other nodes. */
     peerAnswerBytes: Math.floor(maxBytes / 20),
-    /** The pages that all scans read ahead, without values that are larger than a page. */
+    /**
+     * The memory for the pages that all scans read ahead. It excludes values larger than a page.
+     */
     scanBytes: Math.floor(maxBytes / 16),
     /** How many watches may be open. */
     watches: Math.max(4096, Math.min(65_536, Math.floor(maxBytes / (256 * 1024)))),
   };
 }
 
-/** Sizes the watch history of a node. With fewer than 16 `replicas`, they share the budget of 16. */
+/**
+ * Sizes the watch history of a node. A node with fewer than 16 `replicas` gets the same budget as
+ * one with 16.
+ */
 export function historyPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
   const shares = Math.max(16, replicas);
   const bytes = Math.min(shares * 4 * MiB, Math.floor(maxBytes / 16));

@@ -1,10 +1,16 @@
 import { withoutCredentials } from "@titan/platform/secrets";
 
 const MAX_QUOTED = 200;
-/** An `@` alone is not enough, since it also separates the parts of a peer. */
+/**
+ * Matches text that may contain URL credentials. An `@` alone does not match, because it also
+ * separates the parts of a `--peers` entry.
+ */
 const URL_LIKE = /:\/\/|^[^@=,]*:[^@]*@/;
 
-/** A value as one line of bounded length, with invisible characters escaped and no password. */
+/**
+ * Formats a value as one line of bounded length, with invisible characters escaped and passwords
+ * removed.
+ */
 export function quote(value: unknown): string {
   if (typeof value === "number" || value === undefined) return String(value);
   const json = JSON.stringify(value, (_name, part: unknown) =>

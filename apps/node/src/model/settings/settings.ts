@@ -1,6 +1,7 @@
 /**
- * Every setting of the server, once. Its flag, variable and key in the config file follow from its
- * name: `grpcAddr` is `--grpc-addr`, `TITAN_GRPC_ADDR` and `"grpcAddr"`.
+ * Declares every setting of the server in one place. A setting's flag, environment variable and
+ * config file key follow from its name: `grpcAddr` is `--grpc-addr`, `TITAN_GRPC_ADDR` and
+ * `"grpcAddr"`.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -364,7 +365,7 @@ export const SETTING_GROUPS = {
   Monitoring: MONITORING_SETTINGS,
 };
 
-/** Checks and completes settings; unknown names are refused. */
+/** Validates settings and fills in the defaults. Unknown names are rejected. */
 export const settingsSchema = z.strictObject({
   ...SERVING_SETTINGS,
   ...CLUSTER_SETTINGS,
@@ -379,10 +380,13 @@ export const settingsSchema = z.strictObject({
 /** Checked settings. Sizes in bytes, durations in milliseconds. */
 export type Settings = z.output<typeof settingsSchema>;
 
-/** Settings once it is decided where the node listens. */
+/** The settings after the node's listen address has been chosen. */
 export type PlacedSettings = Settings & {
   readonly grpcAddr: string;
-  /** Another address for clients. With it, the node starts even if one of the two cannot be used. */
+  /**
+   * A second address to listen on for clients. If it is set, the node starts even if one of the two
+   * addresses cannot be used.
+   */
   readonly secondGrpcAddr?: string;
 };
 
@@ -413,7 +417,7 @@ function hyphenated(name: SettingName): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
-/** Says which settings are valid by themselves but not together. */
+/** Returns a message if some settings are valid individually but conflict with each other. */
 export function settingsConflict(settings: Settings): string | undefined {
   const { maxValueBytes, maxKeyBytes, maxBatchBytes, bootstrap, peers, join, nodeId } = settings;
   if (maxBatchBytes < maxValueBytes + maxKeyBytes) {
@@ -446,7 +450,10 @@ function autoJoinConflict({ bootstrap, nodeId, peers, join }: Settings): string 
   return "--auto-join requires --node-id, and --peers or --join";
 }
 
-/** Without this check, the failed bind would suggest that another program has the port. */
+/**
+ * Returns a message if two listeners use the same port. Without this check, the failed bind would
+ * suggest that another program has the port.
+ */
 function portConflict(settings: Settings): string | undefined {
   const { grpcAddr, raftAddr, httpAddr, consoleAddr, peers, join } = settings;
   const grpc = grpcAddr ?? (peers.length + join.length === 0 ? DEFAULT_GRPC_ADDR : undefined);
@@ -476,21 +483,24 @@ function conflict(one: SettingName, other: SettingName): string {
 
 type SizeSettings = Pick<Settings, "maxBatchBytes" | "maxBatchOperations">;
 
-/** A request up to this many times too large is still read, so that its refusal can say why. */
+/**
+ * A request of up to this multiple of the limit is still read, so that the error can explain why it
+ * is rejected.
+ */
 const READ_TO_REFUSE = 2;
-/** Bytes of a batch beside its keys and values: per operation, and once. */
+/** The bytes that a batch needs besides its keys and values, per operation and per message. */
 const OPERATION_OVERHEAD_BYTES = 32;
 const MESSAGE_OVERHEAD_BYTES = 65_536;
 /** A frame of the SDK's pipeline must fit, however small the limits on requests are. */
 const LEAST_MESSAGE_BYTES = 1024 * 1024;
 
-/** Largest request that is read. */
+/** Returns the size of the largest request that the server reads. */
 export function maxMessageBytes(settings: SizeSettings): number {
   const batchBytes = READ_TO_REFUSE * settings.maxBatchBytes + overheadOf(settings);
   return Math.max(LEAST_MESSAGE_BYTES, batchBytes);
 }
 
-/** Largest command of a shard. */
+/** Returns the maximum size of a command in a shard's Raft log. */
 export function maxEntryBytes(settings: SizeSettings): number {
   return settings.maxBatchBytes + overheadOf(settings);
 }

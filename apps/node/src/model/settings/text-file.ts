@@ -6,7 +6,10 @@ import { posixCode, reasonOf } from "@titan/platform";
 
 const MAX_FILE_BYTES = 1024 * 1024;
 
-/** Reads a file or pipe of at most 1 MiB. @throws Error whose message is the cause */
+/**
+ * Reads a file or pipe of at most 1 MiB.
+ * @throws Error whose message says why it cannot be read
+ */
 export function readSettingsFile(path: string): Buffer {
   const buffer = Buffer.alloc(MAX_FILE_BYTES + 1);
   let length = 0;

@@ -4,7 +4,7 @@ import { duration, setting, yesOrNo } from "./value-types.js";
 
 const TICK_MS = 50;
 const DEFAULT_ELECTION_MS = 500;
-/** A group sleeps after it has been idle for this many election timeouts. */
+/** A Raft group quiesces after it has been idle for this many election timeouts. */
 const QUIESCE_ELECTIONS = 10;
 
 function ticks(minMs: number, maxMs: number) {
@@ -88,7 +88,10 @@ export function raftTicksOf(settings: Timing) {
   };
 }
 
-/** A link is given up after two election timeouts, but no sooner than the transport's defaults. */
+/**
+ * Returns the timeouts of connections between nodes: two election timeouts, but no less than the
+ * transport's defaults.
+ */
 export function linkTimeoutsOf(electionMs: number) {
   return {
     handshakeTimeoutMs: Math.max(5_000, 2 * electionMs),

@@ -61,7 +61,10 @@ export function usesTls(settings: TlsSettings): boolean {
   return settings.tlsEnabled ?? settings.tlsCertFile !== undefined;
 }
 
-/** What is wrong with the combination. An incomplete one must not fall back to plaintext. */
+/**
+ * Returns a message if the TLS settings are inconsistent or incomplete. Incomplete settings must
+ * not fall back to plaintext.
+ */
 export function tlsConflict(settings: TlsSettings): string | undefined {
   const { tlsEnabled, tlsCertFile, tlsKeyFile, tlsCaFile, tlsClientAuth, tlsMode } = settings;
   const files = [tlsCertFile, tlsKeyFile, tlsCaFile];

@@ -10,8 +10,8 @@ const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:[\]]+):([0-9]{1,5})$/;
 
 export interface SettingHelp {
   /**
-   * Stands for the value in the help. Empty for a switch. A flag whose placeholder ends in `...`
-   * may be repeated; the defaults of `SIZE` and `TIME` are shown with a unit.
+   * The name shown for the value in the help, or empty for a boolean flag. A flag whose placeholder
+   * ends in `...` may be repeated. The defaults of `SIZE` and `TIME` are shown with a unit.
    */
   readonly placeholder: string;
   readonly text: string;
@@ -19,7 +19,7 @@ export interface SettingHelp {
 
 const HELP = new WeakMap<z.ZodType, SettingHelp>();
 
-/** Declares a setting: what it takes, and its {@link SettingHelp}. */
+/** Declares a setting by attaching its {@link SettingHelp} to its schema. */
 export function setting<Schema extends z.ZodType>(
   schema: Schema,
   placeholder: string,
@@ -43,7 +43,10 @@ export function withLargestUnit(value: number, kind: "SIZE" | "TIME"): string {
   return `${value / factor}${unit}`;
 }
 
-/** Three decimals are refused, because "1.000" is a thousand in many locales. */
+/**
+ * Parses a number with a unit. Three or more decimals are rejected, because "1.000" means a
+ * thousand in many locales.
+ */
 function withUnit(units: typeof SIZE_UNITS, text: string): number {
   return /\.\d{3}/.test(text) ? Number.NaN : parseQuantity(text, units);
 }
@@ -175,7 +178,7 @@ export function nodeId() {
 }
 
 const EXAMPLE = 'for example "node1@10.0.0.1:7420@10.0.0.1:7421"';
-/** Both are accepted, but shells take `|` for a pipe. */
+/** Both separators are accepted, but shells interpret `|` as a pipe. */
 const SEPARATORS = /[@|]/;
 const MAX_PEERS = 100;
 
@@ -233,7 +236,7 @@ function problemOfList(peers: readonly StaticPeer[]): string | undefined {
   return address === undefined ? undefined : `address ${address} is given twice`;
 }
 
-/** `raft=debug,slow=silent`, or an object of the same. */
+/** Accepts text such as `raft=debug,slow=silent`, or the equivalent object. */
 export function componentLevels() {
   const problem =
     `expected NAME=LEVEL,... with the names ${COMPONENTS.join(", ")} ` +

@@ -23,15 +23,18 @@ export interface ClusterTime {
   nowMs(): number;
   /** Milliseconds from an arbitrary origin, including sleep. It never goes back. */
   steadyMs(): number;
-  /** What `steadyMs` has lost against the other nodes' clocks so far. @default 0 */
+  /** The total drift that `steadyMs` has fallen behind the other nodes' clocks. @default 0 */
   readonly driftMs?: number;
   /** Whether `nowMs` may be used: other nodes have confirmed it, or do not answer. */
   readonly isAgreed: boolean;
-  /** Whether it is agreed only because too few nodes answered: the others may still correct it. */
+  /**
+   * Whether the time is unconfirmed because too few nodes have answered. The others may still
+   * correct it.
+   */
   readonly isGuess: boolean;
   /** Resolves once `isAgreed` is true, some seconds after the start at the latest. */
   readonly agreed: Promise<void>;
-  /** Without it, a guess expires nothing. */
+  /** The clock for expiry checks. Without it, nothing expires while the time is a guess. */
   readonly expiry?: ExpiryClock;
 }
 
@@ -50,7 +53,7 @@ interface ClusterClockDeps {
   readonly machine: MachineTime | undefined;
   /** The last saved reading; undefined at the first start. */
   readonly kept: ClockReading | undefined;
-  /** Reports its own failures. */
+  /** Saves a reading. It must report its own failures. */
   readonly keep: (reading: ClockReading) => Promise<void> | void;
   /** Whether the wall clock needs no confirmation after a reboot. @default false */
   readonly trustsWallClock?: boolean;
@@ -58,7 +61,7 @@ interface ClusterClockDeps {
 
 interface Sample {
   readonly baseMs: number;
-  /** The uncertainty that the round trip leaves. */
+  /** The uncertainty of the sample, which is due to the round-trip time. */
   readonly errorMs: number;
   /** The lowest base that is possible. */
   readonly leastBaseMs: number;
@@ -67,16 +70,16 @@ interface Sample {
 }
 
 const MAX_ROUND_TRIP_MS = 1_000;
-/** An older sample does not count. */
+/** Samples older than this are ignored. */
 const SAMPLE_LIFE_MS = 120_000;
 /**
  * Uptime has a resolution of 10 ms, so only a gap of at least this length counts as a system sleep.
  */
 const LEAST_SLEEP_MS = 500;
 const LEAP_MS = 50;
-/** A kept reading that is off by more is replaced. */
+/** The saved reading is replaced once it is off by more than this. */
 const KEPT_EXACT_MS = 500;
-/** This long after its start, a node settles for the peers that have answered. */
+/** This long after starting, a node stops waiting and uses the answers that it has. */
 const MAX_WAIT_MS = 5_000;
 
 export class ClusterClock implements ClusterTime {
@@ -92,7 +95,7 @@ export class ClusterClock implements ClusterTime {
   #isGuess: boolean;
   #sleptMs = 0;
   #wallLeadMs = 0;
-  /** The uptime beyond the monotonic clock when the node started. */
+  /** How far the uptime was ahead of the monotonic clock when the node started. */
   readonly #uptimeLeadMs: number;
   #kept: ClockReading | undefined;
   readonly #isWallClockTrusted: boolean;
@@ -137,8 +140,8 @@ export class ClusterClock implements ClusterTime {
   steadyMs(): number {
     const { clock } = this.#deps;
     const monotonicMs = clock.monotonicMs();
-    // A write right after waking needs the sleep counted. Reading the uptime costs system calls,
-    // so it is read only when the wall clock has leapt.
+    // A write right after the machine wakes must see the time slept. Reading the uptime costs
+    // system calls, so it is read only when the wall clock has jumped.
     const wallLeadMs = clock.wallMs() - monotonicMs;
     if (Math.abs(wallLeadMs - this.#wallLeadMs) > LEAP_MS) this.noticeSleep();
     this.#wallLeadMs = wallLeadMs;
@@ -200,12 +203,18 @@ export class ClusterClock implements ClusterTime {
     return guesses.map((baseMs) => Math.max(baseMs, leastMs));
   }
 
-  /** A difference that the round trip can explain counts as none. */
+  /**
+   * Returns a sample's base, or this node's own base if they differ by no more than the sample's
+   * uncertainty.
+   */
   #baseOf({ baseMs, errorMs }: Sample): number {
     return Math.abs(baseMs - this.#baseMs) <= errorMs ? this.#baseMs : baseMs;
   }
 
-  /** Adds sleep to the steady time. It must run before a peer's answer is compared with that. */
+  /**
+   * Adds any time that the machine has slept to the steady time. It must run before a peer's answer
+   * is compared with the steady time.
+   */
   noticeSleep(): void {
     const { clock, machine } = this.#deps;
     if (machine === undefined) return;
@@ -214,7 +223,8 @@ export class ClusterClock implements ClusterTime {
   }
 
   /**
-   * Saves a reading only if the last one would mislead, which it does not while clocks run evenly.
+   * Saves a new reading only if the saved one has become inaccurate. That does not happen while the
+   * clocks run at the same rate.
    */
   #keep(): void {
     const { machine } = this.#deps;
@@ -228,7 +238,7 @@ export class ClusterClock implements ClusterTime {
       const isOfMachine = machine === undefined || isExact(reading.uptimeMs, kept.uptimeMs);
       if (isOfMachine && isExact(reading.wallMs, kept.wallMs)) return;
     }
-    // A saved time that is far ahead has been corrected since.
+    // If the saved time is far ahead, it was wrong and has since been corrected, so discard it.
     const savedMs = kept?.reachedMs ?? 0;
     void this.#save(savedMs - reading.clusterMs > MAX_DRIFT_STEP_MS ? 0 : savedMs);
   }
@@ -253,7 +263,10 @@ export class ClusterClock implements ClusterTime {
   }
 }
 
-/** The lower median: a key that is kept too long can still expire, but not the reverse. */
+/**
+ * Returns the lower median. An early time is safer: a key that is kept too long can still expire,
+ * but an expired key cannot come back.
+ */
 function middleOf(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
@@ -272,8 +285,8 @@ export const clockReadingSchema = z.object({
 export type ClockReading = Readonly<z.output<typeof clockReadingSchema>>;
 
 /**
- * The clocks of a machine that no wall clock moves. Linux's monotonic clock stands still while the
- * machine sleeps, but its uptime does not.
+ * A machine's clocks that are unaffected by changes to the wall clock. Linux's monotonic clock
+ * stops while the machine sleeps, but its uptime does not.
  */
 export interface MachineTime {
   /** It changes with each boot, and is "" where the system has none. */

@@ -1,6 +1,7 @@
 /**
- * The time by which reads hide expired values: one that the cluster has certainly reached. After a
- * reboot it continues from the last saved time, until the cluster's time is confirmed.
+ * The clock that reads use to hide expired values. It only shows times that the cluster has
+ * certainly reached. After a reboot it continues from the last saved time, until the cluster's time
+ * is confirmed.
  */
 
 import { type Timers, waitFor } from "../waiting.js";
@@ -10,13 +11,16 @@ interface ExpiryClockDeps {
   readonly clock: Pick<Timers, "schedule">;
   /** The time that had been reached when the node stopped. */
   readonly savedMs: number;
-  /** Reports its own failures. */
+  /** Saves the time that has been reached. It must report its own failures. */
   readonly save: (reachedMs: number) => Promise<void> | void;
 }
 
 /** Clock drift cannot explain a larger correction, so the earlier time was wrong. */
 export const MAX_DRIFT_STEP_MS = 5_000;
-/** Saving a time this far ahead limits the rate of saves. No machine reboots faster. */
+/**
+ * The saved time is this far ahead, so that saves are needed less often. That is safe, because no
+ * machine reboots faster.
+ */
 const SAVE_AHEAD_MS = 250;
 /** A slow disk must not hold up reads. */
 const MAX_SAVE_WAIT_MS = 250;
@@ -27,7 +31,7 @@ export const UNCONFIRMED_TIME =
 
 export class ExpiryClock {
   readonly #deps: ExpiryClockDeps;
-  /** The saved time less the steady time at the start. */
+  /** The saved time minus the steady time at startup. */
   readonly #baseMs: number;
   #latestMs: number;
   #savedMs: number;
@@ -53,8 +57,9 @@ export class ExpiryClock {
   }
 
   /**
-   * Whether only the unconfirmed wall clock says that this time has passed. The machine was either
-   * off that long or has a wrong clock, so the value may be neither returned nor called absent.
+   * Whether `expiresAtMs` has passed only according to the unconfirmed wall clock. Either the
+   * machine was off that long or its clock is wrong, so the value can be neither returned nor
+   * reported absent.
    */
   isInDoubt(expiresAtMs: number): boolean {
     const { time } = this.#deps;
@@ -62,7 +67,8 @@ export class ExpiryClock {
   }
 
   /**
-   * Makes an expiry that has passed outlast a reboot, even with a wall clock that is set back.
+   * Saves the current time if needed, so that an expired value stays expired after a reboot, even
+   * if the wall clock is set back.
    * @returns undefined if there is nothing to wait for; it never rejects
    */
   remember(expiresAtMs: number): Promise<void> | undefined {

@@ -43,7 +43,10 @@ export class WallClocks {
   }
 }
 
-/** Of two middle offsets, the one nearer to our own (0) counts. */
+/**
+ * Returns the median. Of two middle offsets, it takes the one closer to this node's own, which is
+ * 0.
+ */
 export function medianOffset(offsets: readonly number[]): number {
   const sorted = offsets.toSorted((a, b) => a - b);
   const upper = sorted[Math.floor(sorted.length / 2)] ?? 0;
