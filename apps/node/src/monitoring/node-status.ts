@@ -1,4 +1,4 @@
-/** What a node tells clients, consoles and its log about itself. */
+/** Reports a node's own status to clients, web consoles and its log. */
 
 import { type GetStatusRequest, GetStatusResponse } from "@titan/proto";
 import type { AccessControl } from "../calls/access/access-control.js";
@@ -28,7 +28,7 @@ import { ContentionReports } from "./contention-reports.js";
 interface StatusDeps extends OpenCalls {
   readonly identity: NodeIdentity;
   readonly access: AccessControl;
-  /** Undefined until the node belongs to a cluster. */
+  /** Returns undefined until the node belongs to a cluster. */
   readonly cluster: () => (Cluster & Shards) | undefined;
 }
 
@@ -49,7 +49,7 @@ export class NodeStatus {
     return started(this.#contention);
   }
 
-  /** Starts the reports that name collections. It must be called before the transport starts. */
+  /** Starts the contention reports. It must be called before the transport starts. */
   open(router: Router, { map, calls: peers }: Pick<Cluster, "map" | "calls">): void {
     const { ports, monitor } = this.#deps;
     const { contention } = router;
@@ -60,7 +60,10 @@ export class NodeStatus {
     if (slowLog !== undefined) slowLog.names = names;
   }
 
-  /** Any user may ask for the status, but only administrators learn of collections and keys. */
+  /**
+   * Serves a status request. Any user may ask, but only administrators see collection names and
+   * keys.
+   */
   async serve(
     request: GetStatusRequest = {},
     context?: RequestContext,
@@ -96,7 +99,7 @@ export class NodeStatus {
     };
   }
 
-  /** What the console of any node shows about this one. */
+  /** Returns the figures that the web console on any node shows about this node. */
   async activity(router: Router): Promise<NodeActivity> {
     const status = GetStatusResponse.encode(await this.#ownStatus()).finish();
     return {
@@ -105,7 +108,7 @@ export class NodeStatus {
       compresses: this.#deps.settings.compression !== "none",
       reads: this.#deps.recent.read.summary(CHART_SLOTS),
       writes: this.#deps.recent.write.summary(CHART_SLOTS),
-      // These are copied, since this node's console keeps the answer while they change.
+      // Copy the statistics, since they keep changing while this node's console holds the result.
       transactions: Object.assign({}, router.transactionStats),
       slowCalls: [...(this.#deps.monitor?.deps.slowLog?.recent ?? [])] as NodeActivity["slowCalls"],
     };
@@ -129,7 +132,7 @@ export class NodeStatus {
       limits: { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests },
       store: {
         ...toStoreStatus(cluster),
-        // A disk in memory has infinite room, which the contract cannot carry.
+        // An in-memory disk reports infinite free space, which the protobuf field cannot represent.
         diskFreeBytes: Math.min(diskFree, Number.MAX_SAFE_INTEGER),
         maxKeyMemoryBytes: cluster?.keyMemory.maxBytes ?? memoryPlanOf(settings).keyBytes,
       },

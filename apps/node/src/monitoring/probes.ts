@@ -1,4 +1,7 @@
-/** What the probes check. They answer from memory, without a peer or the disk. */
+/**
+ * The health probes `/livez`, `/readyz` and `/rolloutz`. They answer from memory, without
+ * contacting a peer or the disk.
+ */
 
 import type { HotSpot } from "@titan/proto";
 import type { RaftWal } from "@titan/raft/wal";
@@ -10,7 +13,10 @@ import type { SnapshotLeases } from "../recovery/snapshots/snapshot-leases.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
 import type { Page } from "./http-port.js";
 
-/** The parts of a node that are open. The HTTP port answers before any of them is. */
+/**
+ * The parts of the node that have been opened so far. All are optional, because the HTTP port
+ * starts answering first.
+ */
 export interface WatchedParts {
   readonly nodeId?: string;
   readonly tls?: NodeTls | undefined;
@@ -22,7 +28,10 @@ export interface WatchedParts {
   readonly cluster?: Cluster;
   readonly leases?: SnapshotLeases;
   readonly cuts?: CutStats;
-  /** The moment that a standby has reached, if it can be read within a second. */
+  /**
+   * Returns the time up to which a standby has applied its primary's changes, if that can be read
+   * within a second.
+   */
   readonly standbyMoment?: () => Promise<number | undefined>;
   readonly hotSpots?: () => Promise<readonly HotSpot[]>;
   readonly gate?: RolloutGate | undefined;
@@ -36,16 +45,22 @@ export function probePages(parts: () => WatchedParts): ReadonlyMap<string, () =>
   ]);
 }
 
-/** Fails only where a restart helps, so neither while the node starts nor without a majority. */
+/**
+ * Liveness fails only if a restart would help. It passes while the node is starting or has no
+ * majority.
+ */
 export function liveness({ failure }: WatchedParts): Page {
   return pageOf([["disk", failure?.hasFailed !== true, "an I/O error; check the disk, restart"]]);
 }
 
-/** One shard without a leader must not take its nodes away from the clients of all others. */
+/**
+ * A node is ready if any of its Raft groups has a leader, so that one leaderless shard does not
+ * make the node unavailable for all other shards.
+ */
 export function readiness({ health, cluster }: WatchedParts): Page {
   const groups = cluster === undefined ? [] : [cluster.meta, ...cluster.replicas.replicas()];
   const hasLeader = groups.some(({ leader }) => leader !== undefined);
-  // Quorum keyspaces need no leader, so a minority must stay in the load balancer.
+  // Quorum keyspaces need no leader, so a node in a minority must stay in the load balancer.
   const needsLeader = cluster?.quorum.isServing !== true;
   return pageOf([
     ["serving", health?.isServing === true, "the node is starting or stopping"],

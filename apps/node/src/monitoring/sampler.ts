@@ -1,7 +1,7 @@
 /** Declares metrics that are read at each scrape, and so cost nothing in between. */
 import { Counter, Gauge, type Registry } from "prom-client";
 
-/** Undefined leaves the series out. */
+/** A metric's value. If it is undefined, the series is omitted. */
 type Value = number | boolean | undefined;
 type Series = Iterable<readonly [label: string | number, value: Value]>;
 
@@ -25,7 +25,8 @@ export class Sampler<Source> {
     const metric = name.endsWith("_total") ? new Counter(init) : new Gauge(init);
     this.#updates.push((source) => {
       metric.reset();
-      // A reset leaves a zero behind, which would read as a full disk, for example.
+      // A reset leaves an unlabelled series at zero, which could be misread, for example as a full
+      // disk.
       if (label === undefined) metric.remove({});
       for (const [key, value] of source === undefined ? [] : read(source)) {
         const labels = label === undefined ? {} : { [label]: key };
@@ -34,7 +35,10 @@ export class Sampler<Source> {
     });
   }
 
-  /** For the metrics of one part of the source. They have no series while it is undefined. */
+  /**
+   * Returns a sampler for one part of the source. Its metrics have no series while that part is
+   * undefined.
+   */
   part<Part>(select: (source: Source) => Part | undefined): Sampler<Part> {
     const part = new Sampler<Part>(this.#registry);
     this.#updates.push((source) => part.sample(source === undefined ? undefined : select(source)));
@@ -47,7 +51,10 @@ export class Sampler<Source> {
   }
 }
 
-/** A sum that does not fall when a replica moves away, or a snapshot replaces its store. */
+/**
+ * Sums a counter over all replicas. The total never decreases, even when a replica moves away or a
+ * snapshot replaces its store.
+ */
 export function runningTotal<Stats>(
   read: (stats: Stats) => number,
 ): (all: readonly (readonly [replica: object, stats: Stats | undefined])[]) => number {

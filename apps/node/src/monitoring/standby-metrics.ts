@@ -7,7 +7,7 @@ import type { Registry } from "prom-client";
 import type { WatchedParts } from "./probes.js";
 import { Sampler } from "./sampler.js";
 
-/** @returns a function that samples it. Only on a standby does it return a promise to wait for. */
+/** @returns a function that samples the lag. It returns a promise only on a standby. */
 export function standbyMetrics(
   registry: Registry,
 ): (parts: WatchedParts) => Promise<void> | undefined {
@@ -17,7 +17,7 @@ export function standbyMetrics(
     "On a standby, the age of the last moment of the primary that it has applied.",
     (lagMs) => lagMs / 1000,
   );
-  /** Without a moment, the lag keeps growing from the last one, or from the first scrape. */
+  /** The time from which the lag is measured: the last known moment, or else the first scrape. */
   let sinceMs: number | undefined;
   return ({ cluster, standbyMoment }) => {
     if (cluster?.map.current.standby === undefined || standbyMoment === undefined) {

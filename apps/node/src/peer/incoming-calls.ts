@@ -11,10 +11,13 @@ import type { LinkDeps, PeerScope } from "./peer-calls.js";
 import { encodeError, type PeerRecord, RECORD } from "./peer-record.js";
 import type { QueuedRecord, SendQueue } from "./send-queue.js";
 
-/** A peer that leaves more refusals unread is broken, and its stream is ended. */
+/**
+ * A peer that leaves more than this many refusals unread is considered broken, and its stream is
+ * ended.
+ */
 const MAX_WAITING_REFUSALS = 65_536;
 
-/** The scope of an incoming call. Its signal is made only if somebody asks for it. */
+/** The scope of an incoming call. Its abort signal is created on first access. */
 class IncomingCall implements PeerScope {
   timeoutMs: number;
   readonly reservation: Reservation | undefined;
@@ -108,7 +111,7 @@ export class IncomingCalls {
     this.#running.get(record.sequence)?.cancel();
   }
 
-  /** Resolves when the stream of this node has taken the answers to all calls. */
+  /** Resolves when the responses to all calls have been written to this node's outgoing stream. */
   async idle(): Promise<void> {
     if (this.#calls === 0) return;
     await new Promise<void>((resolve) => {

@@ -26,16 +26,19 @@ interface PeerSetup extends Required<Pick<TcpTransportOptions, "restMs">> {
   readonly logger: Logger;
   readonly tls: NodeTls | undefined;
   readonly monitor: PeerMonitor | undefined;
-  /** @param dialled undefined if the node of the other cluster dialled this one */
+  /**
+   * Called when a connection turns out to be with a node of another cluster.
+   * @param dialled the node that this node tried to reach, or undefined for an incoming connection
+   */
   readonly onOtherCluster: (dialled: number | undefined) => void;
 }
 
 const MIB = 1024 * 1024;
 const MIN_FRAME_BYTES = 32 * MIB;
-/** What a frame may hold beside the largest entry. */
+/** The extra room in a frame, in addition to the largest log entry. */
 const FRAME_ROOM_BYTES = MIB;
 const QUIET_MS = 10_000;
-/** Peers cause these faults just by coming and going. */
+/** These faults are normal when peers connect and disconnect. */
 const ORDINARY: ReadonlySet<TcpFault> = new Set([
   "cut-short",
   "displaced",
@@ -45,7 +48,7 @@ const ORDINARY: ReadonlySet<TcpFault> = new Set([
   "queue-full",
 ]);
 
-/** The Raft host starts the transport. */
+/** Creates the network without starting it. The Raft host starts the transport. */
 export function openPeers(setup: PeerSetup): PeerNetwork {
   const { settings, map, raftPort, restMs, monitor } = setup;
   const { clock, random } = setup.ports;
@@ -76,7 +79,9 @@ export function openPeers(setup: PeerSetup): PeerNetwork {
   });
 }
 
-/** Anybody who reaches the port can cause faults, so each kind is logged only now and then. */
+/**
+ * Logs transport faults. Anybody who reaches the port can cause them, so each kind is rate-limited.
+ */
 function transportObserver(
   logger: Logger,
   clock: Clock,

@@ -5,14 +5,17 @@ import { decodeCall, decodeJson, encodeJson } from "../model/json.js";
 import { decode, decodeStart, encode, type Layout } from "../model/layout.js";
 import { type ReadMemory, takeMemory } from "../model/memory-budget.js";
 
-/** Converts a whole body. The codec of an answer is given the memory of its call. */
+/**
+ * Encodes and decodes the whole body of a request or answer. An answer's codec also receives the
+ * call's memory reservation.
+ */
 export interface Codec<Value> {
   encode(this: void, value: Value, memory?: ReadMemory): Uint8Array;
   decode(this: void, body: Uint8Array, memory?: ReadMemory): Value;
 }
 
 export interface PeerCall<Request = unknown, Answer = unknown> {
-  /** It is on the wire, and below `TRACED_FLAG`. */
+  /** Identifies the method on the wire. It must be below `TRACED_FLAG`. */
   readonly number: number;
   readonly name: string;
   /**
@@ -76,7 +79,7 @@ export function lenient<Value>(layout: Layout<Value>): Codec<Value> {
   return { ...codecOf(layout), decode: (body) => decodeStart(layout, body) };
 }
 
-/** Takes the size of a peer's answer from the caller's memory. */
+/** Wraps a codec so that the size of a peer's answer is charged to the caller's memory. */
 export function counted<Value>(encoding: Encoding<Value>): Codec<Value> {
   const codec = codecOf(encoding);
   return {

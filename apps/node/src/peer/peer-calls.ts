@@ -1,4 +1,4 @@
-/** Calls from node to node: how they are made and served, and the bounds on them. */
+/** The interface for making and serving calls between nodes, and the limits on those calls. */
 
 import type { Random } from "@titan/platform";
 import type { Transport } from "@titan/raft/transport";
@@ -8,9 +8,12 @@ import type { RequestScope } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
 import type { PeerCall } from "./peer-call.js";
 
-/** A handler that fails because its `memory` refused a value is run again when there is room. */
+/**
+ * The scope that a handler runs in. If a handler fails because `memory` refused a value, it is run
+ * again when there is room.
+ */
 export interface PeerScope extends RequestScope {
-  /** The same memory, for a handler that must reserve in advance. */
+  /** The reservation behind `memory`, for a handler that must reserve in advance. */
   readonly reservation?: Reservation | undefined;
 }
 
@@ -28,11 +31,13 @@ export type CallHandler<Request, Answer> = (
 /** A handler together with the codecs of its call. */
 export type PeerHandler = (from: number, body: Uint8Array, scope: PeerScope) => Promise<Uint8Array>;
 
-/** The calls of one event loop iteration to one peer travel together. */
+/**
+ * Makes and serves peer calls. The calls to one peer in one event loop iteration are sent together.
+ */
 export interface PeerCalls {
   /** The number of this node. */
   readonly self: number;
-  /** It must be called once per method, before the transport starts. */
+  /** Registers a handler. It must be called once per method, before the transport starts. */
   serve<Request, Answer>(
     call: PeerCall<Request, Answer>,
     handler: NoInfer<CallHandler<Request, Answer>>,
@@ -55,7 +60,7 @@ export interface PeerCalls {
 
 const MIB = 1024 * 1024;
 
-/** Each bound is for one peer. */
+/** Each limit applies to one peer. */
 export const DEFAULT_PEER_LIMITS = {
   /** Calls to the peer that have no answer yet. */
   calls: 65_536,
@@ -77,16 +82,16 @@ export type PeerLimits = Readonly<typeof DEFAULT_PEER_LIMITS>;
 export class PeerStats {
   callsSent = 0;
   callsServed = 0;
-  /** Calls of peers that were refused because too much of theirs was in progress. */
+  /** Incoming calls that were refused because the peer had too many calls or bytes in progress. */
   callsRefused = 0;
   streamsOpened = 0;
-  /** Streams that ended because of bytes that no correct node sends. */
+  /** Streams that were ended because they contained malformed data. */
   malformedStreams = 0;
-  /** Answers that nobody waited for any more. */
+  /** Answers that arrived when no call was waiting for them. */
   strayAnswers = 0;
 }
 
-/** What the link to one peer and its parts share. */
+/** The dependencies that the link to one peer shares with its components. */
 export interface LinkDeps {
   readonly peer: number;
   /** Distinguishes this run of the process from earlier ones. */
@@ -97,7 +102,10 @@ export interface LinkDeps {
   readonly limits: PeerLimits;
   readonly stats: PeerStats;
   readonly logger: Pick<Logger, "error" | "warn">;
-  /** For answers. Handlers hold none of it while they wait for another node's memory. */
+  /**
+   * The memory budget for answers. Handlers hold none of it while they wait for another node's
+   * memory.
+   */
   readonly memory?: MemoryBudget | undefined;
   readonly handlers: ReadonlyMap<number, PeerHandler>;
 }

@@ -20,11 +20,13 @@ export class PeerLink {
   #isUp = false;
   #isSilent = false;
   #lastHeardMs = -Infinity;
-  /** The peer's current stream. A later one replaces it. */
+  /**
+   * Serves the calls on the peer's current stream. It is replaced when the peer opens a new stream.
+   */
   #incoming: IncomingCalls | undefined;
   /** The peer is stopping and takes no more calls. */
   #isPeerStopping = false;
-  /** This node is stopping, and waits to hear that the peer will not call any more. */
+  /** Set while this node is stopping. It is called once the peer will send no more calls. */
   #onLastCall: (() => void) | undefined;
 
   constructor(deps: LinkDeps) {
@@ -106,8 +108,9 @@ export class PeerLink {
   }
 
   /**
-   * Tells the peer that this node is stopping. Resolves once the peer has all its answers, so that
-   * none has an unknown outcome, or the connection is lost. Never rejects, and may take forever.
+   * Tells the peer that this node is stopping. Resolves once the peer has received the answers to
+   * all its calls, so that no outcome is unknown, or when the connection is lost. It never rejects,
+   * and has no timeout.
    */
   async drain(): Promise<void> {
     if (!this.#isConnected) return;
@@ -119,7 +122,10 @@ export class PeerLink {
     await this.#queue.end();
   }
 
-  /** Reads a stream of the peer to its end. @throws what ends it */
+  /**
+   * Reads a stream from the peer until it ends.
+   * @throws the error that ended the stream
+   */
   async receive(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { peer, limits, stats, logger } = this.#deps;
     const incoming = new IncomingCalls(this.#deps, this.#queue);
@@ -146,7 +152,7 @@ export class PeerLink {
       if (this.#incoming === incoming) {
         this.#incoming = undefined;
         this.#onLastCall?.();
-        // Answers may have been lost with it.
+        // Answers may have been lost with the stream.
         this.#loseSent("its stream has ended");
       }
     }
@@ -202,7 +208,7 @@ export class PeerLink {
         for (const call of this.#calls.values()) {
           if (call.isWaiting) call.giveUp("it is stopping");
         }
-        // This goes after all calls that were made, so the peer knows that no more follow.
+        // This record is queued behind all earlier calls, so the peer knows that no more follow.
         this.#signal(RECORD.stopped);
         return;
       case RECORD.stopped:
@@ -298,7 +304,7 @@ class OutgoingCall implements QueuedRecord {
     this.isSent = true;
   }
 
-  /** Decoding here saves each call a second promise. */
+  /** Resolves the call with the decoded answer. Decoding here avoids a second promise per call. */
   answer(body: Uint8Array, peer: number): void {
     if (!this.#end()) return;
     const init = this.#init;

@@ -65,8 +65,8 @@ export class PeerNetwork implements PeerCalls {
   }
 
   /**
-   * It must be called before the transport starts.
-   * @param requestBytes for each peer, in each direction
+   * Sets the memory limits. It must be called before the transport starts.
+   * @param requestBytes the limit for each peer, in each direction
    */
   limitMemory(answers: MemoryBudget, requestBytes: number): void {
     this.#memory = answers;
@@ -114,9 +114,9 @@ export class PeerNetwork implements PeerCalls {
   }
 
   /**
-   * Tells all peers that this node is stopping, and answers what they have asked. It must run
-   * before the transport is closed.
-   * @returns false when some peer had not heard all its answers in time
+   * Tells all peers that this node is stopping, and answers their pending calls. It must run before
+   * the transport is closed.
+   * @returns false if some peer did not receive all its answers in time
    */
   async drain(timeoutMs: number): Promise<boolean> {
     const drained = Promise.all([...this.#links.values()].map((link) => link.drain()));
@@ -142,7 +142,10 @@ export class PeerNetwork implements PeerCalls {
     this.#links.get(peer)?.markSilent();
   }
 
-  /** Takes the streams with our header out of a transport, and passes everything else through. */
+  /**
+   * Wraps a transport to intercept the streams that carry peer calls. Everything else passes
+   * through.
+   */
   #wrap(inner: Transport): Transport {
     return {
       start: (handler) => inner.start(this.#intercept(handler)),
@@ -200,7 +203,7 @@ export class PeerNetwork implements PeerCalls {
       peer,
       epoch: this.#epoch,
     });
-    // The transport lets only known peers in, which bounds this map.
+    // This map is bounded, because the transport accepts only known peers.
     this.#links.set(peer, link);
     return link;
   }
@@ -255,7 +258,10 @@ function decodeRequest<Request>(call: PeerCall<Request>, body: Uint8Array): Requ
   }
 }
 
-/** The handlers of both forms of a method. A node that does not trace still serves both. */
+/**
+ * Returns a method's handlers for plain and for traced calls. A node that does not trace still
+ * serves both.
+ */
 function handlersOf(
   method: PeerCall,
   handler: PeerHandler,
@@ -267,7 +273,8 @@ function handlersOf(
       return handler;
     return (from, body, scope) => {
       const call = monitor.begin(name, "peer", traceparent);
-      // These limits belong to this call alone, and a copy would lose their lazy signal.
+      // Mutating the scope is safe, since only this call uses it. A copy would lose its lazy
+      // signal.
       const answer = handler(from, body, Object.assign(scope, { trace: call.trace }));
       endWith(call, answer);
       return answer;

@@ -10,7 +10,10 @@ import { KV_ERRORS, KvError, type KvErrorCode } from "../model/kv/kv-error.js";
 import { decode, encode, struct, text } from "../model/layout.js";
 import { METADATA, OUTCOME } from "../shard/commands/fields.js";
 
-/** Tells these streams from those of snapshots, and names their version. */
+/**
+ * The stream header, which distinguishes peer call streams from snapshot streams and gives their
+ * version.
+ */
 export const PEER_STREAM_HEADER: Uint8Array = Buffer.from("titan-peer-calls/1", "latin1");
 
 export const RECORD = {
@@ -64,11 +67,11 @@ export function encodeRecords(records: readonly PeerRecord[], bytes: number): Ui
   return chunk;
 }
 
-/** Cuts a stream into records, wherever its chunks end. */
+/** Splits a byte stream into records, which may span chunks. */
 export class RecordReader {
   readonly #maxBytes: number;
   readonly #onRecord: (record: PeerRecord) => void;
-  /** The beginning of a record whose end has not come. */
+  /** The chunks of a record that has not fully arrived yet. */
   #buffered: Uint8Array[] = [];
   #bufferedBytes = 0;
   #needed = 0;
@@ -79,7 +82,7 @@ export class RecordReader {
     this.#onRecord = onRecord;
   }
 
-  /** @throws MalformedBytes; the stream is of no use then */
+  /** @throws MalformedBytes, after which the stream is unusable */
   push(piece: Uint8Array): void {
     const chunk = this.#join(piece);
     if (chunk === undefined) return;
@@ -147,7 +150,7 @@ function u32(bytes: Uint8Array, at: number): number {
   return low + (bytes[at + 3] ?? 0) * 2 ** 24;
 }
 
-/** Messages are for people, so a longer one may be cut. */
+/** Longer error messages are truncated. That is safe, since they are meant only for people. */
 const MAX_MESSAGE_CHARACTERS = 1024;
 const ERROR = struct({ code: text, outcome: OUTCOME, message: text, metadata: METADATA });
 

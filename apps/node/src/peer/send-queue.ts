@@ -1,6 +1,7 @@
 /**
- * Sends records to one peer, over a stream that is opened on demand. What is queued in one event
- * loop iteration leaves in one write. Each record gets either `onSent` or `onLost`, once.
+ * Sends records to one peer, over a stream that is opened on demand. Records queued in one event
+ * loop iteration are sent in one write. For each record, either `onSent` or `onLost` is called
+ * once.
  */
 
 import { equalJitterMs, reasonOf } from "@titan/platform";
@@ -34,12 +35,15 @@ export class SendQueue {
   #failures = 0;
   #retryAtMs = -Infinity;
   #isClosed = false;
-  /** Waits for all that is queued to be sent. */
+  /** Called when the queue has been emptied. */
   #onEmpty: (() => void) | undefined;
   /** Incremented by `cut`, so that a stream that is still being opened is abandoned too. */
   #generation = 0;
 
-  /** @param onCut called when the stream is lost: what it had taken may or may not have arrived */
+  /**
+   * @param onCut called when the stream is lost. Records already written to it may or may not have
+   *   arrived.
+   */
   constructor(deps: LinkDeps, onCut: (why: string) => void) {
     this.#deps = deps;
     this.#onCut = onCut;
@@ -77,7 +81,7 @@ export class SendQueue {
     this.#retryAtMs = -Infinity;
   }
 
-  /** Gives up the stream and what waits for it. */
+  /** Aborts the stream, and reports the queued records as lost. */
   cut(why: string): void {
     this.#generation += 1;
     const stream = this.#stream;
@@ -86,7 +90,10 @@ export class SendQueue {
     this.#lose(why);
   }
 
-  /** Sends what is queued and no more. Resolves when the peer has it or the stream is lost. */
+  /**
+   * Sends the queued records and ends the stream. Resolves when the peer has received them or the
+   * stream is lost.
+   */
   async end(): Promise<void> {
     if (this.#isPumping) {
       await new Promise<void>((resolve) => {
@@ -94,7 +101,7 @@ export class SendQueue {
       });
     }
     this.#isClosed = true;
-    // A stream that is lost now is as good as ended.
+    // Losing the stream at this point is equivalent to ending it.
     await this.#stream?.end().catch(() => undefined);
   }
 
@@ -130,7 +137,8 @@ export class SendQueue {
       }
     } finally {
       this.#isPumping = false;
-      // Records may have come after the last look, or after a cut while a stream was being opened.
+      // Records may have been queued after the last check, or after a `cut` while a stream was
+      // being opened.
       if (this.#queue.length > 0) {
         this.#isPumping = true;
         process.nextTick(() => void this.#pump());

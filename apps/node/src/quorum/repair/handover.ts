@@ -8,9 +8,10 @@ import { push } from "./push.js";
 import type { RepairContext } from "./repair-context.js";
 
 /**
- * Pushes this node's records of a moving shard to its new holder, or to the remaining ones if it
- * only loses one. One pass suffices, because writes since the move began reach both sets.
- * @param only a shard; older nodes ask for all at once
+ * Pushes this node's records of a moving shard to its new holder, or to the remaining holders if
+ * the move only removes one. One pass suffices, because writes made since the move began go to both
+ * the old and the new holders.
+ * @param only limits the copy to one shard. Older nodes omit it, and so ask for all shards.
  */
 export async function copyMovingShards(
   context: RepairContext,

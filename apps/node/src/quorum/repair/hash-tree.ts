@@ -41,7 +41,10 @@ function idOf(branch: string): number {
   return id;
 }
 
-/** Both terms are below the modulus. A floating-point remainder would be much slower. */
+/**
+ * Adds two hashes modulo `HASH_MODULUS`. Both are below the modulus, so a subtraction can replace
+ * the much slower floating-point remainder.
+ */
 function addHashes(a: number, b: number): number {
   const sum = a + b;
   return sum < HASH_MODULUS ? sum : sum - HASH_MODULUS;
@@ -83,7 +86,7 @@ export class HashTree {
     }
   }
 
-  /** The terminal branches that match, as do all their ancestors. */
+  /** Yields the terminal branches that match. It descends only into branches that match. */
   *find(matches: (summary: Readonly<BranchSummary>) => boolean, branch = ""): Generator<string> {
     if (!matches(this.get(branch))) return;
     if (this.isTerminal(branch)) yield branch;

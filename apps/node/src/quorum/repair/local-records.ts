@@ -87,7 +87,7 @@ export class LocalRecords {
     return splitForTransfer(record).map((part) => encode(RECORD, part, sizeOfRecord(part)));
   }
 
-  /** The first records of a range, and where the rest of it begins. */
+  /** Returns the summaries of a range's first records, and the key at which the rest begins. */
   page({ from, to }: KeyRange, limit: number = PAGE_RECORDS): { summaries: Run; next: string } {
     const keys = this.#store.keys(fromHex(from), to === END ? undefined : fromHex(to), limit);
     const summaries: RecordSummary[] = [];

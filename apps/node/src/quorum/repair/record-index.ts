@@ -19,7 +19,10 @@ interface Rebuild {
 }
 
 interface ShardIndex {
-  /** A split replaces the index, since it covers keys that the shard no longer has. */
+  /**
+   * The shard's generation, which a split increases. The index is then replaced, since it covers
+   * keys that the shard no longer has.
+   */
   readonly generation: number;
   readonly tree: HashTree;
   /** The branches to read again. */
@@ -51,7 +54,7 @@ export class RecordIndex {
     );
   }
 
-  /** Undefined until all records of the shard have been read once. */
+  /** Returns the shard's tree, or undefined until all its records have been read once. */
   tree(shard: number): HashTree | undefined {
     const index = this.#current(shard);
     return index?.isBuilt === true ? index.tree : undefined;

@@ -46,8 +46,9 @@ export function resolveShard(
 }
 
 /**
- * Keeps the hidden records of moving shards that are left without an intact replica. Otherwise the
- * new replica would receive nothing, and then count as proof that they were deleted.
+ * Keeps the hidden records of a moving shard if it has no intact replica left. Otherwise the new
+ * replica would receive nothing, and its lack of those records would be taken as proof that they
+ * were deleted.
  */
 export async function keepLastCopies(
   context: RepairContext,
@@ -69,9 +70,9 @@ export async function keepLastCopies(
 }
 
 /**
- * Ends the salvage of each shard whose other replicas have all pushed their records. What is still
- * hidden then is unknown to them, and may have been deleted. It is kept only if they were all
- * salvaged too, since none can then tell.
+ * Ends the salvage of each shard whose other replicas have all pushed their records. Records that
+ * are still hidden then are unknown to those replicas, and may have been deleted. They are kept
+ * only if all those replicas were salvaged too, since no replica can then tell.
  * @param id identifies this attempt
  * @returns how many records were removed
  */

@@ -80,7 +80,10 @@ const QUORUM_REPAIR = fencedCall(69, "quorumRepair", BYTES, BYTES);
 
 export class RepairCalls {
   readonly #deps: RepairCallsDeps;
-  /** By peer. Every call shows its distance, and those with records show the rate. */
+  /**
+   * Chooses the number of pages per call for each peer. Every call measures the round-trip time,
+   * and calls with records also measure the transfer rate.
+   */
   readonly #growths = new Map<number, PageGrowth>();
   #mergesInFlight = 0;
 

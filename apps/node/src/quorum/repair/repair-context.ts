@@ -16,9 +16,9 @@ export const ZERO_COUNTERS = {
   bytesSent: 0,
   recordsHandedOver: 0,
   tombstonesCollected: 0,
-  /** Counts once for siblings of one key that are removed together. */
+  /** Expired values that were removed. Values of one key that are removed together count as one. */
   siblingsExpired: 0,
-  /** Rounds of tombstone collection that this node led to their end. */
+  /** Completed rounds of tombstone collection that this node led. */
   collectionRounds: 0,
   failures: 0,
 };

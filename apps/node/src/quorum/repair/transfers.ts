@@ -13,15 +13,20 @@ import {
 import { isStaleEpoch } from "../replication/epochs.js";
 import type { RepairCalls, Task } from "./repair-calls.js";
 
-/** What each transfer is waiting for; undefined when it has completed. */
+/**
+ * The state of each transfer: a message that says what it is waiting for, or undefined when it has
+ * completed.
+ */
 export interface QuorumTransfers {
   /** The epoch of the map that these results are for. */
   readonly epoch: number;
-  /** The copies of the moving shards. */
+  /** The state of each moving shard's copy, keyed by shard number. */
   readonly copies: ReadonlyMap<number, string | undefined>;
   /** The shards whose copy has just failed. @default none */
   readonly failing?: ReadonlySet<number>;
-  /** The handovers of the draining nodes that hold no replica. */
+  /**
+   * The state of the handover of each draining node that holds no replica, keyed by node number.
+   */
   readonly departures: ReadonlyMap<number, string | undefined>;
 }
 
@@ -51,7 +56,8 @@ export async function pollTransfers(
   };
   const copy = async ({ shard, replicas }: MapShard): Promise<string | undefined> => {
     const sources = replicas.filter((node) => reachable.has(node));
-    // Without a majority, the unreachable replicas could have, or still accept, a write that is missed.
+    // Without a majority, the copy could miss a write that the unreachable replicas have or may
+    // still accept.
     if (sources.length * 2 <= replicas.length) return "too few replicas are responding";
     let pending: string | undefined;
     // One source at a time, so that the later ones send only what is still missing.

@@ -21,7 +21,10 @@ export interface KeyHash {
   readonly low: number;
 }
 
-/** One pass computes both halves, which the processor can overlap. */
+/**
+ * Hashes a key. Both halves are computed in one loop, so that the processor can work on them in
+ * parallel.
+ */
 export function keyHashOf(key: string): KeyHash {
   let high = 1;
   let low = 0x7f4a7c15;

@@ -116,7 +116,7 @@ export class Epochs {
     this.#savedEpoch = Math.max(this.#savedEpoch, map.epoch);
   }
 
-  /** Resolves when a map of at least `epoch` is durable, and so are the writes accepted before. */
+  /** Resolves when a map of at least `epoch` and all previously accepted writes are durable. */
   async adopt(epoch: number, { timeoutMs, signal }: RequestScope): Promise<void> {
     const { map, clock } = this.#deps;
     await map.reach(epoch, clock, timeoutMs, signal ?? new AbortController().signal);
@@ -125,7 +125,10 @@ export class Epochs {
     await this.#store.settled();
   }
 
-  /** If the peer refuses the epoch, this node has the newer map by the time the call rejects. */
+  /**
+   * Calls a peer. If the peer refuses the epoch, this node fetches the newer map before the call
+   * rejects.
+   */
   async call<Request, Answer>(
     to: number,
     call: FencedCall<Request, Answer>,
@@ -195,7 +198,10 @@ export class Epochs {
     throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
   }
 
-  /** A fetch that is already in flight may return an older map, so there can be a second one. */
+  /**
+   * Fetches the peer's map, up to twice, because a fetch that was already in flight may return an
+   * older one.
+   */
   async #catchUp(peer: number, epoch: number, scope: RequestScope): Promise<void> {
     for (let attempt = 0; attempt < 2 && this.current < epoch; attempt += 1)
       await this.fetchMap(peer, scope);

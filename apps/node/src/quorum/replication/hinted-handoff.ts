@@ -21,7 +21,10 @@ export class HintedHandoff {
   readonly #hints: HintStore;
   readonly #store: SyncedStore;
   readonly #loop: BackgroundLoop<boolean>;
-  /** For each unreachable target, the map epoch at which none of its hints could go elsewhere. */
+  /**
+   * For each unreachable target, the map epoch at which its hints were found to have no other
+   * recipient.
+   */
   readonly #blockedAt = new Map<number, number>();
 
   constructor(parts: QuorumParts, hints: HintStore, store: SyncedStore) {

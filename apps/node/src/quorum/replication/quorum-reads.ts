@@ -95,7 +95,7 @@ class Read {
       this.#copies.set(node, this.merged);
       peers.replicate(node, this.#epoch, this.#storeKey, this.merged).then(
         () => (stats.readRepairs += 1),
-        // Anti-entropy covers a failed repair.
+        // If the read repair fails, anti-entropy repairs the replica later.
         () => undefined,
       );
     }

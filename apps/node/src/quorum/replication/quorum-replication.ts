@@ -107,7 +107,7 @@ export class QuorumReplication implements Replication {
     const { scanPageKeys, scanPageBytes: pageBytes } = this.#limits;
     const { limit, keysOnly, pageSize } = request;
     const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
-    // One more key shows whether any is left.
+    // Fetch one extra key to learn whether more follow.
     const maxKeys = (limit > 0 ? Math.min(pageKeys, limit) : pageKeys) + 1;
     const onePage = { maxKeys, maxBytes: pageBytes, keysOnly };
     const r = readLevelOf(level);

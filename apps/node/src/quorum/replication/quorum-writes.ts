@@ -67,9 +67,12 @@ import { growthOfWrite } from "./write-quota.js";
 
 export interface QuorumWrite {
   readonly storeKey: Uint8Array;
-  /** What the writer has read. Without it, the write replaces what R holders have. */
+  /**
+   * The context that the writer has read. Without it, the write replaces the values that R holders
+   * have.
+   */
   readonly seen: VersionVector | undefined;
-  /** None for a delete, and several for a restore. */
+  /** The values to write: none for a delete, and possibly several for a restore. */
   readonly values: readonly QuorumValue[];
   readonly levels: QuorumSettings;
   /** For a restore, the epoch at which the write was admitted. A later fence refuses the write. */
@@ -170,7 +173,7 @@ class WriteRound implements CopyListener {
     const fallback = isStaleEpoch(error) ? undefined : this.#fallbacks.shift();
     if (fallback === undefined) {
       tally.fail(holder, error);
-      // Anti-entropy covers a hint that is refused.
+      // If the hint is refused, anti-entropy repairs the holder later.
       this.#hintHere(holder).catch(() => undefined);
       return;
     }
@@ -182,7 +185,10 @@ class WriteRound implements CopyListener {
       );
   }
 
-  /** The record is read again, because a fence may have passed since the round began. */
+  /**
+   * Stores a hint on this node. The record is read again, because the fence may have been raised
+   * since the round began.
+   */
   async #hintHere(holder: number): Promise<void> {
     const { local, placement, self, store } = this.#parts;
     if (holder === self || !placement.of(this.#storeKey).holders.includes(holder)) return;

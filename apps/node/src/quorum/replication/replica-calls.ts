@@ -147,7 +147,10 @@ export class ReplicaCalls {
     });
   }
 
-  /** As `replicate`, for another node, without the cost of a promise for each copy. */
+  /**
+   * Like `replicate`, but only to another node. It uses a listener to avoid a promise for each
+   * copy.
+   */
   send(
     to: number,
     epoch: number,
