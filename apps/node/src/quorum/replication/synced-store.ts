@@ -168,7 +168,7 @@ class Batch {
   });
 
   constructor() {
-    // Nobody waits for the removal of a damaged record.
+    // Avoid an unhandled rejection, since nobody waits for the removal of a damaged record.
     this.synced.catch(() => undefined);
   }
 }
@@ -180,7 +180,9 @@ export class SyncedStore {
   readonly #deps: SyncedStoreDeps;
   readonly #observers = new Map<number | undefined, AreaObserver>();
   #engine: ShardStore | undefined;
-  /** Loaded on first use, so that a damaged index fails a batch and not the opening. */
+  /**
+   * The journal is loaded on first use, so that a damaged index fails a batch rather than `open`.
+   */
   #journal: Journal | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
@@ -215,7 +217,7 @@ export class SyncedStore {
     try {
       return this.isOpen ? this.#engine?.stats() : undefined;
     } catch (error) {
-      // The engine stops after a failed sync, which may have been one of its background work.
+      // The engine stops after any failed sync, including one in its background work.
       this.#deps.onWriteFailed(error);
       return undefined;
     }
@@ -322,7 +324,7 @@ export class SyncedStore {
     }
   }
 
-  /** Reopening an engine rebuilds its damaged index. */
+  /** Opens the engine, and reopens it while its index is damaged, which rebuilds the index. */
   async #open(): Promise<void> {
     do {
       if (this.#engine !== undefined) {
@@ -362,7 +364,10 @@ export class SyncedStore {
     return this.#engine;
   }
 
-  /** After a failed sync in the background, a read can be the first to find the engine stopped. */
+  /**
+   * Converts a read error. If a background sync has stopped the engine, a read may be the first to
+   * notice, so that failure is reported here too.
+   */
   #readFailure(error: unknown): KvError | undefined {
     const known = toKvError(error);
     if (known?.code === "STORE_FAILED") this.#deps.onWriteFailed(error);
@@ -446,7 +451,7 @@ export class SyncedStore {
       this.#observers.get(change.key[0])?.onSynced(change);
   }
 
-  /** The next batch was computed from the failed one, so it fails too. */
+  /** Fails the batch that was being synced, and also the next one, which was computed from it. */
   #fail(cause: unknown): void {
     const message = "the quorum store could not be written; see the node's log for details";
     this.failure =

@@ -122,7 +122,10 @@ export async function acrossEpochs<Result>(
 }
 
 export class Tally {
-  /** Resolves at the quorum. Its errors have the outcome "not-applied", which a writer must correct. */
+  /**
+   * Resolves when the quorum is reached. Its errors have the outcome "not-applied", so a writer
+   * must change that to "unknown".
+   */
   readonly done: Promise<void>;
   readonly #requirements: readonly Requirement[];
   readonly #succeeded: number[] = [];

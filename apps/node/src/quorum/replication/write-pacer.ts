@@ -31,7 +31,10 @@ export class WritePacer {
     return holders.filter((node) => this.#late.has(node));
   }
 
-  /** Writes arrive in bursts, so the first ones of a burst are treated as the previous burst was. */
+  /**
+   * Records that a write has settled. Writes arrive in bursts, so if this burst was busy, the first
+   * writes of the next one count as busy too.
+   */
   readonly end = (): void => {
     this.#inFlight -= 1;
     if (this.#inFlight > 0) return;

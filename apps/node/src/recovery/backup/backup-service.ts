@@ -141,7 +141,10 @@ async function readPin(
   );
 }
 
-/** Before its fork was found, a node may have adopted a map that lacks some of its keyspaces. */
+/**
+ * Returns the map that describes this node's data. After a fork, that is the map from its own log,
+ * because it may have adopted a peer's map that lacks some of its keyspaces.
+ */
 function mapOfData({ isForked, current, applied = current }: Parts["map"]): ClusterMap {
   return isForked === true ? applied : current;
 }
@@ -166,7 +169,10 @@ async function capacityOf(parts: Parts, settings: Settings, { timeoutMs }: Reque
   };
 }
 
-/** Takes the time that a request has spent in queues and retries off its times to live. */
+/**
+ * Subtracts the time that the request has spent in queues and retries from its TTLs, and drops the
+ * values that have expired meanwhile.
+ */
 function unexpired({ entries, asOfMs }: RestoreEntriesRequest, nowMs: number): KeyValue[] {
   if (asOfMs === undefined || nowMs <= asOfMs) return entries;
   const lateMs = Math.ceil(nowMs - asOfMs);

@@ -39,7 +39,7 @@ interface ClusterPinsDeps extends RoutingDeps {
   readonly cuts: Cuts;
 }
 
-/** A node that hangs holds up a renewal no longer than this. */
+/** The longest time that a renewal waits for an unresponsive node. */
 const RENEW_MS = 5_000;
 
 const RENEWAL = protobuf(RenewPinsRequest);
@@ -47,7 +47,9 @@ const RENEW_PINS = peerCall(41, "renewPins", "plain", RENEWAL, protobuf(RenewPin
 const PAGE = protobuf(ReadPinResponse);
 const READ_PIN = peerCall(42, "readPin", "plain", protobuf(ReadPinRequest), PAGE);
 
-/** Registers the peers' calls. It must be called once, before the transport starts. */
+/**
+ * Registers the handlers of the peer calls. It must be called once, before the transport starts.
+ */
 export function servePins(peers: PeerCalls, local: LocalPins, read: PageReader): void {
   peers.serve(PIN_SHARD, (call, scope, from) => {
     const request = decodePinRequest(call);

@@ -32,7 +32,8 @@ export async function pinCut(job: PinJob, cuts: Cuts): Promise<ShardPin[]> {
     const mark = encode(MARK_TO_PIN, { cut, part });
     const wanted = { shard: part.shard, shardCount: shards.length, mark };
     const nodes = reachableHolders(view, part.shard);
-    // A pin that arrived after the backup's release would stay until its lease ends.
+    // Wait for all replicas, since a pin that arrived after the backup's release would stay until
+    // its lease ends.
     return Promise.allSettled(nodes.map((node) => pinOn(job, node, wanted, scope)));
   };
   return (await Promise.all(shards.map(pinReplicas))).map((results, shard) => {
@@ -46,7 +47,9 @@ export async function pinCut(job: PinJob, cuts: Cuts): Promise<ShardPin[]> {
   });
 }
 
-/** Claims this node's view of a cut, which throws the errors of a claim. */
+/**
+ * The steps by which this node pins its view of a cut. `take` throws if the view cannot be claimed.
+ */
 export function cutSteps({ cut, part }: CutRequest): PinSteps {
   return {
     canReuse: () => false,

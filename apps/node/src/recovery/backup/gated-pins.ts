@@ -53,13 +53,13 @@ type PinAll = (cut: LastCommits, scope: RequestScope) => Promise<void>;
 interface Gates {
   readonly id: Uint8Array;
   readonly layout: ShardLayout;
-  /** How many shards the backup has. The cut merges any others into their ancestors. */
+  /** How many shards the backup covers. The cut merges any newer shards into their ancestors. */
   readonly shardCount: number;
 }
 
-/** Stores the cuts of recent backups, so that any node can replace a lost pin. */
+/** The shard that stores the cuts of recent backups, so that any node can replace a lost pin. */
 const REGISTER_SHARD = 0;
-/** The gate opens by itself after this long. Each further attempt doubles it. */
+/** A closed gate reopens automatically after this long. Each further attempt doubles the time. */
 const FIRST_CLOSE_MS = 2_000;
 const MAX_CLOSE_MS = 60_000;
 const MAX_ATTEMPTS = 3;
@@ -110,7 +110,8 @@ export class GatedPins {
   /** Selects the held pins that a gated or stale backup may read. */
   async usable(all: ShardPin[], request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
     const { foundingCount } = layoutOf(this.#deps.view.map);
-    // A client has to ask for the newest child again, and so shows that it knows all shards.
+    // Omit the pin of the newest split-off shard. The client must then ask for it again, which
+    // shows that it knows all shards.
     const pins = all.filter(
       ({ shard, shardCount }) => shard < foundingCount || shard + 1 !== shardCount,
     );
@@ -127,7 +128,10 @@ export class GatedPins {
     return featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.transactions;
   }
 
-  /** The empty cut admits only snapshots without any cross-shard transaction. */
+  /**
+   * Returns the backup's recorded cut, or an empty cut, which accepts only snapshots without any
+   * cross-shard transaction.
+   */
   async #findCut(backupId: string, scope: RequestScope): Promise<LastCommits> {
     return this.#hasTransactions ? this.#find(backupId, scope) : [];
   }
@@ -141,7 +145,10 @@ export class GatedPins {
     }
   }
 
-  /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
+  /**
+   * Takes a new cut. It pins every reachable replica, since a lost pin cannot be taken again after
+   * the next commit.
+   */
   async #takeCut(job: PinJob, layout: ShardLayout, shardCount: number): Promise<LastCommits> {
     const started: Promise<ShardPin>[] = [];
     const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
@@ -162,12 +169,16 @@ export class GatedPins {
     try {
       return await this.#take(job, { layout, shardCount }, pinAll);
     } finally {
-      // A pin that arrived after the backup's release would stay until its lease ends.
+      // Wait for all pins, since one that arrived after the backup's release would stay until its
+      // lease ends.
       await Promise.allSettled(started);
     }
   }
 
-  /** Any replica will do, because it first catches up with what its leader has committed. */
+  /**
+   * Pins one replica of a shard. Any replica will do, because it first catches up with its leader's
+   * commits.
+   */
   async #pinCurrent(job: PinJob, wanted: ShardToPin, timeoutMs: number): Promise<ShardPin> {
     const nodes = rankHolders(job.view, wanted.shard, job.request.avoidNode);
     const scope = { timeoutMs: timeoutMs / (nodes.length + 1) };
@@ -183,7 +194,10 @@ export class GatedPins {
     throw pinFailure(wanted.shard, errors);
   }
 
-  /** Writes nothing. @returns undefined if transactions are in progress */
+  /**
+   * Finds a cut by only reading the shards.
+   * @returns undefined if transactions are in progress
+   */
   async #observe(job: PinJob, layout: ShardLayout): Promise<LastCommits | undefined> {
     const deadline = new Deadline(this.#deps.clock, job.deadline.scope());
     const probe = (shard: number): Promise<ShardPin> =>
@@ -203,7 +217,8 @@ export class GatedPins {
     const { layout } = shards;
     const { backupId } = job.request;
     const deadline = new Deadline(this.#deps.clock, job.deadline.scope());
-    // A retry of this call must not open its gates.
+    // The ID is random, so that a retry of this call cannot open the gates that this call has
+    // closed.
     const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), ...shards };
     let closeMs = Math.max(FIRST_CLOSE_MS, 2 * (this.#deps.view.electionMs ?? 0));
     for (let attempt = 1; ; attempt += 1, closeMs *= 2) {
@@ -219,7 +234,7 @@ export class GatedPins {
         const isTemporary =
           error instanceof KvError && (error.code === "TIMED_OUT" || isSnapshotLost(error));
         if (!isTemporary) throw error;
-        // The transactions that have waited get their turn.
+        // Pause before retrying, so that the blocked transactions can run.
         if (attempt === MAX_ATTEMPTS || !(await deadline.pause(closeMs / 2))) {
           const message = `the shards' snapshots could not be taken between transactions: ${error.message}`;
           throw new KvError({ code: "TIMED_OUT", message }, { cause: error });

@@ -10,10 +10,13 @@ import type { KeyRange } from "../../shard/store/shard-store.js";
 import { shardsChanged } from "./pin-calls.js";
 import type { PinTarget, PinView, ShardSnapshot } from "./shard-pin.js";
 
-/** Keeps sums of revisions exact. */
+/** Revisions are summed modulo this, so that the sums stay exact integers. */
 const COMMIT_MODULUS = 2 ** 52;
 
-/** The last commit of a pin that covers several shards. It changes with any of theirs. */
+/**
+ * Combines the last commits of several shards into one number for their merged pin. It changes
+ * whenever one of them does.
+ */
 export function mergeCommits(commits: readonly number[]): number {
   return commits.reduce(
     (sum, one) => ((sum % COMMIT_MODULUS) + (one % COMMIT_MODULUS)) % COMMIT_MODULUS,
@@ -32,7 +35,10 @@ export function childrenToMerge(
   return new Map(newer.map((child) => [child, map.shards[child]?.origin?.revision ?? 0]));
 }
 
-/** @param all the parent first */
+/**
+ * Combines the snapshots of a shard and its children into one.
+ * @param all the snapshots, with the parent's first
+ */
 export function merged(all: readonly ShardSnapshot[], splitRevision: number): ShardSnapshot {
   const views = all.map(({ view }) => view);
   return {
@@ -54,7 +60,7 @@ export function merged(all: readonly ShardSnapshot[], splitRevision: number): Sh
   };
 }
 
-/** In ascending order. No key is in two of the views. */
+/** Yields the entries of all views in ascending key order. No key is in more than one view. */
 function* mergeEntries(
   views: readonly PinView[],
   range: KeyRange,

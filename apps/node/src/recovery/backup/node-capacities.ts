@@ -12,7 +12,7 @@ const MAX_WAIT_MS = 5_000;
 const DISK_CHECK_MS = 2_000;
 
 /**
- * Leaves out the nodes that do not answer.
+ * Asks every node for its capacity, and omits those that do not answer.
  * @param ownMinFreeBytes is assumed for a node whose release does not report its setting
  */
 export async function nodeCapacities(

@@ -47,7 +47,10 @@ export function pinOn(
   return view.peers.call(node, PIN_SHARD, { ...request, shards: [wanted] }, scope);
 }
 
-/** The nodes that keep a shard, best first. This node is best, because its pages save a hop. */
+/**
+ * Returns the nodes that hold a shard, best first. This node is preferred, because reading from it
+ * saves a network hop.
+ */
 export function rankHolders(view: ClusterView, shard: number, avoidNode: number): number[] {
   const { map, nodeNumber, peers } = view;
   const place = map.shards[shard];
@@ -60,7 +63,10 @@ export function rankHolders(view: ClusterView, shard: number, avoidNode: number)
   return [...holdersOf(place)].sort((a, b) => rank(a) - rank(b));
 }
 
-/** A backup that resumes with the count of an outdated map would omit the newer shards. */
+/**
+ * Throws if the client's shard count differs from `count`. A backup that resumed with the count of
+ * an outdated map would omit the newer shards.
+ */
 export function checkCount({ view, request }: PinJob, count: number): void {
   const { allShards, shards, shardCount } = request;
   if (allShards === true || count === layoutOf(view.map).foundingCount) return;
@@ -68,12 +74,17 @@ export function checkCount({ view, request }: PinJob, count: number): void {
   if (known !== count) throw shardsChanged();
 }
 
-/** Best first. If none is known to be reachable, one is tried anyway. */
+/**
+ * Returns the shard's reachable holders, best first. If none is reachable, it returns one anyway.
+ */
 export function reachableHolders(view: ClusterView, shard: number): number[] {
   return rankHolders(view, shard, 0).filter((node, at) => at === 0 || view.peers.isReachable(node));
 }
 
-/** Clients of earlier releases cannot add shards to a backup. */
+/**
+ * Whether the client is of an earlier release that cannot add shards to a backup, and so needs
+ * merged pins.
+ */
 export function needsMerging({ allShards, shardCount }: PinShardsRequest): boolean {
   return allShards !== true && shardCount === undefined;
 }

@@ -44,8 +44,9 @@ export function checkReader(map: ClusterMap, { keyspaceId, quorum }: ReadPinRequ
 }
 
 /**
- * Merges all reachable replicas, because any call may have written to a single one. It must run on
- * the node that holds the pin, by whose clock the times to live count.
+ * Reads a page of a quorum keyspace for a backup. It merges all reachable replicas, because a write
+ * may have reached only one. It must run on the node that holds the pin, since TTLs are measured on
+ * that node's clock.
  * @param forked peers whose map has forked, which count as unreachable
  */
 export async function readQuorumPage(
@@ -99,13 +100,13 @@ export async function readQuorumPage(
   const wanted = Math.max(1, Math.min(request.pages ?? 1, MAX_LISTED_PAGES));
   let page: Awaited<ReturnType<typeof list>>;
   try {
-    // A call without memory is from this node, whose service has reserved the pages.
+    // A call without `memory` comes from this node, whose service has already reserved the pages.
     page = await (scope.memory === undefined
       ? list(wanted)
       : withPages(scope.memory, wanted, quorumPageBytes(map), list));
   } catch (error) {
     if (refused.size === forked.size) throw error;
-    // Late refusals of this attempt must not change the next one's set.
+    // Copy the set, so that late refusals of this attempt do not affect the next one.
     return readQuorumPage(deps, request, scope, new Set(refused));
   }
   const pinAgeMs = Math.floor(clock.wallMs()) - pin.pinnedAtMs;
@@ -131,17 +132,18 @@ function keyspaceOf(map: ClusterMap, id: number): MapKeyspace {
 }
 
 interface Restoring {
-  /** Keeps keys that exist; a concurrent write becomes a sibling. */
+  /** Whether existing keys are left unchanged. A concurrent write becomes a sibling. */
   readonly onlyAbsent?: boolean;
   /** How many replicas' values a write replaces. @default "quorum" */
   readonly r?: "quorum" | "all";
-  /** Gives the epoch at which the write's step was checked. */
+  /** Checks that the restore has not been superseded, and returns the map epoch of that check. */
   readonly admit?: () => Promise<number>;
 }
 
 /**
- * Uses at least a majority for R and W, so that a repeated call replaces the earlier one.
- * @returns how many keys were kept
+ * Writes restored entries to a quorum keyspace. R and W are at least a majority, so that a repeated
+ * call replaces the earlier call's values.
+ * @returns how many existing keys were left unchanged
  */
 export async function restoreSiblings(
   parts: Pick<Cluster, "map" | "clock" | "clusterClock"> & { router: Router },

@@ -14,8 +14,9 @@ import { waitFor } from "../../model/waiting.js";
 type FenceParts = Pick<ClusterParts, "map" | "meta" | "calls" | "clock" | "repair">;
 
 /**
+ * Caches the check of a restore step until the fence is raised.
  * @param check fails if the step is superseded
- * @returns a function that gives an epoch at which the step was current, and checks again after a fence
+ * @returns a function that returns an epoch at which the step was current
  */
 export function admission(map: MapView, check: () => Promise<void>): () => Promise<number> {
   let last: { readonly epoch: number; readonly checked: Promise<void> } | undefined;
@@ -29,9 +30,10 @@ export function admission(map: MapView, check: () => Promise<void>): () => Promi
 }
 
 /**
- * Makes the nodes refuse all restored writes that were admitted so far. A node that does not answer
- * may still start one, but the others no longer tell it their versions, so it replaces no later write.
- * @returns the ID of such a node, if it holds a replica
+ * Makes the nodes refuse all restore writes that were admitted so far. A node that does not answer
+ * may still start such a write. The other nodes no longer tell it their versions, so that write
+ * cannot replace a later one.
+ * @returns the ID of a node that did not answer, if it holds a replica
  * @throws KvError
  */
 export async function fenceQuorumWrites(

@@ -25,7 +25,7 @@ export interface PinSource {
 
 export type PinTarget = Pick<ShardToPin, "shard" | "shardCount" | "merge">;
 
-/** What differs between the kinds of pin on the node that keeps one. */
+/** The steps that differ between the kinds of pin. They run on the node that keeps the pin. */
 export interface PinSteps {
   /** Whether an earlier pin of the same backup and shard serves instead of a new one. */
   canReuse(pin: ShardPin): boolean;
@@ -38,7 +38,10 @@ export type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
 
 export interface ShardSnapshot {
   readonly view: PinView;
-  /** Set if the view is that of one replica. This one includes the shard's own records. */
+  /**
+   * Set if the view comes from a single replica. `store.view` also includes the shard's internal
+   * records.
+   */
   readonly store?: { readonly view: StoreView; readonly committedAtPin: number } | undefined;
   readonly revision: number;
   readonly lastCommit: number;
@@ -47,11 +50,17 @@ export interface ShardSnapshot {
   readonly nowMs: number;
   /** The time of the last command, which decides what has expired. */
   readonly logMs: number;
-  /** Where the shard's own range ends, if it was ever sealed. */
+  /**
+   * The token at which the shard's own range ends. It is set only if the shard was ever sealed for
+   * a split.
+   */
   readonly end?: bigint | undefined;
   /** Set if the view also covers shards that were split off: the revision of the first such split. */
   readonly splitRevision?: number;
-  /** False if the log shows that no cut was taken at a revision. Absent if merged or of a cut. */
+  /**
+   * Returns false if the log shows that no cut was taken at a revision. Merged snapshots and those
+   * of a cut do not have it.
+   */
   readonly mayBeCut?: (revision: number) => boolean;
   readonly latestChange?: ShardPin["latestChange"];
 }
@@ -90,7 +99,7 @@ export async function pinShard(
     for (const [child, firstRevision] of newer) {
       const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, scope);
       children.push(snapshot);
-      // A replica that waits for its data must not be mistaken for an empty shard.
+      // A replica that is still waiting for its data must not be mistaken for an empty shard.
       if (snapshot.revision < firstRevision) throw shardsChanged();
     }
     return merged([own, ...children], Math.min(...newer.values()));

@@ -23,7 +23,7 @@ import {
 import type { StaleRequest } from "./pin-request.js";
 import { type PinSteps, pinShard, type ShardSnapshot } from "./shard-pin.js";
 
-/** How often a stale backup checks whether a forked replica has opened. */
+/** How often a stale backup checks whether a forked replica has been opened. */
 const OPEN_POLL_MS = 50;
 
 export async function pinStale(job: PinJob, shards: readonly number[]): Promise<ShardPin[]> {
@@ -61,13 +61,14 @@ async function pinNewest(job: PinJob, wanted: ShardToPin): Promise<ShardPin | un
   const { shard, shardCount = 0 } = wanted;
   const timeoutMs = deadline.leftMs;
   const scope = { timeoutMs: timeoutMs / 2 };
-  // A forked replica is read only through its own node, and then whatever its revision.
-  // Under a forked map, other nodes may give its keyspace numbers another meaning.
+  // A forked replica is read only through its own node, which uses it regardless of its revision.
+  // If the map has forked too, its keyspace numbers may mean something else on other nodes.
   if (view.hasFork?.(shard) === true) return pinFork(job, wanted);
   const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
     pinOn(job, node, wanted, scope).catch(async (error: unknown) => {
       if (!isSnapshotLost(error)) return void goneOrThrow(error);
-      // The replica has split. While no map says so, it cannot cover the shard and counts as gone.
+      // The replica has split. Until a map shows that split, it cannot cover the shard and is
+      // treated as gone.
       await view.fetchMap?.(node, { timeoutMs: timeoutMs / 4 });
       if (view.map.shards.length > shardCount) throw error;
       return undefined;
@@ -85,7 +86,10 @@ async function pinNewest(job: PinJob, wanted: ShardToPin): Promise<ShardPin | un
   return own ?? pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
 }
 
-/** If the replica does not open in time, the shard is missing: no other has the forked writes. */
+/**
+ * Pins this node's forked replica. If it does not open in time, the shard is omitted, since no
+ * other replica has the forked writes.
+ */
 async function pinFork(job: PinJob, wanted: ShardToPin): Promise<ShardPin | undefined> {
   const { view, clock, deadline } = job;
   const halfMs = deadline.leftMs / 2;
@@ -111,8 +115,9 @@ export function staleSteps(request: StaleRequest): PinSteps {
 }
 
 /**
- * A base from a cut may have a transaction's writes in place of the values that a stale replica still
- * shows. Clients up to 0.2.0 would leave those out, and write a backup that cannot be restored.
+ * Fails an incremental stale backup whose base may be ahead of this replica. A base taken from a
+ * cut may have a transaction's writes where the replica still shows the old values. Clients up to
+ * 0.2.0 would omit those values, and write a backup that cannot be restored.
  */
 export function checkBase(pin: ShardSnapshot, request: ReadPinRequest, entries: KeyValue[]): void {
   const { view, mayBeCut } = pin;

@@ -51,12 +51,15 @@ export interface AttemptPlan {
   readonly forBackup: boolean;
   /** Limits the cut to one shard. Such a cut has no verdicts, and so no overlay. */
   readonly onlyShard?: number | undefined;
-  /** The time for each step that freezes nothing. */
+  /** The timeout of each step that does not freeze writes. */
   readonly stepMs: number;
-  /** The longest freeze. It grows if the probes show that the shards are far away. */
+  /** The time limit of the freeze. It is raised if the probes show high latency to the shards. */
   readonly freezeMs: number;
   readonly maxFreezeMs: number;
-  /** These shards must commit a mark without a freeze first. */
+  /**
+   * Shards that failed to apply an earlier mark. They must first commit a trial mark, without a
+   * freeze.
+   */
   readonly suspects: ReadonlySet<number>;
   /** The previous cut, which is reused if no shard has changed. */
   readonly last: TakenCut | undefined;
@@ -68,13 +71,19 @@ interface Leader extends Probed {
   readonly node: number;
 }
 
-/** A mark needs a sync and a round of replication, and the release another message. */
+/**
+ * The freeze limit is at least this multiple of the probes' duration. A mark needs a sync and a
+ * round of replication, and the release needs another message.
+ */
 const FREEZE_PER_PROBE = 4;
 
 export class CutAttempt {
-  /** From the first mark to the last release; undefined if no shard was frozen. */
+  /** The time from the first mark to the last release, or undefined if no shard was frozen. */
   frozenMs: number | undefined;
-  /** The longest wait of a write; the whole freeze if a shard has not reported it. */
+  /**
+   * The longest time that a write was delayed. If a shard has not reported its delay, this is the
+   * whole freeze.
+   */
   delayMs = 0;
   /** The shards that have not applied their mark. */
   readonly unmarked = new Set<number>();
@@ -132,7 +141,7 @@ export class CutAttempt {
     } catch (error) {
       this.delayMs = Infinity;
       for (const { node, shard } of leaders) {
-        // A freeze that this call misses ends by itself.
+        // If this call fails, the freeze still ends at its time limit.
         this.#deps.view.peers
           .call(node, ABANDON, { shard, id }, { timeoutMs: stepMs })
           .catch(() => {});
@@ -177,7 +186,8 @@ export class CutAttempt {
       this.delayMs = Math.max(this.delayMs, delayMs);
       for (const [at, { shard, ticket }] of parts.entries()) {
         const verdict = verdicts[at];
-        // A home forgets a verdict only after the finish, so both cannot be true at one instant.
+        // A home forgets a verdict only after the part has finished, so a part cannot be both
+        // prepared and forgotten at one instant.
         if (verdict === "forgotten")
           throw unresolved(shard, "the shard that decided it no longer has the decision");
         if (verdict !== "then" && verdict !== "otherwise") continue;

@@ -60,7 +60,8 @@ export function serveSteps(peers: Pick<PeerCalls, "serve">, deps: CutDeps): void
   // An older coordinator would refuse the last field of these two answers.
   const isPaced = (): boolean => featureLevelOf(deps.view.map) >= FEATURE_LEVELS.pacedCuts;
   peers.serve(PROBE, async ({ shard, generation }, scope, from) => {
-    // A probe is short, so making a signal for a peer would cost more than it saves.
+    // Omit the signal for a peer's probe. Probes are short, so creating one would cost more than it
+    // saves.
     const probeScope = from === deps.view.nodeNumber ? scope : { timeoutMs: scope.timeoutMs };
     const probed = await cutsOf(deps, shard).probe(generation, probeScope);
     return { ...probed, atMark: isPaced() ? probed.atMark : undefined };

@@ -19,9 +19,12 @@ import type { CutStats } from "./cut-stats.js";
 export const COORDINATING_SHARD = 0;
 export const ID_DIGITS = 12;
 
-/** Cuts begin further apart while many are open, so that slow readers share them and keep within their limit. */
+/**
+ * The more cuts are open, the further apart new ones begin. Slow readers then share cuts, and stay
+ * within their limit.
+ */
 const SPACING = { perOpenCutMs: 10, maxMs: 100 };
-/** After a cut has delayed writes, they run freely for this many times as long. */
+/** After a cut has delayed writes, the next cut waits for this multiple of the delay. */
 const REST_PER_DELAY = 3;
 /**
  * A rate limit that keeps cuts from delaying writes for more than a tenth of the time. Each cut is
@@ -36,7 +39,7 @@ const MIN_FREEZE_MS = 250;
 /** This limit and `STEP_MS` are raised to the election timeout, if that is longer. */
 const MAX_FREEZE_MS = 2_000;
 const STEP_MS = 1_500;
-/** The next freeze may take this many times as long as the last one. */
+/** The time limit of the next freeze, as a multiple of the last freeze's duration. */
 const FREEZE_MARGIN = { afterCut: 4, afterFailure: 2 };
 
 type Waiter = (result: TakenCut | Error) => void;
@@ -44,7 +47,10 @@ type Waiter = (result: TakenCut | Error) => void;
 export interface CutRequest {
   /** Makes the shards remember the cut, so that a later one can prove that it follows. */
   readonly forBackup: boolean;
-  /** The attempt that the same caller has waited for before, which may have begun since. */
+  /**
+   * The ID of the attempt that this caller waited for in its previous call. That attempt may have
+   * begun since.
+   */
   readonly awaited: number | undefined;
 }
 
@@ -82,7 +88,7 @@ export class CutCoordinator {
 
   /**
    * Waits for the next attempt.
-   * @returns its cut or failure, or its id if the time is over before
+   * @returns the attempt's cut or failure, or its ID if the call times out first
    * @throws KvError `NOT_LEADER`
    */
   async next(
@@ -114,7 +120,7 @@ export class CutCoordinator {
     return (this.#nextId ??= Number.parseInt(randomHex(this.#deps.random, ID_DIGITS), 16));
   }
 
-  /** It never rejects. */
+  /** Runs attempts while callers are waiting. It never rejects. */
   async #run(): Promise<void> {
     const { clock } = this.#deps;
     this.#isRunning = true;
@@ -159,7 +165,7 @@ export class CutCoordinator {
       this.#stats.outcomes.reused += 1;
       return (this.#last = { ...result, atMs: Math.max(lastAtMs, result.atMs) });
     }
-    // The set goes on shrinking while the marks of an abandoned attempt are answered.
+    // The set is shared with the attempt, so late answers to its marks still remove shards from it.
     if (frozenMs !== undefined || !hasFailed) this.#suspects = unmarked;
     if (frozenMs !== undefined) {
       const margin = hasFailed ? FREEZE_MARGIN.afterFailure : FREEZE_MARGIN.afterCut;

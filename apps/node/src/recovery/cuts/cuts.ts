@@ -34,11 +34,14 @@ import { CutStats } from "./cut-stats.js";
 /** The state of all shards at one instant between a call of {@link Cuts.take} and its answer. */
 export interface Cut {
   readonly id: string;
-  /** The cluster's time. Every write in the cut had been applied by then. */
+  /** The cluster time of the cut. Every write in the cut had been applied by then. */
   readonly atMs: number;
-  /** The shards at that instant. This node's map has them all. */
+  /** The shard layout at that instant. This node's map has all of its shards. */
   readonly layout: ShardLayout;
-  /** By shard number, unless {@link Cuts.takeFor} has cut a single shard. */
+  /**
+   * Each shard's part of the cut, indexed by shard number unless {@link Cuts.takeFor} has cut a
+   * single shard.
+   */
   readonly shards: readonly ShardCut[];
 }
 
@@ -47,7 +50,8 @@ const OUTCOME = union(
     [0, { type: "pending", id: varint }],
     [1, { type: "taken", cut: TAKEN_CUT }],
     [2, { type: "failed", error: struct({ code: text, message: text }) }],
-    // Only for a single shard: its mark is not enough for the range.
+    // Only single-shard cuts are declined, when that shard's mark alone is not enough for the
+    // range.
     [3, { type: "declined" }],
   ],
   (tag) => `unknown outcome ${tag} of a cut`,
@@ -70,12 +74,21 @@ const TAKE_SHARD_CUT = peerCall<ShardRequest, Outcome>(
   SHARD_REQUEST,
   OUTCOME,
 );
-/** A range gets this many cuts of its own shard before all shards are cut. */
+/**
+ * How many times a range tries a cut of only its own shard, before it falls back to cutting all
+ * shards.
+ */
 const SHARD_ATTEMPTS = 3;
 const NOTHING = new Uint8Array(0);
-/** A wait at the coordinator ends early, so that its answer arrives in time. */
+/**
+ * The coordinator waits for only this fraction of a call's timeout, so that its answer arrives in
+ * time.
+ */
 const WAIT_SHARE = 0.9;
-/** With less time left, another call could only replace the reason by a timeout. */
+/**
+ * No further call is made with less time left, since it would only hide the real failure behind a
+ * timeout.
+ */
 const MIN_CALL_MS = 50;
 /** Errors that are not retried. */
 const FINAL: ReadonlySet<string> = new Set<KvErrorCode>(["DISK_FULL", "INTERNAL"]);
@@ -93,7 +106,9 @@ export class Cuts {
     this.#coordinator = new CutCoordinator(deps, this.stats);
   }
 
-  /** It must be called once, before the transport starts. */
+  /**
+   * Registers the handlers of the peer calls. It must be called once, before the transport starts.
+   */
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
     peers.serve(TAKE_CUT, (request, scope) =>
@@ -119,8 +134,9 @@ export class Cuts {
   }
 
   /**
-   * As {@link Cuts.take}, for a caller that reads only `range`. If one shard has that range, only
-   * that shard is cut, unless its leader is too old or transactions across shards keep writing there.
+   * Like {@link Cuts.take}, for a caller that reads only `range`. If the range lies in one shard,
+   * only that shard is cut, unless its leader runs an older release or cross-shard transactions
+   * keep writing there.
    */
   async takeFor(range: ShardRange, scope: RequestScope): Promise<Cut> {
     const { view, clock } = this.#deps;
@@ -151,10 +167,12 @@ export class Cuts {
   }
 
   /**
-   * Checks whether an earlier cut for a backup is still current. It holds and writes nothing.
-   * @param revisions the cut's, by shard number
-   * @returns a cluster time during the call at which it was; undefined if something may have changed
-   * @throws KvError those of a linearizable read
+   * Checks whether an earlier cut for a backup is still current, without freezing or writing
+   * anything.
+   * @param revisions the cut's revisions, indexed by shard number
+   * @returns a cluster time during the call at which the cut was current, or undefined if something
+   *   may have changed
+   * @throws KvError the errors of a linearizable read
    */
   async unchangedAt(
     revisions: readonly number[],
@@ -207,7 +225,7 @@ export class Cuts {
     scope: RequestScope,
   ): Promise<Outcome> {
     const deps = this.#deps;
-    // This node's map may not have the split that has made the shard.
+    // This node's map may not yet have the split that created the shard.
     if (shard >= deps.view.map.shards.length) return { type: "declined" };
     const coordinator =
       this.#shardCoordinators.get(shard) ?? new CutCoordinator(deps, this.stats, shard);
@@ -265,7 +283,10 @@ function nameOf(id: number): string {
   return id.toString(16).padStart(ID_DIGITS, "0");
 }
 
-/** Some codes describe a single replica, and clients would wrongly attribute them to this node. */
+/**
+ * Returns the error for a failed cut. Codes that describe a single replica become `NO_LEADER`,
+ * because clients would wrongly attribute them to this node.
+ */
 function noCut({ code, message }: { readonly code: string; readonly message: string }): KvError {
   const isGeneral = FINAL.has(code) || code === "TIMED_OUT" || code === "OVERLOADED";
   return new KvError({

@@ -16,7 +16,7 @@ export class Leases<Held> {
   readonly #clock: Clock;
   readonly #leaseMs: number;
   readonly #onEnd: (held: Held, reason: EndReason) => void;
-  /** Oldest first. */
+  /** The current leases by name, oldest first. */
   readonly #leases = new Map<string, Lease<Held>>();
   /** Why recent leases ended. This also reveals a release that arrived before its lease began. */
   readonly #ended = new Map<string, EndReason>();

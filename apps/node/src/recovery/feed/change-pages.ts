@@ -22,11 +22,11 @@ import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 
 export interface ChangeSource {
   readonly view: Pick<CutView, "shard" | "revision" | "nowMs" | "overlayKeys" | "read">;
-  /** It has at least the cut's shards. */
+  /** A cluster map that has at least the cut's shards. */
   readonly map: ClusterMap;
   readonly shardCount: number;
   readonly clock: Timers;
-  /** Reads a shard's history at any replica that has news after `from`. */
+  /** Reads a shard's history from any replica that has advanced beyond revision `from`. */
   history(shard: number, from: number): Promise<ShardHistory>;
 }
 
@@ -37,7 +37,7 @@ interface Candidate {
   readonly change: ShardChange | undefined;
 }
 
-/** The keys of some revisions, by {@link nameOf}. */
+/** The keys that changed in a range of revisions, keyed by {@link nameOf}. */
 interface Batch {
   readonly keys: Map<string, Candidate>;
   readonly through: number;
@@ -48,9 +48,11 @@ type Request = Pick<ListChangesRequest, "position" | "keyspaces" | "prefix">;
 
 export const PAGE_BYTES = 1024 * 1024;
 export const MAX_JOINED_PAGES = 8;
-/** A batch ends with the revision that reaches this, so that it usually fits a page. */
+/**
+ * A batch ends with the revision at which it reaches this size, so that it usually fits in a page.
+ */
 const BATCH_BYTES = 768 * 1024;
-/** What a change counts beside its key and value. */
+/** The bytes charged for each change, in addition to its key and value. */
 const CHANGE_BYTES = 32;
 const NOTHING = new Uint8Array(0);
 const OVERFLOWED = { changes: NOTHING, count: 0, bytes: 0, overflowed: true };
@@ -92,7 +94,8 @@ export async function readChangePage(source: ChangeSource, request: Request): Pr
     const page = new Page(source.view, isLast);
     if (page.addAll(batch.keys) === undefined) return page.finish(next);
   }
-  // Large values or a large overlay need several pages, and so an order that every replica shares.
+  // Large values or a large overlay need several pages. Sort the keys, so that any replica can
+  // continue from the last one.
   const done = toMapKey(lastKey);
   const rest = [...batch.keys].filter(([name]) => name > done).sort(([a], [b]) => (a < b ? -1 : 1));
   const page = new Page(source.view, isLast);
@@ -140,7 +143,10 @@ async function collect(
   return { keys, through: end };
 }
 
-/** The shard whose history has the next changes of `shard`'s keys, and up to which revision. */
+/**
+ * Returns the shard whose history has the changes to `shard`'s keys after `revision`, and the
+ * revision up to which it has them. Before a split, that is an ancestor.
+ */
 function ownerAfter(map: ClusterMap, shard: number, revision: number) {
   let owner = { shard, until: Infinity };
   for (;;) {
@@ -202,7 +208,10 @@ class Page {
     return { changes, count: this.#count, bytes: this.#bytes, next, overflowed: false };
   }
 
-  /** A key's last change is its state at the cut, which saves reading the store. */
+  /**
+   * Returns a key's state at the cut. If the change is the key's last, it is used directly, which
+   * saves reading the store.
+   */
   #entryOf({ keyspace, key, change }: Candidate): Entry | undefined {
     if (change === undefined || change.isValueGone === true || !this.#isLast) {
       return this.#view.read(keyspace, [key])[0]?.entry;

@@ -29,7 +29,7 @@ function withSparePages(
   { memory }: RequestScope,
   list: (pages: number) => Promise<ListChangesResponse>,
 ): Promise<ListChangesResponse> {
-  // A page is held both by itself and in the response.
+  // Reserve each page twice, since it is held both on its own and in the response.
   return withPages(memory, Math.min(pages, MAX_JOINED_PAGES), 2 * PAGE_BYTES, list);
 }
 
@@ -42,12 +42,14 @@ export class ClusterChanges {
     this.#history = new HistoryReader(deps.routing);
   }
 
-  /** Registers the peers' call. It must be called once, before the transport starts. */
+  /**
+   * Registers the handler of the peer call. It must be called once, before the transport starts.
+   */
   serve(peers: Pick<PeerCalls, "serve">): void {
     peers.serve(LIST_CHANGES, (request, scope, from) => {
       const list = (pages: number): Promise<ListChangesResponse> =>
         this.#listHere(request, pages, scope);
-      // The pages of this node's own client are reserved already.
+      // For a request from this node, `list` has already reserved the memory.
       if (from === this.#deps.routing.view.nodeNumber) return list(request.pages ?? 1);
       return withSparePages(request, scope, list);
     });
@@ -84,7 +86,7 @@ export class ClusterChanges {
       const identity = { era: lastMarkMsOf(view.store), diverged };
       return { ...(await readChangePages(source, request, pages)), ...identity };
     } catch (error) {
-      // This throws the loss in the form that makes the caller try another replica.
+      // If the view was closed, `held` throws the error that makes the caller try another replica.
       if (!view.isOpen) held();
       throw error;
     } finally {

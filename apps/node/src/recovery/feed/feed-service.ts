@@ -104,7 +104,10 @@ async function isUnchanged(
   return epoch === map.current.epoch;
 }
 
-/** Where each shard's changes begin. It is empty unless the earlier cut precedes the later one. */
+/**
+ * Returns the revision after which each shard's changes begin. The result is empty unless the
+ * earlier cut precedes the later one.
+ */
 function startsOf(map: ClusterMap, earlier: readonly number[], later: readonly number[]): number[] {
   const layout = layoutOf(map);
   const precedes = earlier.every((revision, shard) => revision <= (later[shard] ?? -1));

@@ -66,7 +66,8 @@ async function listChanges(parts: Parts, request: ListQuorumChangesRequest, scop
       return { node, position: page?.position ?? after, read: page !== undefined, page };
     }),
   );
-  // A new quorum keyspace raises the fence, so the map has the keyspace of every key.
+  // Creating a quorum keyspace raises the oldest accepted epoch. If this check passes, the map
+  // therefore has the keyspace of every key.
   epochs.check(map.epoch);
   if (nodes.length > 0) nodesRead(map, answers);
   const { keyspaces, prefix } = request;
@@ -124,7 +125,10 @@ function hasJournals(map: ClusterMap): boolean {
   return featureLevelOf(map) >= FEATURE_LEVELS.quorumJournals && map.quorumFence !== undefined;
 }
 
-/** @throws KvError unless they include a majority of each shard's replicas */
+/**
+ * Returns the nodes whose journals were read.
+ * @throws KvError unless they include a majority of each shard's replicas
+ */
 function nodesRead(map: ClusterMap, journals: ReadQuorumChangesRequest["journals"]): number[] {
   const nodes = presentNodes(map).flatMap(({ number }) =>
     journals.some(({ node, read }) => read && node === number) ? number : [],

@@ -58,7 +58,10 @@ export interface OpenRequest extends Pick<SnapshotLeaseCall, "owner" | "forBacku
 
 export interface OpenedSnapshot extends SnapshotScope {
   readonly id: Uint8Array;
-  /** By shard number. The array has holes for the shards that the snapshot lacks. */
+  /**
+   * Each shard's revision, indexed by shard number. The array has holes for the shards that the
+   * snapshot lacks.
+   */
   readonly revisions: readonly number[];
 }
 
@@ -76,8 +79,9 @@ export class ClusterSnapshots {
   }
 
   /**
-   * Resolves once each shard is held by one replica. The others follow.
-   * @throws KvError those of a cut; `QUOTA_EXCEEDED`
+   * Opens a snapshot. Resolves once one replica of each shard holds it, without waiting for the
+   * other replicas.
+   * @throws KvError the errors of taking a cut, or `QUOTA_EXCEEDED`
    */
   async open(request: OpenRequest, scope: RequestScope): Promise<OpenedSnapshot> {
     const { view, clock, random, cuts } = this.#deps;
@@ -122,7 +126,10 @@ export class ClusterSnapshots {
     }
   }
 
-  /** Resolves once one node has renewed it. @throws KvError that it is lost, if all say so */
+  /**
+   * Renews a snapshot's lease, and resolves once one node has done so.
+   * @throws KvError that the snapshot is lost, if all nodes report that
+   */
   async renew(id: Uint8Array): Promise<void> {
     const { view } = this.#deps;
     const renewAll = () =>
@@ -136,7 +143,7 @@ export class ClusterSnapshots {
     });
   }
 
-  /** A node that misses it releases the snapshot when the lease ends. */
+  /** Releases a snapshot. A node that misses this call releases it when the lease ends. */
   async release(id: Uint8Array): Promise<void> {
     const releases = this.#notifyHolders(id, RELEASE_SNAPSHOT);
     await waitFor(this.#deps.clock, RELEASE_WAIT_MS, undefined, (wake) => {
@@ -234,7 +241,7 @@ export class ClusterSnapshots {
       if (fetched.type !== "page") throw new Error("assertion: expected a page of a snapshot");
       const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
       if (lastBytes > page.maxBytes) takeMemory(memory, lastBytes);
-      // Each entry has its own shard's clock.
+      // These fields are placeholders, since each entry carries its own shard's time.
       return { ...fetched, nowMs: 0, shardRevision: toRevision(0) };
     });
   }
@@ -277,7 +284,7 @@ export class ClusterSnapshots {
     );
   }
 
-  /** The given shards, by the nodes that keep them now. */
+  /** Groups the given shards by the nodes that currently hold them. */
   #holders(shards: readonly { readonly shard: number }[]): Map<number, number[]> {
     const { view } = this.#deps;
     const byNode = new Map<number, number[]>();
@@ -287,7 +294,7 @@ export class ClusterSnapshots {
     return byNode;
   }
 
-  /** A snapshot keeps the layout that it was taken with. */
+  /** Returns the shard layout from when the snapshot was taken. */
   async #layoutOf(id: Uint8Array, scope: RequestScope): Promise<ShardLayout> {
     const { view } = this.#deps;
     const { shardCount } = scopeOf(id);

@@ -19,7 +19,7 @@ export type OnNode = <Result>(
   work: (scope: RequestScope) => Result | Promise<Result>,
 ) => Promise<Result>;
 
-/** After these, the same replica may answer a moment later. */
+/** After one of these errors, the same replica may succeed a moment later. */
 const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
   "PEER_UNREACHABLE",
   "TIMED_OUT",
@@ -99,8 +99,9 @@ export function holdersIn({ map }: ClusterView, shard: number): readonly number[
 }
 
 /**
- * Prefers this node, then reachable ones, then those that are asked anyway.
- * @returns the number of a shard that no node can serve, if there is one
+ * Assigns each shard to a node. It prefers this node, then reachable nodes, and among those the
+ * ones already in the plan.
+ * @returns the plan, or the number of a shard that no node can serve
  */
 function planReads(
   view: ClusterView,

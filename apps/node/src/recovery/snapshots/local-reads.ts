@@ -23,11 +23,16 @@ import type { SnapshotLeases } from "./snapshot-leases.js";
 
 const NOTHING = new Uint8Array(0);
 const MIN_PAGE_BYTES = 2 * 1024;
-/** Keys spread evenly over shards, so a little more than a share avoids most second fetches. */
+/**
+ * Keys are spread evenly over shards, so fetching slightly more than a shard's share avoids most
+ * second fetches.
+ */
 const SPARE = { factor: 1.25, keys: 4 };
 const FIRST_KEY: PageSize = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: true };
 
-/** Registers the peers' calls. It must be called once, before the transport starts. */
+/**
+ * Registers the handlers of the peer calls. It must be called once, before the transport starts.
+ */
 export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: SnapshotLeases): void {
   peers.serve(LEASE_SNAPSHOT, (call) => leases.acquire(call));
   peers.serve(RENEW_SNAPSHOT, (id) => leases.renew(id));
@@ -79,7 +84,7 @@ export function localFetchers(
       try {
         return await view.scan(range, size, { timeoutMs, signal, trace, memory });
       } catch (error) {
-        // This throws the loss with its reason.
+        // `views` throws an error that says why the snapshot was lost.
         if (isViewLost(error)) leases.views(id, [view.shard]);
         throw error;
       }
@@ -94,7 +99,7 @@ export function fetcherOf(
   return (range, { memory, isPeek = false }) => fetch(range, isPeek ? FIRST_KEY : page, memory);
 }
 
-/** The size of one fetch from a `part` of a scan's shards. */
+/** Returns the page size for a fetch that covers the fraction `part` of a scan's shards. */
 export function shareOf({ maxKeys, maxBytes, keysOnly }: PageSize, part: number): PageSize {
   return {
     maxKeys: Math.min(maxKeys, Math.ceil(maxKeys * part * SPARE.factor) + SPARE.keys),
@@ -136,7 +141,8 @@ export async function readPage(
   };
   const reader = new GroupReader({ replica: (shard) => views.get(shard) });
   const rows = await reader.read(group, scope, scope.stream?.budget);
-  // Large values, long runs of expired keys and errors need a page from each shard.
+  // The combined read declines large values, long runs of expired keys and errors. Fall back to
+  // merging a page from each shard.
   if (rows.type === "declined") {
     return mergePage(range, localFetchers(leases, call, scope), page, scope);
   }

@@ -18,7 +18,7 @@ import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 
 const SNAPSHOT_LEASE_CALL = struct({
   id: sizedBytes,
-  /** The client whose limit it counts against. */
+  /** The client whose snapshot limit the lease counts against. */
   owner: text,
   forBackup: flag,
   /** The node's shards of a new cut, or the snapshot whose cut is shared. */
@@ -39,7 +39,10 @@ const SNAPSHOT_LEASE_ANSWER = struct({
 });
 export type SnapshotLeaseAnswer = ValueOf<typeof SNAPSHOT_LEASE_ANSWER>;
 
-/** It is answered like the call `read`, with the entries of the first keys. */
+/**
+ * A request to read keys. The response has the format of the peer call `read`, with the entries of
+ * the first keys.
+ */
 const KEYS_CALL = struct({
   id: sizedBytes,
   keyspace: KEYSPACE,
@@ -49,7 +52,10 @@ const KEYS_CALL = struct({
 });
 export type KeysCall = ValueOf<typeof KEYS_CALL>;
 
-/** It is answered like the call `scanGroup`, with one page of all its shards. */
+/**
+ * A request to scan. The response has the format of the peer call `scanGroup`, with one page across
+ * all requested shards.
+ */
 const PAGE_CALL = struct({
   id: sizedBytes,
   shards: list(varint, 1),

@@ -31,7 +31,10 @@ import { withFailover } from "./failover.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
 const UNFINISHED = list(struct({ shard: varint, position: COUNT_POSITION }), 3);
-/** It is both a node's answer, with the count of one step, and the cursor, with that of all steps. */
+/**
+ * The format of both a node's answer and the client's cursor. `count` covers one step in an answer,
+ * and all steps so far in a cursor.
+ */
 const PROGRESS = struct({ count: signed, unfinished: UNFINISHED });
 type Progress = ValueOf<typeof PROGRESS>;
 
@@ -44,7 +47,10 @@ const COUNT_CALL = struct({
 const COUNT_SNAPSHOT = peerCall(49, "countSnapshot", "monitored", COUNT_CALL, PROGRESS);
 
 const NOTHING = new Uint8Array(0);
-/** A count with a low limit still gets enough work to pass empty shards and expired keys. */
+/**
+ * The minimum work per step, so that a count with a low limit still gets past empty shards and
+ * expired keys.
+ */
 const MIN_WORK = 16_384;
 
 export interface CountRequest extends SnapshotCountRequest {
@@ -54,7 +60,7 @@ export interface CountRequest extends SnapshotCountRequest {
   readonly maxWork: number;
 }
 
-/** Registers the peers' call. It must be called once, before the transport starts. */
+/** Registers the handler of the peer call. It must be called once, before the transport starts. */
 export function serveCounts(
   peers: Pick<PeerCalls, "serve">,
   leases: SnapshotLeases,

@@ -25,14 +25,17 @@ interface SnapshotLeasesDeps {
   readonly clock: Clock;
   readonly limits: LeaseLimits;
   readonly claim: (shard: ShardCut, scope: RequestScope, forBackup: boolean) => Promise<CutView>;
-  /** Never rejects. */
+  /** Reports whether disk space is low. It never rejects. */
   readonly isDiskLow: () => Promise<boolean>;
 }
 
 interface LeasedCut {
   readonly id: string;
   readonly views: Map<number, CutView>;
-  /** By shard, until the replica has applied the mark. They never reject. */
+  /**
+   * The pending claims of views, keyed by shard. Each lasts until the replica has applied the cut's
+   * mark, and never rejects.
+   */
   readonly claims: Map<number, Promise<void>>;
   leases: number;
 }
@@ -40,7 +43,7 @@ interface LeasedCut {
 interface Lease {
   readonly cut: LeasedCut;
   readonly forBackup: boolean;
-  /** The names of the allowances that it counts against. */
+  /** The names of the limits that the lease counts against. */
   readonly pools: readonly string[];
 }
 
@@ -48,7 +51,7 @@ export const LEASE_MS = 30_000;
 const SNAPSHOTS_PER_CUT = 64;
 const BACKUP_CUTS = 64;
 const CLAIM_MS = 5_000;
-/** A replica that lags does not delay the answer about the others for longer. */
+/** The longest time that the answer waits for a lagging replica before it reports the others. */
 const ANSWER_MS = 200;
 const SWEEP_MS = 1_000;
 
@@ -183,7 +186,10 @@ export class SnapshotLeases {
     return lease;
   }
 
-  /** Backups and clients see different revisions in a cut's overlay, so each has its own claims. */
+  /**
+   * Returns the shared state of a cut. Backups and clients have separate ones, because they see
+   * different revisions for the cut's overlay (its committed but unfinished transactions).
+   */
   #cutOf(cutId: string, forBackup: boolean): LeasedCut {
     const id = forBackup ? `backup ${cutId}` : cutId;
     return this.#cuts.get(id) ?? { id, views: new Map(), claims: new Map(), leases: 0 };

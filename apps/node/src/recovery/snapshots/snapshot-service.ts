@@ -46,7 +46,7 @@ export function createSnapshotService(
 ): ServiceHandlers<"snapshot"> {
   const handler = <Request, Response>(call: UnaryCall<Request, Response>) =>
     calls.unary(call, requestTimeout);
-  // A snapshot that is open keeps its state, also while a standby reloads.
+  // A standby allows these calls even while it reloads, since an open snapshot keeps its state.
   const whileOpen = { kind: "read", onStandby: "allow", requestBytes: () => 0 } as const;
   const onLease = (action: "renew" | "release") =>
     handler({
@@ -100,7 +100,10 @@ export function createSnapshotService(
   };
 }
 
-/** Gives `serve` the size of as many pages as the request asks for and the memory allows. */
+/**
+ * Calls `serve` with page limits that are multiplied by the requested number of pages, as far as
+ * memory allows.
+ */
 function withSizes<Response>(
   sizes: KvLimits,
   request: Pick<ScanSnapshotRequest, "pages">,
@@ -146,7 +149,8 @@ async function open(
 function promisedRange(parts: Parts, request: OpenSnapshotRequest): ShardRange | undefined {
   const { forBackup, onlyPrefix: prefix } = request;
   if (forBackup || prefix === undefined) return undefined;
-  // A standby checks in the snapshot that no delta is half applied, and that needs other shards.
+  // A standby needs all shards, because it checks in the snapshot that no batch of its primary's
+  // changes is half applied.
   if (parts.map.current.standby !== undefined) return undefined;
   const keyspace = raftKeyspace(parts, request.keyspace ?? "").number;
   return toShardRange({
@@ -209,13 +213,19 @@ async function scan(
   return { entries, cursor: page.cursor };
 }
 
-/** Times to live count from this. A shard's clock may be ahead, and on a standby it is far behind. */
+/**
+ * Returns a function that gives the time from which TTLs count: the later of the snapshot's time
+ * and the shard's. A shard's clock may be ahead, and on a standby it is far behind.
+ */
 function timeIn(id: Uint8Array): (read: { readonly nowMs: number }) => number {
   const { takenAtMs } = scopeOf(id);
   return ({ nowMs }) => Math.max(nowMs, takenAtMs);
 }
 
-/** Clients fall back on this code, which is also what older nodes answer. */
+/**
+ * Throws `NOT_IMPLEMENTED` if the cluster's feature level has no snapshots. Older nodes answer with
+ * the same code, and clients then use their fallback.
+ */
 function supported(parts: Parts): Parts {
   const level = featureLevelOf(parts.map.current);
   if (level >= FEATURE_LEVELS.snapshots) return parts;
@@ -231,7 +241,10 @@ function raftKeyspace({ router }: Parts, name: string): MapKeyspace {
   return keyspace;
 }
 
-/** A keyspace that was dropped and created again must not pass for one that was empty. */
+/**
+ * Returns the keyspace's number. It throws if the keyspace is newer than the snapshot, so that one
+ * that was dropped and created again does not seem to have been empty.
+ */
 function keyspaceIn(parts: Parts, request: Pick<ReadSnapshotRequest, "snapshotId" | "keyspace">) {
   const { nextKeyspace } = scopeOf(request.snapshotId);
   const { name, number } = raftKeyspace(parts, request.keyspace);

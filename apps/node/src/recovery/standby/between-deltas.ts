@@ -18,7 +18,10 @@ export interface ReadParts extends StandbyParts {
 
 const POLL_MS = 20;
 
-/** For a linearizable read. It works like the reader of a sequence lock. */
+/**
+ * Runs a linearizable read between deltas. Like the reader of a seqlock, it retries if the progress
+ * record has changed meanwhile.
+ */
 export function readBetweenDeltas<Answer>(
   parts: ReadParts,
   scope: RequestScope,
@@ -32,7 +35,10 @@ export function readBetweenDeltas<Answer>(
   });
 }
 
-/** A snapshot contains the progress at its own instant, so a short pause of the restorer is enough. */
+/**
+ * Opens a snapshot between deltas. The snapshot contains the progress record as of its own instant,
+ * so even a short pause of the restorer is enough.
+ */
 export function snapshotBetweenDeltas<Opened extends { readonly snapshotId: Uint8Array }>(
   parts: ReadParts,
   scope: RequestScope,
@@ -59,7 +65,7 @@ async function whenComplete<Answer>(
 ): Promise<Answer> {
   const deadline = new Deadline(clock, scope);
   const left = (): RequestScope => ({ ...scope, timeoutMs: deadline.scope().timeoutMs });
-  // The refusal, which says why, must reach the client before its own timeout.
+  // Give up early, so that the error with the reason reaches the client before its own timeout.
   do {
     const { partial, momentMs, position } = (await readProgress(router, left())) ?? {};
     if (partial === true && momentMs === 0) throw standbyRefusal("loading");

@@ -53,7 +53,10 @@ class StandbyCaller implements Caller {
     return undefined;
   }
 
-  /** Checks again, because the node may have entered its cluster while the call was authorized. */
+  /**
+   * Wraps a call so that its rule is checked again when it is served, because the node may have
+   * joined its cluster during authorization.
+   */
   adapt<Served extends AnyRules>(work: Served): Served {
     if (work.onStandby === "allow") return work;
     const call = work as unknown as UnaryCall<unknown, unknown>;
@@ -62,7 +65,7 @@ class StandbyCaller implements Caller {
       const rule = this.#check(call, request);
       if ((rule !== "consistentRead" && rule !== "snapshot") || parts === undefined)
         return call.serve(request, scope);
-      // With its write ID, a repeated read would get its first result.
+      // Remove the write ID, or a repeated read would get its first result again.
       const read = (left: RequestScope) =>
         call.serve({ ...(request as object), writeId: undefined }, left);
       return rule === "snapshot"

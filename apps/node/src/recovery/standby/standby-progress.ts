@@ -20,7 +20,7 @@ import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 
 export type StandbyParts = Pick<Cluster, "map" | "clusterClock"> & { readonly router: Router };
 
-/** The restore ID of its writes. */
+/** The restore ID under which the progress is written. */
 export const PROGRESS_RESTORE = "standby-progress";
 
 const KEYSPACE = { name: "", number: PROGRESS_KEYSPACE, defaultTtlMs: 0 };
@@ -55,7 +55,8 @@ export async function progressIn(
 }
 
 /**
- * A restorer that outlives a rollback of the standby would skip the deltas that were lost.
+ * Checks that the standby still has the progress that the restorer has recorded. After a rollback
+ * of the standby, the restorer would otherwise skip the changes that were lost.
  * @throws KvError `CLUSTER_STATE`
  */
 export async function requireConfirmed(
@@ -90,7 +91,10 @@ export async function writeProgress(
   );
 }
 
-/** The fields of the cluster's status. It answers within a second, also without a majority. */
+/**
+ * Returns the standby fields of the cluster's status. It answers within a second, even without a
+ * majority.
+ */
 export async function standbyStatus(
   parts: StandbyParts,
 ): Promise<Pick<ClusterStatus, "standby" | "promotion">> {

@@ -15,7 +15,7 @@ export type Dependency = Survey["dependencies"][number];
 
 export class DependencyCheck {
   readonly layout: ShardLayout;
-  /** A shard without one has no surviving replica. */
+  /** The survey of each shard. A shard without a survey has no surviving replica. */
   readonly surveys: ReadonlyMap<number, Survey>;
   readonly #map: Pick<ClusterMap, "shards">;
   readonly #ancestors = new Map<number, readonly Dependency[]>();
@@ -33,7 +33,8 @@ export class DependencyCheck {
 
   /** The revision of `other` that had been committed before `shard` reached its pin. */
   dependencyOf(shard: number, other: number): number {
-    // With 1,024 shards there are a million of them, so they are searched in place.
+    // With 1,024 shards there can be a million dependencies, so use a binary search instead of an
+    // index.
     const recorded = this.surveys.get(shard)?.dependencies ?? [];
     const found = recorded[countBefore(recorded, (one) => one.shard < other)];
     const ancestor = this.#ancestors.get(shard)?.find((one) => one.shard === other);
@@ -55,15 +56,20 @@ export class DependencyCheck {
     return lagging.map((one) => one.shard);
   }
 
-  /** @returns undefined if the home's pin has not decided the part */
+  /**
+   * Returns the verdict on a transaction's part, as recorded by its *home*, the shard that decides
+   * it.
+   * @returns undefined if the home's pin has not decided the part
+   */
   verdictOf(home: number, { shard, ticket }: PartName): Verdict | undefined {
     const found = this.surveys.get(home)?.verdicts.find((one) => one.shard === shard);
     return verdictIn(found?.record ?? [], ticket);
   }
 
   /**
-   * The shards that may have applied a decision without recording it, which its home's pin lacks. A
-   * pin that depends on a later revision of such a shard has all earlier decisions.
+   * Returns the shards that may have applied a transaction's decision without recording it, while
+   * the deciding shard's pin lacks that decision. A pin that depends on a later revision of such a
+   * shard has all earlier decisions.
    */
   untracked(): number[] {
     const { layout } = this;
@@ -78,7 +84,10 @@ export class DependencyCheck {
     return [...this.surveys].filter(isUntracked).map(([shard]) => shard);
   }
 
-  /** A child began with half of each earlier write of its parent, also of those to one shard. */
+  /**
+   * Returns a shard's dependencies on its ancestors. A child inherits half of its parent's keys, so
+   * it depends on every write before the split, including single-shard writes.
+   */
   #ancestry(shard: number): Dependency[] {
     const origin = this.#map.shards[shard]?.origin;
     if (origin === undefined) return [];

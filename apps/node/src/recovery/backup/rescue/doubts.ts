@@ -45,7 +45,8 @@ export class Doubts {
       }
     }
     const { layout, surveys } = check;
-    // A lost child held keys that its ancestors had written, with any other shard.
+    // If a child shard is lost, any other shard is in doubt, since the child's ancestors may have
+    // written its keys in transactions with that shard.
     for (const child of layout.order.filter((one) => one >= layout.foundingCount)) {
       if (!surveys.has(child)) for (const shard of surveys.keys()) this.#addRanges(child, shard);
     }
@@ -116,7 +117,8 @@ export class Doubts {
     const hasNewerShards = participants.some(({ shard }) => shard >= check.layout.count);
     return (shard) => {
       const part = participants.find((one) => one.shard === shard);
-      // A shard that took no part has either inherited the key since, or has yet to give it away.
+      // A shard that was not a participant either inherited the key in a later split, or has not
+      // yet passed it on in one.
       if (part === undefined) return shard !== home && hasNewerShards ? MISSING : APPLIED;
       if (part.ticket > check.revisionOf(shard)) return MISSING;
       const isPrepared = check.surveys
@@ -132,7 +134,7 @@ export class Doubts {
     traces: Traces,
   ): ((shard: number) => WriteState) | undefined {
     const verdict = this.#check.verdictOf(home, { shard, ticket });
-    // A part that recovery has finished names an entry after the decision.
+    // A part that recovery has finished refers to a log entry after the decision.
     if (step === "finished" && verdict !== undefined) return undefined;
     if (step === "prepared" && verdict === undefined && !this.#behind.has(home)) return undefined;
     return (owner) => {

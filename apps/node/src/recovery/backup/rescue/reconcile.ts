@@ -23,13 +23,16 @@ import { Doubts } from "./doubts.js";
 export interface Survivors {
   readonly map: Pick<ClusterMap, "shards">;
   readonly shardCount: number;
-  /** Those that have a pin. */
+  /** The shards that have a pin. */
   readonly shards: readonly number[];
   survey(shard: number, request: SurveyRequest): Promise<Survey>;
   settle(shard: number, request: SettleRequest): Promise<Findings>;
 }
 
-/** Entries that one round applies may depend on further ones. What is left is reported. */
+/**
+ * Limits the rounds of surveys, since the entries that one round applies may depend on further
+ * ones. Dependencies that remain unmet are reported.
+ */
 const MAX_ROUNDS = 64;
 const CONCURRENT_SHARDS = 16;
 

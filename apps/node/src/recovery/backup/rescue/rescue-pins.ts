@@ -57,7 +57,7 @@ const NO_REPORT = { transactions: [], ranges: [], completedParts: 0, unconfirmed
 export class RescuePins {
   readonly #deps: RescuePinsDeps;
 
-  /** It registers the peers' calls, so it must be made before the transport starts. */
+  /** Registers the handlers of the peer calls, so it must run before the transport starts. */
   constructor(deps: RescuePinsDeps, peers: Pick<PeerCalls, "serve">) {
     this.#deps = deps;
     peers.serve(SURVEY_PIN, ({ backupId, pin, request, waitMs }) =>
@@ -151,7 +151,7 @@ export class RescuePins {
   }
 }
 
-/** Converts an error of this node's store, as a peer does with its own. */
+/** Converts a local store error to a `KvError`, as a peer would before responding. */
 function rethrow(error: unknown): never {
   throw toKvError(error) ?? error;
 }
