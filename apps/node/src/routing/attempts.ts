@@ -1,12 +1,13 @@
 /**
- * Asks one node after another until one serves a request. A node that is asked never asks a third:
- * it answers `NOT_LEADER` and names its leader.
+ * Tries one node after another until one serves a request. A node never forwards the request to a
+ * third node: it answers `NOT_LEADER` and names its leader. One pass over the replicas is a
+ * *round*.
  *
- * A write is retried only if it was certainly not applied, or has a write id. Once any attempt may
- * have been applied, the outcome of the whole is unknown, whatever the last attempt says.
+ * A write is retried only if it was certainly not applied, or has a write ID. Once any attempt may
+ * have been applied, the request's outcome is unknown, whatever the last attempt reports.
  *
  * A request waits while its shard is being split. It fails with `WRONG_SHARD` once this node's map
- * has the result, so that the caller can plan again (`replan.ts`).
+ * has the split, so that the caller can plan again (`replan.ts`).
  */
 
 import { equalJitterMs, type Random } from "@titan/platform";
@@ -18,7 +19,7 @@ import { isDamage, isLockTimeout, isWrongShard } from "../shard/replica-errors.j
 import type { ShardAccess } from "./shard-access.js";
 import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";
 
-/** What the parts of the router share. */
+/** The dependencies that the router's components share. */
 export interface RoutingDeps {
   readonly view: ClusterView;
   readonly routes: ShardRoutes;
@@ -29,14 +30,14 @@ export interface RoutingDeps {
 
 export interface ShardRequest<Answer> {
   readonly shard: number;
-  /** The shard's generation in the layout by which the request was planned. */
+  /** The shard's generation, a number that rises with each split, when the request was planned. */
   readonly generation?: number | undefined;
   readonly kind: "write" | "read" | "stale-read";
   /** Whether a repetition is harmless: a read, or a write that the shard recognises. */
   readonly isRepeatable: boolean;
   /** Whether to give up when the first attempt times out on a lock. */
   readonly stopsAtLock?: boolean;
-  /** How many calls of clients share this request. @default 1 */
+  /** How many client calls share this request. @default 1 */
   readonly calls?: number;
   /** Called when a failed attempt may have been applied. */
   onUnknownOutcome?(): void;
@@ -50,11 +51,11 @@ interface Progress {
   readonly tried: Tried;
   mayBeApplied: boolean;
   last: KvError | undefined;
-  /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
+  /** The error from a replica that cannot prove that it is as fresh as the read requires. */
   stale: KvError | undefined;
   /** Whether the read is waiting for an election instead of failing with `stale`. */
   awaitsElection: boolean;
-  /** The nodes of this round that respond, but know no leader or have no replica yet. */
+  /** The nodes that responded in this round, but know no leader or have no replica yet. */
   readonly leaderless: Set<number>;
   /** The latest refusal because of a split in this round. */
   split: { readonly node: number; readonly error: KvError } | undefined;
@@ -64,11 +65,11 @@ interface Progress {
 export interface FirstAttempt {
   readonly node: number;
   readonly error: unknown;
-  /** The request's time has been running since then, by the monotonic clock. */
+  /** The monotonic time at which the request began. Its timeout counts from then. */
   readonly startedMs: number;
 }
 
-/** Failures that another node, or the same one a moment later, may not have. */
+/** Errors that may not recur on another node, or on the same node a moment later. */
 const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
   "NOT_LEADER",
   "NO_LEADER",
@@ -78,8 +79,9 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
   "WRONG_SHARD",
 ]);
 /**
- * A node that does not answer for this long may be frozen, so another is tried. Each later attempt
- * gets `SLACK` times as long. A write that must not be repeated gets all the time at once.
+ * The timeout of the first attempt. A node that does not answer in time may be frozen, so another
+ * is tried. Each timeout multiplies the limit by `SLACK`. A write that must not be repeated gets
+ * all the remaining time at once.
  */
 export const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
@@ -95,7 +97,10 @@ const SPLIT_RESERVE = { maxMs: 2_000, share: 0.25 };
 /** With less time left, do not wait for a lock again: a timeout could make the outcome unknown. */
 const MIN_LOCK_WAIT_MS = 300;
 
-/** @throws KvError what the last attempt ended with */
+/**
+ * Runs a request until a node serves it, an error is final, or the time runs out.
+ * @throws KvError the error of the last attempt
+ */
 export async function runAttempts<Answer>(
   { view, routes, clock, random }: RoutingDeps,
   request: ShardRequest<Answer>,
@@ -162,7 +167,10 @@ export async function runAttempts<Answer>(
   }
 }
 
-/** A majority that responds will soon have a leader, as after a split or a leadership transfer. */
+/**
+ * Whether a majority of the replicas responds without a leader. It will then soon elect one, as
+ * after a split or a leadership transfer.
+ */
 function isElecting(view: ClusterView, shard: number, { leaderless }: Progress): boolean {
   const voters = view.map.shards[shard]?.replicas ?? [];
   return 2 * voters.filter((node) => leaderless.has(node)).length > voters.length;
@@ -174,12 +182,16 @@ function splitReserveMs({ timeoutMs }: Deadline): number {
 
 /** @returns undefined at the end of a round */
 function nextNode(routes: ShardRoutes, { shard, kind }: ShardRequest<unknown>, state: Progress) {
-  // A replica that refuses a stale read may only be behind. Any other refusal holds for all.
+  // A replica that refuses a stale read because of a split may only be lagging. For other requests,
+  // every replica would refuse too.
   if (state.split !== undefined && kind !== "stale-read") return undefined;
   return kind === "write" ? routes.leader(shard, state.tried) : routes.any(shard, state.tried);
 }
 
-/** Fetches the map of a node that knows more. @throws KvError `WRONG_SHARD` if the plan is outdated */
+/**
+ * Handles a refusal due to a split, and fetches the refusing node's map if that is newer.
+ * @throws KvError `WRONG_SHARD` if the plan is outdated
+ */
 async function checkSplit(
   view: ClusterView,
   { shard, generation = 0 }: ShardRequest<unknown>,

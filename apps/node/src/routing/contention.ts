@@ -1,6 +1,6 @@
 /**
- * Counts the conflicts and waits of about the last minute, by key and by collection. It has no
- * timer, and calls that meet no contention never reach it.
+ * Counts the conflicts and waits of about the last minute, by key and by collection. It needs no
+ * timer, and costs nothing for calls without contention.
  */
 
 import type { Clock } from "@titan/platform";
@@ -17,7 +17,7 @@ export interface ContentionCounts {
 export interface ContendedPlace extends ContentionCounts {
   readonly shard: number;
   readonly keyspace: number;
-  /** See {@link collectionCandidate}. */
+  /** The name of the collection that the key may belong to. See {@link collectionCandidate}. */
   readonly candidate: string | undefined;
   /** The key, as a string with one character per byte. */
   readonly key?: string;
@@ -33,15 +33,18 @@ interface Slot {
 
 const SLOT_MS = 15_000;
 const WINDOW_MS = 60_000;
-/** A table of this size drops its less contended half, so counts are lower bounds. */
+/**
+ * When a table reaches this size, its less contended half is dropped. Counts are therefore lower
+ * bounds.
+ */
 const MAX_PLACES = 128;
-/** Longer keys are counted and reported by their beginning. */
+/** Longer keys are truncated to this length. */
 const MAX_KEY_BYTES = 1_024;
-/** This many conflicts and waits in one slot make a collection worth a line in the log. */
+/** A collection is logged as hot once it has this many conflicts and waits in one time slot. */
 const HOT_COUNT = 60;
 
 export class Contention {
-  /** Is called at most once a minute, while some collection or shard is heavily contended. */
+  /** Called at most once a minute, while some collection or shard is heavily contended. */
   onHot: (() => void) | undefined;
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #shardOf: (key: Uint8Array) => number;
@@ -68,7 +71,7 @@ export class Contention {
     this.#count("waits", [wait]);
   }
 
-  /** The most contended places come first. */
+  /** Returns the counts of about the last minute, most contended first. */
   recent(table: "collections" | "keys"): ContendedPlace[] {
     const places = this.#recentSlots().flatMap((slot) => [...slot[table].values()]);
     return sumBy(places, idOf);

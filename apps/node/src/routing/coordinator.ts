@@ -47,8 +47,9 @@ export class Coordinator {
   }
 
   /**
-   * Whether a shard may apply a phase that failed there. A client may send a write id to two nodes
-   * at once and keep the first response, so only an expired session or a reused ID rules it out.
+   * Whether a shard may still apply a phase that failed with `error`. A client may send the same
+   * write ID to two nodes at once and keep the first response. With a write ID, only an expired
+   * session or a reused ID therefore rules that out.
    */
   mayStillApply(error: KvError): boolean {
     const isFinal = error.code === "SESSION_EXPIRED" || isReusedWriteId(error);
@@ -69,7 +70,7 @@ export async function settle<Answer>(parts: readonly Promise<Answer>[]) {
   return { answers, failures };
 }
 
-/** The failure of a range deletion, which says how many keys are gone already. */
+/** Adds the number of keys that were already deleted to the error of a range deletion. */
 export function afterDeleting(deleted: number, cause: unknown): unknown {
   if (deleted === 0 || !(cause instanceof KvError)) return cause;
   const { code, message } = cause;

@@ -28,7 +28,10 @@ export class FeatureGate {
     return featureLevelOf(this.#view.map) >= level;
   }
 
-  /** Spends up to half of a call's time on reaching a level. @returns what is left of `scope` */
+  /**
+   * Tries to raise the feature level to `level`, for up to half of the call's time.
+   * @returns a scope with the remaining time
+   */
   async seek(level: number, scope: RequestScope): Promise<RequestScope> {
     if (this.has(level) || this.#clock.monotonicMs() < this.#nextRaiseMs) return scope;
     const deadline = new Deadline(this.#clock, scope);

@@ -30,7 +30,7 @@ interface Group {
   trace?: SharedTrace;
 }
 
-/** Bounds a read, since all its values are in memory together. */
+/** The maximum number of gets in one read, since all their values are in memory at once. */
 export const MAX_SHARED_GETS = 128;
 /**
  * Limits per event loop iteration. A get for which there is no memory reads its value only to drop it,
@@ -130,7 +130,7 @@ export class GetBatcher {
     let refusedAt = -1;
     const take = (bytes: number, at = 0): boolean => {
       const own = waiting[at]?.memory;
-      // A get has one value, however often it is read.
+      // Reuse the get's memory, since it holds only one value even if the key is read again.
       own?.reuse?.();
       if (own?.take(bytes) !== false) return true;
       refusedAt = at;
@@ -162,14 +162,15 @@ export class GetBatcher {
       else if (deferredAt === next) this.#deferred.push(() => split(next, 1, next + 1));
       else return split(next, keys.length);
       this.#awaitTurn();
-      // That get waits for memory. The others may be small, and should not wait with it.
+      // The get at `next` must wait for memory. Run the others separately, since they may be small.
       split(next + 1, 1);
     } catch (error) {
       if (keys.length === 1 || !(isDamage(error) || isLockTimeout(error))) {
         for (const { reject } of waiting) reject(error);
         return;
       }
-      // Only the gets of the damaged or locked key should fail. Halving would repeat a lock wait.
+      // Only the gets of the damaged or locked key should fail. Damage is located by halving.
+      // Locked keys are retried singly, since each halving would wait for the lock again.
       split(0, isDamage(error) ? Math.ceil(keys.length / 2) : 1);
     }
   }

@@ -26,7 +26,7 @@ const CALL = struct({
 });
 export type GroupCall = ValueOf<typeof CALL>;
 
-/** Coded by hand, since a page has thousands. */
+/** This layout is written out for speed, since a page has thousands of entries. */
 const TIMED_ENTRY: Layout<TimedEntry> = {
   write(writer, entry) {
     writer.sizedBytes(entry.key);
@@ -45,7 +45,7 @@ const ANSWER = union(
   [
     // `revisions` are those that were read, in the order of the call's shards.
     [1, { type: "page", revisions: list(varint, 1), isMore: flag, entries: list(TIMED_ENTRY, 4) }],
-    // The shards must be asked one by one. `isLarge`: because of the size of a value.
+    // The caller must scan the shards one by one. `isLarge` says that a large value was the reason.
     [2, { type: "declined", isLarge: flag }],
   ],
   (type) => `unknown answer type ${type}`,

@@ -37,7 +37,7 @@ export class GroupReader {
   }
 
   /**
-   * Each shard's rows come from one state of that shard.
+   * Reads one merged page. Each shard's rows come from a single state of that shard.
    * @param budget is notified of a large value that was read and dropped
    * @throws KvError if a read barrier fails
    */

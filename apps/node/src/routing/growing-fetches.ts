@@ -13,7 +13,10 @@ export function scanBytesOf({ scanBytes = SCAN_BYTES }: KvLimits): number {
   return Math.min(SCAN_BYTES, scanBytes);
 }
 
-/** Gives `fetch` the option `pages`. */
+/**
+ * Wraps `fetch` so that later calls get a `pages` option, which adapts to the timing of earlier
+ * fetches.
+ */
 export function growing(
   clock: Pick<Clock, "monotonicMs">,
   pageBytes: number,

@@ -1,9 +1,10 @@
 /**
- * Gives the JSON conditions of a `txn` the form that the cluster's feature level allows.
+ * Converts the JSON conditions of a `txn` to the form that the cluster's feature level supports.
  *
- * Every replica parses the compared values while it applies the command, so a command may parse only
- * so much. Beyond that, this node compares the values first, and sends each result with the revision
- * for which it is valid. The shard then parses only the values that have changed in between.
+ * Every replica parses the compared values when it applies the command, so the bytes that one
+ * command may parse are limited. Above that limit, this node compares the values first, and sends
+ * each result with the revision for which it is valid. The shard then parses only the values that
+ * have changed since.
  */
 
 import { conditionTest, needsExactNumbers } from "@titan/kv-common";
@@ -26,7 +27,10 @@ type OnJson = Compare & { readonly type: "value"; readonly json: true };
 const FULL_SHARES = 4;
 const READS_AT_ONCE = 16;
 
-/** Below feature level 8 shards round JSON numbers, so operands that need more digits are refused. */
+/**
+ * Runs a `txn` that may have JSON conditions. Below feature level 8, shards round JSON numbers, so
+ * operands that need more digits are refused.
+ */
 export async function jsonTxn(
   { features, table, clock }: Deps,
   calls: Replication,

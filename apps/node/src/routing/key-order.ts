@@ -1,14 +1,17 @@
 /** Orders the sources of a merge by their next keys. */
 
 interface Source {
-  /** Undefined at its end. */
+  /** The source's next entry, or undefined if it is exhausted. */
   readonly entry: { readonly key: Uint8Array } | undefined;
 }
 
 /** Up to this length, a loop is faster than a native call. */
 const SHORT_KEY_BYTES = 48;
 
-/** Keeps `queue` sorted with the next entry last. A source at its end is left out. */
+/**
+ * Inserts `source` into `queue`, which is sorted so that the next entry is last. An exhausted
+ * source is not inserted.
+ */
 export function enqueue<Item extends Source>(queue: Item[], source: Item, reverse: boolean): void {
   const key = source.entry?.key;
   if (key === undefined) return;

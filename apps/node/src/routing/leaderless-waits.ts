@@ -15,7 +15,10 @@ interface Limits {
 
 export class LeaderlessWaits {
   readonly #limits: Limits;
-  /** For each shard, how many calls wait, and since when some have without a break. */
+  /**
+   * For each shard, the number of waiting calls, and the time since which that number has been
+   * above zero.
+   */
   readonly #shards = new Map<number, { calls: number; readonly sinceMs: number }>();
   #calls = 0;
 
@@ -23,7 +26,10 @@ export class LeaderlessWaits {
     this.#limits = limits;
   }
 
-  /** @returns what ends the wait */
+  /**
+   * Registers `calls` as waiting for a shard's leader.
+   * @returns a function that ends the wait
+   */
   begin(shard: number, calls: number, nowMs: number): () => void {
     const waiting = this.#shards.get(shard) ?? { calls: 0, sinceMs: nowMs };
     this.#shards.set(shard, waiting);

@@ -10,7 +10,7 @@ import { encodeCursor } from "./scan-range.js";
 
 export type { FetchPage };
 
-/** An entry with its shard's clock when it was read. */
+/** An entry, with the time on its shard's clock when it was read. */
 export interface MergedEntry extends ScanEntry {
   readonly nowMs: number;
   /** Present in a quorum keyspace. */
@@ -58,7 +58,7 @@ export async function* mergeScan(
     releaseUsed();
     for (const cursor of cursors) cursor.unload();
   };
-  // A scan that continues with other cursors must not keep the memory of these.
+  // Release these cursors' memory on a failure, since the scan may continue with new cursors.
   const abandon = (error: unknown): never => {
     releaseUsed();
     for (const cursor of cursors) cursor.close();
@@ -67,19 +67,21 @@ export async function* mergeScan(
   await Promise.all(cursors.map((cursor) => cursor.fill())).catch(abandon);
   for (const cursor of cursors) enqueue(queue, cursor, reverse);
   for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
-    // A page is sent only when a further key is known, so that the last page can say that it is.
+    // A page is yielded only once a further key is known, so that the last page can be marked as
+    // the last.
     if (entries.length >= pageKeys || bytes >= pageBytes || demand.left === 0) {
       yield { entries, cursor: encodeCursor((entries.at(-1) as MergedEntry).key, reverse) };
       if (demand.left === 0 || scope.isOnePage === true) return;
       entries = [];
       bytes = 0;
       releaseUsed();
-      // A long scan of local shards never waits, and would keep everybody else waiting.
+      // Yield to the event loop, since a long scan of local shards would otherwise block all other
+      // work.
       await new Promise((resolve) => setImmediate(resolve));
     }
     if (cursor.lacksValue) await cursor.load(releaseAll).catch(abandon);
     else {
-      // The only source that is left needs no merging.
+      // If only one source is left, its entries can be taken in bulk, without merging.
       const before = entries.length;
       const keys = queue.length > 0 ? 1 : Math.min(pageKeys - before, demand.left);
       bytes += takeRun(cursor, keys, pageBytes - bytes, entries, used);
@@ -87,7 +89,8 @@ export async function* mergeScan(
     }
     if (cursor.isWaiting) {
       const isFull = entries.length >= pageKeys || bytes >= pageBytes;
-      // Without a stream, a fetch only to find a further key would be thrown away.
+      // If only one page is wanted, do not fetch just to find a further key, since the result would
+      // be discarded.
       if (isFull && scope.isOnePage === true && demand.left > 0) {
         queue.push(cursor);
         continue;

@@ -1,6 +1,6 @@
 /**
- * The calls about shards between nodes, and their bodies (docs/formats/peer-calls.md). Decoding
- * trusts no peer, and throws nothing but `MalformedBytes`.
+ * Defines the peer calls on shards, and their encodings (docs/formats/peer-calls.md). The decoders
+ * treat their input as untrusted, and throw only `MalformedBytes`.
  */
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
@@ -46,7 +46,7 @@ import { PART_FIELDS, type Part, VOTE } from "../shard/transaction-types.js";
 const HEAD_BYTES = 48;
 const ENTRY_BYTES = 24;
 
-/** A command for a shard. The answer is the encoded result as it is. */
+/** A command for a shard. The answer is the command's encoded result, unchanged. */
 const PROPOSAL: Codec<{ readonly shard: number; readonly command: Uint8Array }> = {
   encode({ shard, command }) {
     const writer = new ByteWriter(command.length + 8);
@@ -139,7 +139,8 @@ export function decodeReadEntries(body: Uint8Array): readonly ReadEntry[] {
 const READ_CALL: Codec<ReadCall> = { encode: encodeRead, decode: decodeRead };
 export const READ = peerCall(2, "read", "monitored", READ_CALL, {
   encode(entries: readonly ReadEntry[]) {
-    // A call names at least one key, so there was no memory for the first value.
+    // A call names at least one key, so an empty result means that there was no memory for the
+    // first value.
     if (entries.length === 0) throw noMemory();
     return encodeReadEntries(entries);
   },
@@ -174,7 +175,7 @@ const SCAN_CALL: Codec<ScanCall> = {
   },
 };
 
-/** Coded by hand, since a page has thousands. */
+/** This layout is written out for speed, since a page has thousands of entries. */
 const SCAN_ENTRY: Layout<ScanEntry> = {
   write(writer, entry) {
     writer.sizedBytes(entry.key);
@@ -201,7 +202,9 @@ const SIZED_PAGE = sized(PAGE, (page) => {
 });
 export const SCAN = peerCall(3, "scan", "monitored", SCAN_CALL, SIZED_PAGE);
 
-/** What a count needs of a page. `last` is its last key, or empty if it has none. */
+/**
+ * The summary of a page that a count needs. `last` is the page's last key, or empty if it has none.
+ */
 const SHARD_COUNT = struct({
   shardRevision: REVISION,
   isMore: flag,
@@ -215,9 +218,15 @@ export interface ChangesCall {
   readonly shard: number;
   readonly from: number | "now";
   readonly waitMs: number;
-  /** With "now": the keys whose locks to wait for, instead of all. Needs feature level 6. */
+  /**
+   * If `from` is "now", only the locks in this range are waited for, instead of all. Needs feature
+   * level 6.
+   */
   readonly range?: ShardRange | undefined;
-  /** With a revision: the most pages to send at once. Needs feature level 10. @default 1 */
+  /**
+   * If `from` is a revision, the maximum number of pages per answer. Needs feature level 10. @default
+   * 1
+   */
   readonly pages?: number | undefined;
 }
 
@@ -286,12 +295,12 @@ export const JOINED_CHANGES = peerCall(
 /** A part of a transaction, with its shard's generation in the plan. */
 export type PlannedPart = Part & { readonly shard: number; readonly generation: number };
 
-/** The request of `validate`, and with a revision of 0 that of `inspect`. */
+/** The request of `validate`. `inspect` uses it too, with a revision of 0. */
 const PART = struct({
   shard: varint,
   revision: varint,
   part: struct(PART_FIELDS),
-  /** Absent instead of 0. */
+  /** A generation of 0 is omitted. */
   generation: trailing(varint),
 });
 export const PART_CALL = PART as Layout<ValueOf<typeof PART>>;

@@ -14,7 +14,10 @@ import type { ReplanDeps } from "./replan.js";
 import type { Written } from "./replication.js";
 import type { ShardRequests } from "./shard-requests.js";
 
-/** A checked put to a Raft keyspace. Exactly one of its methods is called, which must not throw. */
+/**
+ * A validated put to a Raft keyspace. Exactly one of `resolve` and `reject` is called, and neither
+ * may throw.
+ */
 export interface PutOfRun {
   readonly body: PutBody;
   /** The scopes of a run differ only in their traces. */

@@ -11,7 +11,10 @@ import type { QuorumLevels, Replication } from "./replication.js";
 
 export interface DeleteRequest extends QuorumLevels {
   readonly key: Uint8Array;
-  /** Without one, the write replaces what R holders have. An empty one replaces nothing. */
+  /**
+   * The context from an earlier read. Without one, the write replaces the values that R replicas
+   * have. An empty one replaces nothing.
+   */
   readonly context?: Uint8Array | undefined;
 }
 
@@ -32,11 +35,14 @@ export interface ListRequest extends QuorumLevels {
   readonly pages?: number | undefined;
   /** @default all shards */
   readonly shard?: number | undefined;
-  /** Lists all that `shard` owned when there were this many shards. @default as many as now */
+  /**
+   * If set, the list covers all keys that `shard` owned when there were this many shards. @default
+   * the current number
+   */
   readonly shardCount?: number | undefined;
   /** Also lists values that may have expired while this machine was off. */
   readonly isForDeletion?: boolean;
-  /** Is told of each node that refuses because its map has forked. */
+  /** Called for each node that refuses because its cluster map has forked. */
   readonly onForked?: (node: number) => void;
 }
 

@@ -23,7 +23,10 @@ export function raftReads(
   const { table, requests, view, clock } = deps;
   const scans = new RaftScans(deps, kvLimits);
   const gets = new GetBatcher((call, scope) => requests.read(call, scope), { view, clock });
-  /** A follower often lacks the caller's last write, which would make its next write conflict. */
+  /**
+   * Whether this node has recently been confirmed as the shard's leader. A follower will not do,
+   * because it often lacks the caller's last write, which would make the next write conflict.
+   */
   const isRecentLeader = (shard: number): boolean => {
     const replica = view.replica(shard);
     if (replica?.isLeader !== true || view.hasFork?.(shard) === true) return false;

@@ -121,7 +121,10 @@ async function writePart(
   return (await requests.write(shard, body, writeId, scope, layout.generationOf(shard))).revision;
 }
 
-/** A non-atomic batch. Only the part that a split refuses is divided and sent again. */
+/**
+ * Writes a non-atomic batch, in one part per shard. If a shard has split, only its part is divided
+ * and sent again.
+ */
 async function writeParts(
   deps: RaftReplicationDeps,
   all: readonly WriteOperation[],
@@ -150,7 +153,8 @@ async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, ca
   const body = { type: "delete-range", range } as const;
   const planned = { layout: table.layout, shards: table.shardsOf(request) };
   const steps = await onShards(deps, planned, scope, (shard, layout, left) => {
-    // A hash tag stays on one side of a split.
+    // Skip the other half of a split shard if the range is within one hash tag, whose keys stay
+    // together.
     if (!shardsOfRange(layout, request).includes(shard)) return undefined;
     return requests.write(shard, body, undefined, left, layout.generationOf(shard));
   });

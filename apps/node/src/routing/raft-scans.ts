@@ -24,7 +24,10 @@ import type { ShardRequests } from "./shard-requests.js";
 import { type ShardTable, shardsOfRange } from "./shard-table.js";
 
 const MIN_PAGE_BYTES = 2 * 1024;
-/** Keys spread evenly over shards, so a little more than a share avoids most second calls. */
+/**
+ * Keys are spread evenly over shards, so fetching slightly more than a shard's share avoids most
+ * second calls.
+ */
 const SPARE = { factor: 1.5, keys: 8 };
 const PAGES_PER_FETCH = 4;
 /** A step of a count covers about as many keys as this many pages. */
@@ -68,7 +71,8 @@ export class RaftScans {
     const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
     const rest = toShardRange(request);
     const start = { level, keysOnly, pageKeys, pageBytes, scope, limit, rest };
-    // Only a merge finds the key at which a limit is reached.
+    // Shards can count by themselves only without a limit, since it takes a merge to find the key
+    // at which a limit is reached.
     const shardsCount = request.countOnly === true && limit === 0 && rest?.reverse === false;
     return shardsCount && featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.counts
       ? this.#counts(request, start)
@@ -94,7 +98,7 @@ export class RaftScans {
       } catch (error) {
         if (!isWrongShard(error)) throw error;
       }
-      // Local shards may answer without ever giving other work a turn.
+      // Yield to the event loop, since local shards may answer without ever doing so.
       if (rest !== undefined) await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -136,7 +140,7 @@ export class RaftScans {
         declined = error;
       }
     }
-    // It cancels the fetches when the consumer stops reading.
+    // This signal cancels the fetches when the consumer stops reading.
     const end = endOf(scan.scope.signal);
     try {
       const fetchers = scan.shards.map((one) =>
@@ -206,7 +210,8 @@ export class RaftScans {
     const part = count / shards.length;
     const isOnePage = limit > 0 && limit <= pageKeys;
     const wanted = isOnePage ? limit : pageKeys;
-    // One key more shows whether any is left, but must not begin the next page of a single shard.
+    // One extra key shows whether more follow. A multi-page scan of a single shard omits it, since
+    // it would start the next page.
     const most = shards.length === 1 && !isOnePage ? wanted : wanted + 1;
     const bytes = this.#scanBytes * part;
     return {

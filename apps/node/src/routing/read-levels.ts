@@ -12,7 +12,10 @@ export function freshnessOf(level: ReadLevel, shard: number, layout: ShardLayout
   return { type: "stale", maxStalenessMs: level.maxStalenessMs, atLeast, generation };
 }
 
-/** A linearizable read includes every revision that has been acknowledged. */
+/**
+ * Throws `TOO_STALE` if the read requires a later revision than the shard has. A linearizable read
+ * already includes every acknowledged revision.
+ */
 export function checkAtLeast({ atLeast }: ReadLevel, shard: number, revision: number): void {
   const asked = atLeast.get(shard);
   if (asked === undefined || asked <= revision) return;

@@ -13,7 +13,10 @@ export type ReplanDeps = Pick<RoutingDeps, "view" | "clock">;
 
 const MAP_POLL_MS = 20;
 
-/** Runs `work` with the newest layout. If any attempt may have been applied, errors say so. */
+/**
+ * Runs `work` with the newest shard layout, and again after each split. If any attempt may have
+ * been applied, an error has the outcome "unknown".
+ */
 export async function replanning<Result>(
   { view, clock }: ReplanDeps,
   scope: RequestScope,
@@ -46,8 +49,8 @@ type Work<Answer> = (
 ) => Promise<Answer> | undefined;
 
 /**
- * Runs `work` on the given shards in parallel. Where one has split, it runs again on the shards that
- * share its tokens now. It never rejects.
+ * Runs `work` on the given shards in parallel. If a shard has split, `work` runs again on the
+ * shards that now own its keys. It never rejects.
  */
 export function onShards<Answer>(
   { view, clock }: ReplanDeps,
@@ -84,7 +87,8 @@ export function onShards<Answer>(
 }
 
 /**
- * Waits for a map with as many shards as an earlier call with the same write id has used.
+ * Waits until this node's map has at least `count` shards, the number that an earlier call with the
+ * same write ID has used.
  * @throws KvError with an unknown outcome
  */
 export async function awaitShardCount(

@@ -64,7 +64,10 @@ export interface CommitResult {
   readonly revisions: ShardPosition[];
 }
 
-/** After "declined" the next call may succeed, whereas "unsupported" is likely to last. */
+/**
+ * The result of a scan and fetch. After "declined" the next call may succeed, whereas "unsupported"
+ * is likely to persist.
+ */
 export type FetchResult =
   | {
       readonly reads: Located<ReadEntry>[];
@@ -76,9 +79,9 @@ export type FetchResult =
 
 export interface TakeRequest extends KeyBounds {
   readonly reverse: boolean;
-  /** 0 means one key. */
+  /** The maximum number of keys to take. 0 means one key. */
   readonly limit: number;
-  /** 0 removes the keys. */
+  /** How long other takes skip the taken keys. 0 removes the keys instead. */
   readonly holdMs: number;
 }
 

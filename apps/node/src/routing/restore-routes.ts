@@ -58,8 +58,9 @@ export class RestoreRoutes {
   }
 
   /**
-   * Checks the step of a write to a quorum keyspace, which passes through no log, with an empty
-   * write to one shard. Any will do, since a run begins and ends with a fence on all of them.
+   * Checks the step of a write to a quorum keyspace. Such a write goes through no log, so the check
+   * is an empty write to one Raft shard. Any shard will do, since a run begins and ends with a
+   * fence on all of them.
    * @throws KvError `CLUSTER_STATE` if the step is superseded
    */
   async admit(at: RestoreStep, keyspace: number, scope: RequestScope): Promise<void> {

@@ -30,7 +30,7 @@ export interface Demand {
 export type FetchPage = (range: ShardRange, options: FetchOptions) => Promise<ShardPage>;
 
 interface Fetch {
-  /** Undefined if there was no memory for its first value. */
+  /** Resolves with undefined if there was no memory for the page's first value. */
   readonly page: Promise<ShardPage | undefined>;
   readonly memory: Reservation | undefined;
 }
@@ -38,8 +38,9 @@ interface Fetch {
 const NOTHING = new Uint8Array(0);
 
 /**
- * A merge needs the next key of every shard, but only one value at a time. So without memory for a
- * large value, a cursor keeps just its key, and loads the value when its turn comes.
+ * A merge needs the next key of every shard, but only one value at a time. If there is no memory
+ * for a large value, a cursor therefore keeps only its key, and loads the value when the merge
+ * reaches it.
  */
 export class ShardCursor {
   readonly #fetch: FetchPage;
@@ -80,7 +81,10 @@ export class ShardCursor {
     return this.entry === undefined && this.#rest !== undefined;
   }
 
-  /** @returns the memory of a page that is used up, which the caller releases */
+  /**
+   * Moves to the next entry.
+   * @returns the page's memory if the page is now used up. The caller must release it.
+   */
   advance(): Reservation | undefined {
     this.#at += 1;
     if (this.#at < this.#entries.length) return undefined;
@@ -90,7 +94,10 @@ export class ShardCursor {
     return memory;
   }
 
-  /** Resolves when there is an entry, or will not be one. @throws what the fetch throws */
+  /**
+   * Fetches until there is an entry or the range has ended.
+   * @throws the errors of the fetch
+   */
   async fill(): Promise<void> {
     while (this.entry === undefined && this.#rest !== undefined) {
       const rest = this.#rest;
@@ -103,7 +110,8 @@ export class ShardCursor {
         continue;
       }
       memory?.release();
-      // A quorum replica reads the whole record to find its key, and drops it again.
+      // Report the value as garbage, since a quorum replica reads the whole record just to find its
+      // key.
       memory?.budget.onTaken?.(memory.wanted);
       const [first] = (await this.#fetch(rest, { isPeek: true })).entries;
       if (first === undefined) this.#rest = undefined;
@@ -112,7 +120,8 @@ export class ShardCursor {
   }
 
   /**
-   * Fetches from the current key on, which may be gone by now.
+   * Loads the missing value by fetching from the current key, which may have been deleted
+   * meanwhile.
    * @param beforeWaiting must release all other memory of the scan
    */
   async load(beforeWaiting: () => void): Promise<void> {
@@ -162,7 +171,7 @@ export class ShardCursor {
   }
 
   #keepKey(entry: ScanEntry, bytes: number): void {
-    // A view would keep its whole page in memory.
+    // Copy the key, since a view would keep its whole page in memory.
     const key = Buffer.from(entry.key);
     this.#entries = [{ ...entry, key, value: NOTHING }];
     this.#at = 0;
@@ -174,13 +183,13 @@ export class ShardCursor {
 
   #begin(range: ShardRange): Fetch {
     const memory = this.#scope.stream?.part();
-    // One key beyond the limit shows whether any is left.
+    // One key beyond the limit shows whether more follow.
     const wanted = this.#demand.left + 1;
     const page = this.#fetch(range, { memory, wanted }).catch((error: unknown) => {
       if (memory?.mayRetry(error) === true) return undefined;
       throw error;
     });
-    // `fill` reports a failure, and a scan that ends before that does not care.
+    // Avoid an unhandled rejection. `fill` reports the failure if the scan gets that far.
     page.catch(() => undefined);
     return { page, memory };
   }

@@ -17,7 +17,7 @@ import type { GroupAnswer, GroupCall } from "./group-bodies.js";
 import type { ReadLevel } from "./replication.js";
 import type { FetchPage } from "./scan-cursor.js";
 
-/** A peer that has failed a call gets no group for this long. */
+/** After a peer has failed a call, it is not assigned a group for this long. */
 const AVOID_MS = 5_000;
 /** The later pages of a scan rely on its last read barriers for this long. */
 const CONFIRMED_MS = 100;
@@ -46,7 +46,7 @@ export interface GroupFetch {
   readonly level: ReadLevel;
   readonly layout: ShardLayout;
   readonly page: PageSize;
-  /** Replaces the bytes of `page` after the first fetch. */
+  /** The byte limit that replaces `page.maxBytes` after the first fetch. */
   readonly laterBytes: number;
   readonly maxValueBytes: number;
   readonly scope: RequestScope;
@@ -54,7 +54,7 @@ export interface GroupFetch {
 
 export class ScanGroups {
   readonly #deps: Pick<RoutingDeps, "view" | "clock" | "access">;
-  /** By node, until when it is avoided. */
+  /** For each node that has failed, the time until which it is avoided. */
   readonly #avoided = new Map<number, number>();
 
   constructor(deps: Pick<RoutingDeps, "view" | "clock" | "access">) {
@@ -62,9 +62,10 @@ export class ScanGroups {
   }
 
   /**
-   * This node reads the shards that it has. The rest go to the peers that have most of them.
-   * @param among "any" includes the peers that have failed a call lately
-   * @returns undefined if a shard has no such node
+   * Assigns the shards to nodes. This node gets the shards that it has, and the rest go to the
+   * peers that have most of them.
+   * @param among "any" includes the peers that have recently failed a call
+   * @returns undefined if some shard has no suitable node
    */
   plan(shards: readonly number[], among: "healthy" | "any" = "healthy"): ScanGroup[] | undefined {
     const { view } = this.#deps;
@@ -87,7 +88,10 @@ export class ScanGroups {
     this.#avoided.set(node, this.#deps.clock.monotonicMs() + AVOID_MS);
   }
 
-  /** The fetches of one scan. They fail with {@link GroupDeclined}. */
+  /**
+   * Returns the function that fetches a group's pages for one scan. It fails with
+   * {@link GroupDeclined}.
+   */
   fetcher(group: ScanGroup, fetch: GroupFetch): FetchPage {
     const { level, layout, page, maxValueBytes, scope } = fetch;
     const { clock, view } = this.#deps;
@@ -104,7 +108,8 @@ export class ScanGroups {
     return async (range, { wanted = Infinity, pages = 1 }) => {
       const startMs = clock.monotonicMs();
       const isConfirmed = !isStale && startMs - confirmedMs < CONFIRMED_MS;
-      // Without a barrier to wait for, reading ahead would hold up the page that is ready to be sent.
+      // Yield first. With no read barrier to wait for, reading ahead would delay the page that is
+      // ready to be sent.
       if (isConfirmed && isHere) await new Promise((resolve) => setImmediate(resolve));
       const call: GroupCall = {
         shards,
@@ -158,7 +163,7 @@ export class ScanGroups {
     }
     const nowMs = clock.monotonicMs();
     let best: ScanGroup | undefined;
-    // Among equals each node prefers the one after itself, which spreads the work.
+    // To spread the load, each node breaks ties in favour of the next node number after its own.
     const distanceOf = (node: number): number => (node - nodeNumber) >>> 0;
     for (const [node, held] of byNode) {
       const gain = held.length - (best?.shards.length ?? 0);

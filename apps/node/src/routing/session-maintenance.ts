@@ -22,7 +22,7 @@ interface MaintenanceDeps extends ReplanDeps {
   readonly requests: ShardRequests;
 }
 
-/** How long a write waits for its reservation at most. */
+/** The longest time that a write waits for the reservation of its ID. */
 const RESERVE_MS = 1_000;
 /** How long a renewal waits for the home before it goes to the other shards anyway. */
 const HOME_MS = 250;
@@ -32,7 +32,10 @@ const MAX_RENEWING = 256;
 
 export class SessionMaintenance {
   readonly #deps: MaintenanceDeps;
-  /** The time after which a write renews each session. An unlisted session is renewed at once. */
+  /**
+   * For each session, the time after which the next write renews it. An unlisted session is renewed
+   * at once.
+   */
   readonly #dueMs = new Map<string, number>();
   #renewing = 0;
 
@@ -40,7 +43,10 @@ export class SessionMaintenance {
     this.#deps = deps;
   }
 
-  /** The timeout for shards, which may learn of a write one renewal interval late. */
+  /**
+   * Returns the idle timeout that shards use. It is longer, because they may learn of a write one
+   * renewal interval late.
+   */
   shardTimeoutMs(idleTimeoutMs: number): number {
     return idleTimeoutMs + (this.#isEnabled ? Math.ceil(idleTimeoutMs / RENEWALS) : 0);
   }
@@ -61,7 +67,7 @@ export class SessionMaintenance {
     const dueMs = this.#dueMs.get(toMapKey(sessionId)) ?? -Infinity;
     if (dueMs <= clock.monotonicMs() && this.#renewing < MAX_RENEWING) {
       this.#renewing += 1;
-      // The ID may be a view of a large request.
+      // Copy the ID, since it may be a view that keeps a large request in memory.
       void this.#renew(Uint8Array.from(sessionId)).finally(() => (this.#renewing -= 1));
     }
     return call.reservesId ? this.#reserve(this.#homeOf(sessionId), call).then(write) : write(call);
@@ -114,7 +120,10 @@ export class SessionMaintenance {
     if (this.#dueMs.size > MAX_SESSIONS) this.#dueMs.delete(this.#dueMs.keys().next().value ?? "");
   }
 
-  /** An ID begins with random bytes, and an initial shard keeps its sessions when it splits. */
+  /**
+   * Chooses a session's home from the first bytes of its ID, which are random. An initial shard
+   * keeps its sessions when it splits.
+   */
   #homeOf([high = 0, low = 0]: Uint8Array): number {
     return (high * 256 + low) % layoutOf(this.#deps.view.map).foundingCount;
   }

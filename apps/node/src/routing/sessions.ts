@@ -29,11 +29,11 @@ interface SessionsDeps {
 
 export interface OpenedSession {
   readonly sessionId: Uint8Array;
-  /** Present if shards were left out. They are in token order. */
+  /** Present if the session is not open on all shards. It lists the shards in token order. */
   readonly partial?: { readonly shards: { start: string; open: boolean }[] } | undefined;
 }
 
-/** Names the tokens of a shard in a list of {@link OpenedSession.partial}. */
+/** Identifies a shard by its position in the list in {@link OpenedSession.partial}. */
 export interface SessionGap {
   readonly position: number;
   /** The length of that list. */
@@ -42,7 +42,10 @@ export interface SessionGap {
 
 /** How long the opening of a partial session waits for each shard. */
 const PARTIAL_SESSION_MS = 250;
-/** A client's ID with a stamp further ahead is not accepted, since it could use up all stamps. */
+/**
+ * A client's session ID is not accepted if its stamp is further ahead than this, since it could use
+ * up all stamps.
+ */
 const MAX_AHEAD_MS = 24 * 3_600_000;
 const MAX_ATTEMPTS = 8;
 /** The margin that a retry adds to its stamp. It doubles, because more sessions end meanwhile. */
@@ -124,7 +127,8 @@ export class Sessions {
           () => ({ start, open: true }),
           (error: unknown) => {
             if (isNeeded(shard) || endedStampOf(error) !== undefined) throw error;
-            // A write that needs the shard meets the error again when it extends the session.
+            // Ignore the error for now. A write that needs this shard will extend the session, and
+            // see it then.
             return { start, open: false };
           },
         );
@@ -171,7 +175,10 @@ export class Sessions {
   }
 }
 
-/** The stamp that a new session must exceed, if that is why a shard has refused one. */
+/**
+ * If a shard refused a session because its stamp was too low, returns the stamp that a new one must
+ * exceed.
+ */
 function endedStampOf(error: unknown): number | undefined {
   const ended = error instanceof KvError ? error.metadata["ended"] : undefined;
   return ended === undefined ? undefined : Number(ended);

@@ -38,7 +38,8 @@ import { FETCH_PAGE, FetchSteps, SCAN_PAGE } from "./transactions/fetch-steps.js
 
 const ANSWER_BYTES = 1024 * 1024;
 /**
- * A transaction gives up waiting for memory soon, because its holders may be waiting for its locks.
+ * The longest wait for the memory of a result. It is short, because the calls that hold the memory
+ * may be waiting for this transaction's locks.
  */
 const MAX_RESULT_WAIT_MS = 1_000;
 /**
@@ -78,7 +79,7 @@ export class ShardAccess {
       return replicaOf(this.#view, shard).read(keyspace, keys, freshness, scope);
     }
     const entries: ReadEntry[] = [];
-    // One answer, unless the values are so large that they come in several.
+    // One call is usually enough, but large values may need several.
     while (entries.length < keys.length) {
       const rest = entries.length === 0 ? keys : keys.slice(entries.length);
       const request = { shard, keyspace, keys: rest, freshness };
@@ -86,11 +87,11 @@ export class ShardAccess {
       if (more.length === 0 || more.length > rest.length) throw malformed(node);
       for (const one of more) {
         const bytes = one.entry?.value.length ?? 0;
-        // The values are views, which would keep the dropped ones in memory too.
+        // Copy the values, since they are views that would keep the whole answer in memory.
         if (scope.memory?.take(bytes, entries.length) === false) return entries.map(copyOf);
         entries.push(one);
       }
-      // A timeout of a further call would waste this answer.
+      // Return this answer now, since it would be lost if a further call timed out.
       if (scope.memory !== undefined) break;
     }
     return entries;
@@ -107,13 +108,13 @@ export class ShardAccess {
     return fetched;
   }
 
-  /** A peer needs feature level 9. */
+  /** Counts one page of a shard. Calling a peer needs feature level 9. */
   async count(node: number, call: ScanCall, scope: RequestScope): Promise<ShardCount> {
     if (node === this.#view.nodeNumber) return countHere(this.#view, call, scope);
     return await this.#view.peers.call(node, COUNT, call, scope);
   }
 
-  /** A peer needs feature level 7. */
+  /** Scans several shards of one node together. Calling a peer needs feature level 7. */
   scanGroup(
     node: number,
     call: GroupCall,
@@ -186,7 +187,10 @@ export function noReplica(shard: number): KvError {
   });
 }
 
-/** Only answers to reads are checked here, so nothing was changed. */
+/**
+ * The error for a malformed answer. Its outcome is "not-applied", since only answers to reads are
+ * checked here.
+ */
 function malformed(node: number): KvError {
   const message = `node ${node} sent a malformed response`;
   return new KvError({ code: "INTERNAL", message });
@@ -199,8 +203,8 @@ export function replicaOf<R>(view: { replica(shard: number): R | undefined }, sh
 }
 
 /**
- * Answers the peers' calls about shards from this node's replicas, and never passes one on. It must
- * be called once, before the transport starts.
+ * Serves the peers' shard calls from this node's replicas, without ever forwarding one. It must be
+ * called once, before the transport starts.
  * @param valueBytes the size of the largest value
  */
 export function servePeers(
@@ -208,7 +212,8 @@ export function servePeers(
   view: Pick<ClusterView, "replica">,
   valueBytes: number = MAX_TAKE_BYTES,
 ): void {
-  // Writes and reads are short, so they take no signal: making one would cost more.
+  // Writes and reads are short, so they get no abort signal: creating one would cost more than it
+  // saves.
   peers.serve(PROPOSE, async ({ shard, command }, scope) => {
     const replica = replicaOf(view, shard);
     if (!replica.isLeader) throw notLeader(replica);
@@ -217,7 +222,8 @@ export function servePeers(
     const { trace } = scope;
     const timeoutMs = scope.timeoutMs - waitedMs;
     const memory = (scope.reservation?.bytes ?? 0) > 0 ? COORDINATOR_MEMORY : undefined;
-    // The queued prepares of a dead coordinator would each block their keys until recovery.
+    // Commands that take locks do get a signal. Otherwise each queued prepare of a dead coordinator
+    // would block its keys until recovery.
     return replica.propose(
       command,
       hasTrait(command, "takesLocks")
@@ -264,13 +270,16 @@ export function servePeers(
   });
 }
 
-/** The caller asks again for the keys that an answer leaves out. */
+/**
+ * Wraps `memory` so that a read stops at about `ANSWER_BYTES`. The caller asks again for the
+ * remaining keys.
+ */
 function upToAnswerSize(memory: ReadMemory | undefined): ReadMemory {
   let total = 0;
   let last = -1;
   return {
     take(bytes, at) {
-      // The keys are read again after an expiry.
+      // The read has restarted, as it does after an expiry, so reset the total.
       if (at !== undefined && at <= last) total = 0;
       last = at ?? last;
       if (total >= ANSWER_BYTES) return false;
@@ -281,7 +290,8 @@ function upToAnswerSize(memory: ReadMemory | undefined): ReadMemory {
 }
 
 /**
- * Reserves the most that a command can return, since it cannot be applied again.
+ * Reserves memory for the largest result that a command can return. That must happen in advance,
+ * since a command cannot be applied a second time.
  * @returns undefined if it may start at once; otherwise resolves with the time that it waited
  */
 function reserveResult(command: Uint8Array, valueBytes: number, scope: PeerScope) {

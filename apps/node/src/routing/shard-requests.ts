@@ -82,7 +82,10 @@ export class ShardRequests {
     );
   }
 
-  /** Takes a write to the shard that owns its key. @throws KvError */
+  /**
+   * Routes a write to the shard that owns its key.
+   * @throws KvError
+   */
   writeKey<Write extends SingleKeyWrite>(
     body: Write,
     writeId: WriteId | undefined,
@@ -121,7 +124,8 @@ export class ShardRequests {
       const answer = decodeResult(bytes);
       if (answer.type !== type && !(type === "decide" && UNSPLIT_TYPES.has(answer.type))) {
         if (writeId === undefined) throw new Error(`assertion: expected a ${type} result`);
-        // Without a fingerprint, a retry that was planned in another way looks the same.
+        // The outcome is unknown: without a fingerprint, a reused ID looks the same as a retry that
+        // was planned differently.
         throw withUnknownOutcome(reusedWriteId());
       }
       return { shard, ...(answer as WriteAnswer<Command["type"]>) };

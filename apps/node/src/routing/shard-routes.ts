@@ -8,17 +8,20 @@ import { LeaderlessWaits } from "./leaderless-waits.js";
 export interface ClusterView {
   /** The number of this node. */
   readonly nodeNumber: number;
-  /** The election timeout, which tells how far apart the nodes are. @default 0 */
+  /** The election timeout, which indicates the latency between nodes. @default 0 */
   readonly electionMs?: number;
   /** How many requests the node admits at once. @default no limit */
   readonly concurrentRequests?: number;
   readonly map: ClusterMap;
   isMapForked?(): boolean;
-  /** Whether this node has a replica of a shard, open or not, and that or its map has forked. */
+  /**
+   * Whether this node has a replica of the shard, open or not, and either that replica or the
+   * node's map has forked.
+   */
   hasFork?(shard: number): boolean;
   /** Whether this node is still starting, and will create the keyspace if it is missing. */
   isKeyspacePending?(name: string): boolean;
-  /** The replica of a shard on this node, if it has one that runs. */
+  /** Returns this node's running replica of a shard, if it has one. */
   replica(shard: number): ShardReplica | undefined;
   readonly peers: Pick<PeerCalls, "call" | "isReachable">;
   /** Raises the map's feature level as far as all nodes allow, if it can. Bounded in time. */
@@ -35,7 +38,7 @@ export interface ClusterView {
 export interface Tried {
   /** Nodes that were asked in this round. */
   readonly nodes: Set<number>;
-  /** Whom the last answer named as the leader. */
+  /** The node that the last answer named as the leader. */
   hint: number | undefined;
 }
 
@@ -50,12 +53,12 @@ export class ShardRoutes {
     this.waits = new LeaderlessWaits(view);
   }
 
-  /** `node` has just acted as the shard's leader. */
+  /** Records that `node` has just acted as the shard's leader. */
   learn(shard: number, node: number): void {
     if (this.#leaders.get(shard) !== node) this.#leaders.set(shard, node);
   }
 
-  /** `node` does not lead, or does not answer. */
+  /** Records that `node` does not lead the shard, or does not answer. */
   forget(shard: number, node: number): void {
     if (this.#leaders.get(shard) === node) this.#leaders.delete(shard);
   }
@@ -68,8 +71,9 @@ export class ShardRoutes {
   }
 
   /**
-   * The likeliest leader among the nodes not asked yet: the one that the last answer named, this
-   * node or its replica's leader, the last known leader, then the map's order with reachable first.
+   * Returns the likeliest leader among the nodes not asked yet. It tries, in order, the node that
+   * the last answer named, this node if it leads, the local replica's leader, the last known
+   * leader, and then the map's replicas, reachable ones first.
    */
   leader(shard: number, tried: Tried): number | undefined {
     const { nodeNumber } = this.#view;
@@ -81,7 +85,7 @@ export class ShardRoutes {
     return this.#byMap(shard, tried);
   }
 
-  /** As `leader`, for a request that any replica serves: this node comes first. */
+  /** Like `leader`, for a request that any replica can serve. This node comes first. */
   any(shard: number, tried: Tried): number | undefined {
     const { nodeNumber } = this.#view;
     const isHere = this.#view.replica(shard) !== undefined;

@@ -36,7 +36,10 @@ export class ShardTable {
     return this.#view.map.shards.length;
   }
 
-  /** Work that takes several steps keeps this, since the next map may have more shards. */
+  /**
+   * The current layout. Multi-step work should keep the result, since a later map may have more
+   * shards.
+   */
   get layout(): ShardLayout {
     this.#renew();
     return this.#layout as ShardLayout;

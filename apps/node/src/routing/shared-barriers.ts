@@ -19,10 +19,13 @@ interface Gathering {
 export class SharedBarriers {
   readonly #gathering = new Set<Gathering>();
 
-  /** The barriers begin after all their reads have arrived, and so hold for each of them. */
+  /**
+   * Joins or schedules read barriers on `replicas`. They begin only after all their reads have
+   * arrived, so they are valid for each of them.
+   */
   join(replicas: readonly RowSource[], timeoutMs: number): Promise<number[]> {
     for (const shared of this.#gathering) {
-      // Only timeouts within a factor of two are alike.
+      // Reads share barriers only if their timeouts are within the same power of two.
       if (Math.clz32(shared.timeoutMs) !== Math.clz32(timeoutMs)) continue;
       if (shared.replicas.length !== replicas.length) continue;
       if (!replicas.every((rows, at) => rows === shared.replicas[at])) continue;

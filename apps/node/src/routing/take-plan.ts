@@ -22,13 +22,13 @@ interface Source {
 
 /** Twice a shard's even share is read at once, which avoids most second reads. */
 const READ_AHEAD = 2;
-/** Each read may return a value of the largest size. */
+/** The maximum number of parallel reads, since each may return a value of the largest size. */
 const PARALLEL_READS = 16;
 
 /**
- * Works out how many of the first free keys of a range each shard has. It only reads.
- * @returns every shard that has a free key, in the order of the keys that are left on them;
- *   undefined if an overdue transaction has locked what comes first
+ * Works out how many of the range's first free keys each shard has, without writing anything.
+ * @returns every shard that has a free key, ordered by its next unplanned key; or undefined if an
+ *   overdue transaction has locked the first key
  */
 export async function planTake(
   coordinator: Coordinator,
@@ -44,7 +44,7 @@ export async function planTake(
     const { shard, unread } = source;
     const read = await coordinator.read(shard, layout.generationOf(shard), unread, size);
     const last = read.entries.at(-1);
-    // Views would keep the values in memory, of which only the sizes are needed.
+    // Copy the keys. Views would keep the values in memory, although only their sizes are needed.
     source.entries = read.entries.map((one) => ({
       key: Buffer.from(one.key),
       bytes: heldBytes(one),
@@ -73,7 +73,7 @@ export async function planTake(
     const entry = source?.entries[0];
     // If the very first entry is too large, no shard gets a share, and its shard is asked first.
     if (source === undefined || entry === undefined || entry.bytes > roomBytes) break;
-    // Behind a lock, it is not known which key comes next.
+    // Stop at a lock, since it is unknown which key comes next.
     if (entry.isLock && count === 0) return undefined;
     if (entry.isLock) break;
     source.entries.shift();
@@ -83,7 +83,8 @@ export async function planTake(
     count += 1;
     if (count < limit) await fill(source);
   }
-  // Under contention a shard gives other entries than were read, so the spare room is shared out.
+  // Distribute the spare bytes, since under contention a shard may return other entries than were
+  // read.
   const spareBytes = Math.floor(roomBytes / Math.max(1, count));
   return sources.sort(byNextKey).map((source) => ({
     shard: source.shard,

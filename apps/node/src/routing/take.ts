@@ -32,9 +32,9 @@ import { planTake } from "./take-plan.js";
 
 interface Plan {
   readonly plan: readonly TakeShare[];
-  /** Whether an earlier attempt with the same write id may have followed it. */
+  /** Whether an earlier attempt with the same write ID may have followed this plan. */
   readonly isRepeated: boolean;
-  /** The layout by which it was made. */
+  /** The shard layout for which the plan was made. */
   readonly layout: ShardLayout;
 }
 
@@ -44,10 +44,16 @@ interface Reach extends ReplanDeps {
   readonly shards: readonly number[];
 }
 
-/** The shares get this much of the time, so that a partial answer still reaches the caller. */
+/**
+ * The share phase gets this fraction of the time, so that a partial answer can still reach the
+ * caller.
+ */
 const SHARE_OF_TIME = 0.8;
 const LOCK_POLL_MS = 100;
-/** A plan made after a split ends with a share of this shard, whose `maxBytes` is the shard count. */
+/**
+ * A pseudo shard number. A plan made after a split ends with a share for it, whose `maxBytes` holds
+ * the shard count.
+ */
 const COUNT_MARK = 0xffff;
 
 /** @throws KvError `WRONG_SHARD` if it must be run again with a newer layout */
@@ -107,7 +113,8 @@ async function takeShares(
   { plan, isRepeated, layout }: Plan,
   deps: ReplanDeps,
 ) {
-  // By key, since both halves of a split repeat what was taken before it.
+  // Collect the entries by key, since after a split both halves repeat the entries that were taken
+  // before it.
   const shares = plan
     .filter(({ limit }) => limit > 0)
     .map((share) => ({ ...share, taken: new Map<string, MergedEntry>() }));
@@ -155,7 +162,7 @@ function takeShare(
         : await planTake(coordinator, restOf(share, taken), layout, owners);
     for (const shard of owners) {
       const rest = restOf(share, taken);
-      // A shard without a part may still have an answer to repeat.
+      // Ask even a shard whose limit is 0, since it may have an earlier answer to repeat.
       const limit = Math.min(rest.limit, parts?.find((one) => one.shard === shard)?.limit ?? 0);
       for (const entry of entriesOf(await takeFrom(coordinator, shard, { ...rest, limit }, layout)))
         taken.set(toMapKey(entry.key), entry);

@@ -40,12 +40,18 @@ import {
 
 type Parts = ClusterParts & { readonly router: Router };
 
-/** Half of the time for which a backup waits for the answer to its probe. */
+/**
+ * The timeout for the majority's confirmation. It is half the time that a backup waits for the
+ * answer to its probe.
+ */
 const CONFIRM = { timeoutMs: 1_000 };
 const MAX_HOLDER_LENGTH = 64;
 const MAX_POSITION_BYTES = 4096;
 const MAX_REVISION_FLOOR = 8e15;
-/** The restorer names the primary, and that name is later sent in a header. */
+/**
+ * The primary's cluster ID is validated, because it comes from the restorer and is later sent in a
+ * header.
+ */
 const CLUSTER_ID = /^[\w-]{1,64}$/;
 
 export function createStandbyService(
@@ -61,7 +67,8 @@ export function createStandbyService(
       update(parts(), request, (rules) => access.adminIn(rules, context)),
     ),
     promoteStandby: calls.write(ADMIN_CALL, (request) => promote(parts(), request)),
-    // It only confirms a random ID that the caller knows already.
+    // This call is public, since it only confirms a random cluster ID that the caller already
+    // knows.
     probeCluster: calls.read(PUBLIC_CALL, async (request) => ({
       isMember: await isMember(parts(), request),
     })),
@@ -69,9 +76,10 @@ export function createStandbyService(
 }
 
 /**
- * A node may learn late that it has left, and must not be mistaken for a second cluster until then.
- * If it is leaving, or shares a node with the caller's cluster, it therefore needs its majority's
- * confirmation.
+ * Whether this node is a member of the given cluster, and is not one of the nodes in `except`. A
+ * node may learn late that it has left, and must not be mistaken for a second cluster meanwhile. So
+ * if it is leaving, or its map shares a node with the caller's cluster, it first confirms its map
+ * with a majority.
  */
 export async function isMember(
   { map, meta, self, addresses }: Pick<Parts, "map" | "meta" | "self" | "addresses">,
@@ -122,7 +130,8 @@ async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequ
   if (term < 1) throw invalidField("term", "must be at least 1");
   if (holder.length > MAX_HOLDER_LENGTH)
     throw invalidField("holder", `has at most ${MAX_HOLDER_LENGTH} characters`);
-  // The older releases in another cluster may not know the command.
+  // On a cluster that is not a standby, fail before proposing the command, which its older nodes
+  // may not know.
   if (parts.map.current.standby === undefined) await requireTerm(parts, term, ADMIN_CHANGE);
   await changeEverywhere(parts, { type: "claim-standby", term, holder, isPromoting: promoting });
   await fence(parts, term, 0);
@@ -135,7 +144,10 @@ async function fence(parts: Parts, run: number, step: number): Promise<void> {
   await fenceQuorumWrites(parts, ADMIN_CHANGE);
 }
 
-/** The progress comes first: it announces a change of keyspaces, and completes a load. */
+/**
+ * Records a restorer's update. The progress is written before the map is changed, because it
+ * announces a change of keyspaces and marks a load as complete.
+ */
 async function update(
   parts: Parts,
   request: UpdateStandbyRequest,

@@ -18,7 +18,10 @@ import {
   withShare,
 } from "./votes.js";
 
-/** After this many failed validations, shared locks keep writers from starving the read. */
+/**
+ * After this many failed validations, the read takes shared locks, so that writers cannot starve
+ * it.
+ */
 const OPTIMISTIC_ATTEMPTS = 2;
 
 /** @param isSecondPass whether the conditions themselves prove that earlier reads are unchanged */

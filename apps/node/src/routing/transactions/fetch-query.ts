@@ -9,7 +9,10 @@ import type { ShardLayout } from "../../model/map/shard-layout.js";
 import type { ShardRange } from "../../shard/shard-replica.js";
 
 export const ATTEMPTS = 3;
-/** The merge holds one value of each shard, for which no memory is reserved. */
+/**
+ * The limit on scanned values. The merge holds one value of each shard without reserving memory for
+ * it.
+ */
 export const MAX_SCANNED_VALUE_BYTES: number = 256 * 1024;
 export const UNSUPPORTED: Error = new Error("no node can serve a shard that the read needs");
 export const DECLINED: Error = new Error("the read would have to wait, or is too large");
@@ -19,9 +22,9 @@ export interface Query {
   readonly keyspace: number;
   readonly request: ScanAndFetch;
   readonly layout: ShardLayout;
-  /** Undefined if the bounds leave no key. */
+  /** The range to scan, or undefined if no key can be within the bounds. */
   readonly range: ShardRange | undefined;
-  /** Set if the bounds leave just this key, which needs only its own shard. */
+  /** Set if the bounds match only this key, so that only its shard is needed. */
   readonly onlyKey: Uint8Array | undefined;
   readonly rangeShards: readonly number[];
   /** The shards of the range and of the request's keys. Fetched keys may be on others. */

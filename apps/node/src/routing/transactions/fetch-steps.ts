@@ -34,7 +34,7 @@ const FETCH_STEP = struct({
   /** The part of the scanned range that the page depends on. */
   range: RANGE,
   keys: list(struct({ shard: varint, key: sizedBytes }), 2),
-  /** No further key is read once the values exceed it. */
+  /** No further key is read once the values exceed this size. */
   maxBytes: varint,
 });
 export type FetchStep = ValueOf<typeof FETCH_STEP>;
@@ -43,7 +43,7 @@ const READ = struct({ nowMs: varint, shardRevision: REVISION, entry: OPTIONAL_EN
 const FETCH_ANSWER = union(
   [
     [1, { type: "values", reads: list(READ, 3) }],
-    // Another attempt may succeed.
+    // Something has changed since the scan. Another attempt may succeed.
     [2, { type: "changed" }],
     [3, { type: "declined" }],
   ],
@@ -104,7 +104,7 @@ export class FetchSteps {
     } finally {
       reading?.end();
     }
-    // A lock would make the next attempt fail too.
+    // Wait for any locks, since they would make the next attempt fail too.
     await Promise.all([...replicas.values()].map((rows) => rows.awaitLocks(footprint, scope)));
     return { type: "changed" };
   }

@@ -35,7 +35,9 @@ const NO_DECISION = { revision: 0, term: 0 };
 export class Finisher {
   readonly #requests: ShardRequests;
   readonly #features: FeatureGate;
-  /** By shard, so that one without a majority takes no room from the others. */
+  /**
+   * One queue per shard, so that a shard without a majority cannot fill the queue for the others.
+   */
   readonly #queues = new Map<number, FinishQueue>();
   readonly #running = new Set<Promise<unknown>>();
   #resolving = 0;
@@ -56,7 +58,7 @@ export class Finisher {
   }
 
   /**
-   * Applies a committed part. Small ones share a command, and so a revision.
+   * Applies a committed part. Small parts share one command, and therefore one revision.
    * @throws KvError with an unknown outcome, if the shard does not confirm it by the deadline
    */
   async apply(
@@ -81,8 +83,9 @@ export class Finisher {
 
   /**
    * Applies a committed part in a command of its own.
-   * @returns the revision of its writes. Below feature level 7, if another command has applied it,
-   *   this is its ticket, which lies between that revision and the keys' previous ones.
+   * @returns the revision of its writes. Below feature level 7, if another command has already
+   *   applied the part, it returns the part's ticket instead, which lies between that revision and
+   *   the keys' previous ones.
    * @throws KvError with an unknown outcome
    */
   async applyAlone(
@@ -92,7 +95,7 @@ export class Finisher {
     deadline: Deadline,
   ): Promise<Revision> {
     const isExact = this.#mayRecord;
-    // With a write id, the session has the result for a repetition.
+    // With a write ID, the session already stores the result for a retry.
     const isRecorded = isExact && writeId === undefined;
     const result = await this.#deliver(part, verdict, { isRecorded, writeId, deadline });
     if (result.applied > 0) return result.revision;
@@ -137,7 +140,7 @@ export class Finisher {
     return this.#features.has(FEATURE_LEVELS.transactionRecords);
   }
 
-  /** Repeats a finish until the deadline. After that it is left to the background. */
+  /** Retries a `finish` command until the deadline. After that, the background queue takes over. */
   async #deliver(
     part: DecidedPart,
     verdict: Branch,

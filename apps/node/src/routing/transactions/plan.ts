@@ -19,11 +19,11 @@ import { shardsOfRange } from "../shard-table.js";
 export interface Plan {
   readonly layout: ShardLayout;
   /**
-   * The part with the highest tokens, which decides. So after a split, a retry reaches the same home
-   * or a descendant that has inherited its decision.
+   * The part that decides the transaction. It is the one with the highest tokens, so that after a
+   * split a retry reaches the same home, or a descendant that has inherited its decision.
    */
   readonly home: PlannedPart;
-  /** In token order, which is the lock order. */
+  /** The other parts, in token order, which is also the lock order. */
   readonly others: readonly PlannedPart[];
   readonly isReadOnly: boolean;
   /** Without an `otherwise` branch, one false condition settles the whole transaction. */
@@ -81,7 +81,10 @@ export function planOf(
   };
 }
 
-/** Lists the keys within each range, with the revision 0 that matches any. */
+/**
+ * Returns each range with the requested keys that lie within it. Their revision is 0, which matches
+ * any revision.
+ */
 export function expectedRanges({ keys, ranges }: ConsistentRead): RangeRead[] {
   if (ranges.length === 0) return [];
   const unique = new Map(keys.map((key) => [toMapKey(key), { key, revision: 0 }]));

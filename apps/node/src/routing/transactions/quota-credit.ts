@@ -46,7 +46,10 @@ function creditsFor(growths: readonly number[]): number[] {
   return credits.reverse();
 }
 
-/** Values that are too large to read together count as absent. */
+/**
+ * Computes how much a part would grow the keyspace. Existing values that are too large to read
+ * together count as absent.
+ */
 async function growthOf(
   requests: ShardRequests,
   part: PlannedPart,

@@ -19,9 +19,15 @@ const MAX_PARTS_PER_COMMAND = 1_000;
 
 export class TransactionRecovery {
   readonly #deps: CommitDeps;
-  /** The homes that are being asked. One without a majority must not delay the others. */
+  /**
+   * The homes with a request in flight. Each is asked independently, so that one without a majority
+   * does not delay the others.
+   */
   readonly #asking = new Set<number>();
-  /** Parts that have a verdict and are still prepared. A slow delivery must not count twice. */
+  /**
+   * The parts that are counted in the statistics but still prepared, so that a slow delivery does
+   * not count them twice.
+   */
   #counted = new Set<string>();
   #cancel: (() => void) | undefined;
 

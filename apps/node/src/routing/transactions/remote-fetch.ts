@@ -34,7 +34,10 @@ import {
 } from "./fetch-query.js";
 import { FETCH_PAGE, type FetchStep, FetchSteps, SCAN_PAGE } from "./fetch-steps.js";
 
-/** Bounds the answers to one step together. Each node may exceed its share by one value. */
+/**
+ * The limit on the total size of the answers to one step. Each node may exceed its share by one
+ * value.
+ */
 const STEP_BYTES = 4 * 1024 * 1024;
 /** What a node may send beyond the page's bytes, since it also reads the request's own keys. */
 const SPARE_BYTES = 64 * 1024;
@@ -49,11 +52,11 @@ interface Scanned {
   readonly isMore: boolean;
 }
 
-/** The entries of the page, of which large fetched values may yet displace the last. */
+/** The entries of the page. The last ones may still be dropped if the fetched values are large. */
 interface Listing {
   readonly entries: readonly FetchedRow<Uint8Array>[];
   readonly hasMore: boolean;
-  /** The part of the range that both depend on. */
+  /** The part of the range that `entries` and `hasMore` depend on. */
   readonly covered: ShardRange;
 }
 
@@ -187,7 +190,7 @@ function merge(query: RangeQuery, scans: readonly Scanned[]): Listing {
   const sign = range.reverse ? -1 : 1;
   const all = scans.flatMap(({ entries }) => entries);
   all.sort((a, b) => sign * Buffer.compare(a.key, b.key));
-  // Keys may be missing after the last entry of a node that has more.
+  // The merge is complete only up to the last entry of any node that has more.
   const ends = new Set(scans.filter(({ isMore }) => isMore).map(({ entries }) => entries.at(-1)));
   const known = ends.size === 0 ? all : all.slice(0, all.findIndex((one) => ends.has(one)) + 1);
   const { rows, next } = fillPage(known, (entry) => entry, pageLimits(query, 0));

@@ -132,7 +132,10 @@ export class FetchReader {
   };
 }
 
-/** Most reads meet no lock and no change, and so never need the names of their keys. */
+/**
+ * A footprint (the keys and ranges that a read depends on) that is built on first use. Most reads
+ * meet no lock and no change, and so never need it.
+ */
 class LazyFootprint implements Footprint {
   readonly writesSpans = false;
   readonly #create: () => Footprint;

@@ -79,7 +79,8 @@ export class Transactions {
       return { committed: true, conflicts: [], revisions: positionsOf(outcome) };
     }
     const conflicts = outcome.parts.flatMap(({ failedKeys }) => failedKeys).slice(0, MAX_CONFLICTS);
-    // Clients guess that a key is absent without reading it, and a wrong guess is no contention.
+    // Clients may assume that a key is absent without reading it. A wrong guess does not count as
+    // contention.
     const absent = new Set(
       reads.flatMap(({ key, revision }) => (revision === 0 ? toMapKey(key) : [])),
     );
@@ -108,7 +109,10 @@ export class Transactions {
     }));
   }
 
-  /** Plans at once, so that an invalid request fails before it can raise the feature level. */
+  /**
+   * Returns a function that plans the transaction for a layout. The first plan is made at once, so
+   * that an invalid request fails before it can raise the feature level.
+   */
   #planner(call: WriteCall, txn: Partial<Txn>, ranges?: Commit["ranges"]): Planner {
     const { compares = [], then = [], otherwise = [] } = txn;
     const keyspace = call.keyspace.number;

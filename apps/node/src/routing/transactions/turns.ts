@@ -22,7 +22,10 @@ import type { Located } from "../replication.js";
 import { notLeader, replicaOf } from "../shard-access.js";
 import type { ClusterView, ShardRoutes } from "../shard-routes.js";
 
-/** The most requests of clients that wait at this node. They do not count as work in flight. */
+/**
+ * The maximum number of client requests that wait for a turn at this node. They do not count as
+ * requests in flight.
+ */
 const MAX_REQUESTS = 1_024;
 const END_SCOPE: RequestScope = { timeoutMs: 1_000 };
 /** The commit validates the read, so the leader need not confirm that it still leads. */
@@ -68,7 +71,9 @@ export class Turns {
     return this.#requests < MAX_REQUESTS;
   }
 
-  /** It must be called once, before the transport starts. */
+  /**
+   * Registers the handlers of the peer calls. It must be called once, before the transport starts.
+   */
   servePeers(peers: Pick<PeerCalls, "serve">): void {
     peers.serve(TAKE_TURN, ({ name, terms }, scope) => this.#takeHere(name, terms, scope));
     peers.serve(END_TURN, async ({ name, hasCommitted }) =>
