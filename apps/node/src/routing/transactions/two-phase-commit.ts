@@ -78,9 +78,12 @@ export interface CommitDeps extends Pick<RoutingDeps, "view" | "routes" | "clock
 export interface CommitCall {
   readonly deadline: Deadline;
   readonly writeId: WriteId | undefined;
-  /** What the response contains. Each includes those before it. */
+  /** How much the response must contain. Each level includes those before it. */
   readonly needs: "decision" | "revisions" | "results";
-  /** The plan by which an earlier call with the write id ran. */
+  /**
+   * Plans the transaction for a given layout, such as the one that an earlier call with the same
+   * write ID used.
+   */
   readonly planAt: (layout: ShardLayout) => Plan;
 }
 
@@ -117,7 +120,10 @@ export class TwoPhaseCommit {
   #isOrdered: boolean;
   #patienceMs: number;
   #hasTriedCredits = false;
-  /** Undefined below feature level 7, and on one shard. */
+  /**
+   * The written keys, which are logged for backups after a lost majority. It is undefined below
+   * feature level 7, and for a single shard.
+   */
   readonly #tracking: Prepare["tracking"];
 
   constructor(deps: CommitDeps, plan: Plan, call: CommitCall) {
@@ -158,7 +164,10 @@ export class TwoPhaseCommit {
     this.#patienceMs = Math.min(limitMs, 2 * Math.max(lastMs, attemptMs));
   }
 
-  /** Prepared parts reserve quota, so transactions that compete for the last of it could all fail. */
+  /**
+   * Runs an attempt, and retries it if it failed in a race for quota. Prepared parts reserve quota,
+   * so transactions that compete for the last of it could otherwise all fail.
+   */
   async #attemptWithinQuota(): Promise<TransactionOutcome | RetryReason> {
     const { deadline } = this.#call;
     const { rounds, maxMs } = QUOTA_RETRY;
@@ -178,7 +187,10 @@ export class TwoPhaseCommit {
     }
   }
 
-  /** @returns whether the room that some parts free now counts for the others */
+  /**
+   * Replans with quota credits, so that the room that some parts free counts for the others.
+   * @returns whether the plan was changed
+   */
   async #addCredits(): Promise<boolean> {
     const { requests, view } = this.#deps;
     if (this.#hasTriedCredits || featureLevelOf(view.map) < FEATURE_LEVELS.quotaCredits)
@@ -209,7 +221,8 @@ export class TwoPhaseCommit {
       if (failure === undefined && refusal !== undefined) return refusal;
       throw asNotApplied(failure?.error);
     }
-    // A condition may be false because an earlier call with this write id committed. The home knows.
+    // Ask the home even though a condition is false. The cause may be that an earlier call with
+    // this write ID has committed, which only the home knows.
     return this.#decide(id, emptyPart(home), [], votes.filter(isFalse));
   }
 
@@ -236,7 +249,10 @@ export class TwoPhaseCommit {
     return (attempt.refusal ?? attempt.failure) !== undefined || this.#isRejected(attempt);
   }
 
-  /** Records the response. Once the attempt cannot commit, each of its parts is aborted at once. */
+  /**
+   * Prepares one part and records the response. Once the attempt cannot commit, each of its parts
+   * is aborted at once.
+   */
   async #prepare(attempt: Attempt, part: PlannedPart): Promise<void> {
     const { requests, finisher } = this.#deps;
     const { shard } = part;
@@ -308,7 +324,10 @@ export class TwoPhaseCommit {
     return result.status === "aborted" ? "aborted" : this.#repeat(result);
   }
 
-  /** Finishes what an earlier call with the write id has decided, by the layout that it used. */
+  /**
+   * Finishes the transaction that an earlier call with the same write ID has decided, using that
+   * call's shard layout.
+   */
   async #repeat(decision: Decision): Promise<TransactionOutcome> {
     const { view } = this.#deps;
     const { count, foundingCount } = this.#plan.layout;
@@ -319,10 +338,13 @@ export class TwoPhaseCommit {
     return this.#finish({ ...decision, shard: plan.home.shard }, votes, plan);
   }
 
-  /** The outcome of an earlier call with the write id, whose keys were still on one shard. */
+  /**
+   * Builds the outcome of an earlier call with the same write ID, which ran when all keys were
+   * still on one shard.
+   */
   #unsplitOutcome(answer: AnswerTo<"batch" | "txn">): TransactionOutcome {
     const { layout, home } = this.#plan;
-    // The split that parted the keys made the home or one of its ancestors.
+    // The split that separated the keys created the home or one of its ancestors.
     for (const child of [home.shard, ...layout.ancestorsOf(home.shard)].slice(0, -1)) {
       const plan = this.#call.planAt(layoutAt(this.#deps.view.map, child));
       if (plan.others.length > 0) continue;
@@ -334,7 +356,10 @@ export class TwoPhaseCommit {
     throw invalidField("write_id", "was already used for a different request");
   }
 
-  /** Settles a decision whose outcome is unknown. Only the home may abort it. */
+  /**
+   * Asks the home whether a decision with an unknown outcome was aborted. Only the home may abort
+   * it.
+   */
   async #isAborted(participants: readonly Participant[]): Promise<boolean> {
     if (participants.length === 0) return false;
     const { finisher } = this.#deps;

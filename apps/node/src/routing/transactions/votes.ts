@@ -54,7 +54,7 @@ export interface TransactionOutcome {
 const MAX_MEMO_BYTES = 40 * 1024;
 const MEMO = struct({
   votes: list(struct({ shard: varint, ticket: varint, vote: VOTE }), 3),
-  /** Absent until the first split. */
+  /** The number of shards in the plan. It is absent until the cluster's first split. */
   shardCount: trailing(varint),
 });
 const NO_RESULTS: BranchResults = { bytes: 0, results: [] };
@@ -74,7 +74,10 @@ export function tally(votes: readonly ShardVote[]): Decide["others"] {
   return { hold: !votes.some(isFalse), bytesIfTrue, bytesIfFalse };
 }
 
-/** A part's share of the limit, so that parallel parts together read no more than all of it. */
+/**
+ * Gives a part an equal share of the response limit, so that parallel parts together stay within
+ * it.
+ */
 export function withShare<Shared extends Part>(part: Shared, parts: number): Shared {
   return { ...part, responseBytes: Math.floor(part.responseBytes / parts) };
 }
@@ -84,7 +87,7 @@ export function isCutOff({ ifTrue, ifFalse }: Vote, { responseBytes }: Part): bo
   return Math.max(ifTrue.bytes, ifFalse.bytes) > responseBytes;
 }
 
-/** Drops the results of a branch that is too large, with the other votes, to be returned. */
+/** Drops a branch's results if they would exceed `limit` together with those of the other votes. */
 export function withinLimit(vote: Vote, others: readonly ShardVote[], limit: number): Vote {
   const { bytesIfTrue, bytesIfFalse } = tally(others);
   const fit = ({ bytes, results }: BranchResults, held: number): BranchResults => ({

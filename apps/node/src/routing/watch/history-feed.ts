@@ -81,7 +81,9 @@ export class HistoryFeeds {
 
 interface HistoryFeedDeps {
   readonly reader: HistoryReader;
-  /** All watches of a change's key, whether or not they are members. */
+  /**
+   * Returns the members of all watches on a change's key, whether or not they have joined the feed.
+   */
   readonly membersAt: (change: ShardChange) => readonly HistoryFeedMember[];
   readonly onEnd: () => void;
 }

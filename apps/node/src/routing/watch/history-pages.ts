@@ -10,14 +10,14 @@ import type { RoutingDeps } from "../attempts.js";
 import { CHANGES_PAGE_BYTES, type ChangesCall, MAX_CHANGES_PAGES } from "../peer-bodies.js";
 
 const PAGE_BYTES = 1024 * 1024;
-/** A page also ends after 4,096 changes, so each counts as at least this much. */
+/** A page also ends after 4,096 changes, so each change counts as at least this many bytes. */
 const LEAST_CHANGE_BYTES = PAGE_BYTES / 4096;
 
 type HistoryPagesDeps = Pick<RoutingDeps, "view" | "access" | "clock">;
 
 export class HistoryPages {
   readonly #deps: HistoryPagesDeps;
-  /** By the node that is read. */
+  /** Chooses the number of pages per read, separately for each node. */
   readonly #growths = new Map<number, PageGrowth>();
 
   constructor(deps: HistoryPagesDeps) {
@@ -32,7 +32,7 @@ export class HistoryPages {
     spare: Reservation | undefined,
   ): Promise<ShardHistory> {
     const { view, access, clock } = this.#deps;
-    // The duration of a long poll says nothing about the distance.
+    // Long polls read a single page, since their duration says nothing about the latency.
     const mayJoin =
       spare !== undefined &&
       call.waitMs === 0 &&

@@ -131,7 +131,7 @@ export class HistoryReader {
     return undefined;
   }
 
-  /** Each shard has at most one request in flight, and one waiting. */
+  /** Returns the shard's next probe. Each shard has at most one probe in flight and one waiting. */
   #probe(shard: number): Probe {
     const newest = this.#probes.get(shard);
     if (newest?.hasBegun === false) return newest;
@@ -185,7 +185,8 @@ export class HistoryReader {
       try {
         const answer = await this.#pages.read(node, call, scope, spare);
         if (answer.type === "compacted") {
-          // Another replica may remember more than one that was just started.
+          // Keep asking, since another replica may have more history than one that has just
+          // started.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;
         } else if (answer.progress >= atLeast) {
           const { generation = 0 } = answer;

@@ -45,7 +45,7 @@ export class ShardWatchReader implements HistoryFeedMember {
   readonly beginsNow: boolean;
   /** The revision after which reading starts. With `beginsNow`, it is undefined until fetched. */
   start: number | undefined;
-  /** Up to this revision the shard has held some of the watch's keys. */
+  /** The last revision at which the shard held any of the watched keys. */
   ownUntil = Infinity;
   readonly #deps: ShardWatchReaderDeps;
   /** The revision up to which the watch has taken all changes. It is undefined while `start` is. */

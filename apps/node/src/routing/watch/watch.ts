@@ -72,7 +72,9 @@ const BYSTANDER_MS = 1_000;
  */
 const PARENT_CHECK_MS = { min: 5, max: 500 } as const;
 
-/** A child that is not read until its parent has been delivered up to their split. */
+/**
+ * A child shard that is not read until its parent's changes up to the split have been delivered.
+ */
 interface Waiting {
   readonly parent: ShardWatchReader;
   readonly splitAt: number;
@@ -91,7 +93,9 @@ export class ShardWatch implements Watch {
   readonly #shardReaders: ShardWatchReader[] = [];
   /** For each shard, a revision that precedes the watch's start: that of its last split, or 0. */
   readonly #floors: number[] = [];
-  /** Parents come before their children. */
+  /**
+   * The children that are waiting for their parents. Parents are listed before their own children.
+   */
   readonly #waiting = new Map<ShardWatchReader, Waiting>();
   #parentCheckMs: number = PARENT_CHECK_MS.min;
   /** The shard readers that have something to take, the earliest first. */

@@ -11,7 +11,9 @@ import { createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:cry
 import type { EncryptionOptions } from "@titan/bitcask";
 import { NONCE_BYTES, seal, TAG_BYTES, unseal } from "@titan/platform";
 
-/** The first byte of a sealed message. No entry of the Raft log starts with it in the clear. */
+/**
+ * The first byte of a *sealed* (encrypted) message. No unencrypted Raft log entry starts with it.
+ */
 export const SEALED_MARK = 0xe5;
 const SALT_AT = 5;
 const COUNTER_AT = 21;
@@ -20,7 +22,9 @@ const HEADER_BYTES = 25;
 const NONCE_AT = HEADER_BYTES - NONCE_BYTES;
 export const SEAL_OVERHEAD_BYTES = HEADER_BYTES + TAG_BYTES;
 
-/** Output after which a new salt is drawn. It keeps the counter far below 2^32. */
+/**
+ * A new salt is generated after this many bytes of output, which keeps the counter far below 2^32.
+ */
 const BYTES_PER_SALT = 2 ** 32;
 const MAX_CACHED_KEYS = 64;
 
@@ -49,11 +53,16 @@ export class DataKeys {
     return { keyId: this.currentId, key: (id) => this.#keys.get(id) };
   }
 
-  /** @param place where the message belongs; it cannot be unsealed for another place */
+  /**
+   * Encrypts a message.
+   * @param place identifies where the message is stored. It is authenticated, so the message cannot
+   *   be decrypted with any other.
+   */
   seal(plain: Uint8Array, place: string): Buffer {
     const header = this.#header;
     if (this.#sealedBytes >= BYTES_PER_SALT) {
-      // The injected random source may be seeded, and would then repeat salts.
+      // Use the system's randomness, since the injected random source may be seeded and would then
+      // repeat salts.
       header.set(randomBytes(COUNTER_AT - SALT_AT), SALT_AT);
       this.#counter = 0;
       this.#sealedBytes = 0;

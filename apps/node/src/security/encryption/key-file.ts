@@ -65,7 +65,7 @@ function invalid(path: string, problem: string): NodeError {
  * them stops before it touches anything. It lists several until a change of key is complete.
  */
 const FILE = "encryption.json";
-/** Stands for data that is not encrypted. */
+/** The key ID that stands for unencrypted data. */
 const NO_KEY = 0;
 const schema = z.object({ keyIds: z.array(z.int().min(0)).min(1) });
 

@@ -16,7 +16,10 @@ const HEADER_BYTES = 24;
 const BLOCK_BYTES = 64 * 1024;
 const STORED_BLOCK_BYTES = BLOCK_BYTES + SEAL_OVERHEAD_BYTES;
 
-/** All other files pass through, and so do reads of files from before encryption was turned on. */
+/**
+ * Wraps a file system so that snapshot and history files are encrypted. Other files pass through
+ * unchanged, as do reads of files written before encryption was enabled.
+ */
 export function withSealedFiles(fileSystem: FileSystem, keys: DataKeys): FileSystem {
   const open: FileSystem["open"] = async (path, mode) => {
     const file = await fileSystem.open(path, mode);

@@ -1,4 +1,4 @@
-/** Encrypts commands on their way into the Raft log, whose own format stays as it is. */
+/** Encrypts commands as they are appended to the Raft log. The log's own format is unchanged. */
 
 import type { GroupLogs } from "@titan/raft";
 import type { Entry, LogStorage } from "@titan/raft/core";

@@ -175,7 +175,10 @@ function hasNodeUsages({ ext_key_usage: usages = NODE_USAGES }: PeerCertificate)
   return NODE_USAGES.every((usage) => usages.includes(usage));
 }
 
-/** Why the certificate is not a node's, as the rest of a sentence about it. */
+/**
+ * Returns why the certificate is not a node certificate, worded to follow "the certificate", or
+ * undefined if it is one.
+ */
 export function nodeProblem(
   certificate: PeerCertificate,
   nodeNames: readonly string[],
@@ -211,8 +214,8 @@ function dateProblem(certificate: X509Certificate, nowMs: number): string | unde
 }
 
 /**
- * The lists of issuers that lead from `certificate` to one of `anchors`.
- * This only finds mistakes early. OpenSSL decides who is trusted, in each handshake.
+ * Returns the issuer chains that lead from `certificate` to one of `anchors`. They serve only to
+ * report mistakes early: OpenSSL decides in each handshake who is trusted.
  */
 function chainsOf(
   certificate: X509Certificate,

@@ -17,9 +17,9 @@ export interface ConnectionVerdict {
   readonly isPlaintext: boolean;
   /** It is set only for a verified certificate. */
   readonly certificate?: ClientCertificate | undefined;
-  /** Why it is not served at all. */
+  /** Why the connection is refused, if it is. */
   readonly refusal?: string | undefined;
-  /** Why it is not served as a node. */
+  /** Why the connection may not act as a node, if it may not. */
   readonly nodeRefusal?: string | undefined;
 }
 
@@ -79,7 +79,7 @@ const PROTOCOL_LISTS: Readonly<Record<string, string[]>> = {
 
 /** Tells TLS from plaintext by a connection's first byte, and performs the server's handshake. */
 export class Handshakes {
-  /** It never listens; connections are handed to it. */
+  /** This server never listens. Connections are handed to it. */
   readonly #server: Server;
   readonly #waiting = new Map<string, (socket: Socket) => void>();
 
@@ -108,7 +108,7 @@ export class Handshakes {
     });
   }
 
-  /** Applies to new connections. */
+  /** Sets the TLS options for new connections. */
   use(options: SecureContextOptions): void {
     this.#server.setSecureContext(options);
     if (options.allowPartialTrustChain === true) allowPartialTrustChain(this.#server);
@@ -157,7 +157,10 @@ export class NewConnections {
     this.#clock = clock;
   }
 
-  /** The oldest one makes room, so that idle connections cannot lock out a real client. */
+  /**
+   * Starts tracking a connection. At the limit, the oldest one is evicted, so that idle connections
+   * cannot lock out a real client.
+   */
   add(raw: Socket): void {
     const cancelTimer = this.#clock.schedule(NEW_CONNECTION_MS, () => this.#settle(raw));
     this.#entries.set(raw, { cancelTimer });
@@ -167,13 +170,13 @@ export class NewConnections {
     this.#settle(oldest);
   }
 
-  /** Lets `raw` stay, provided that something arrives on `socket` in time. */
+  /** Keeps `raw` open, provided that data arrives on `socket` before the time limit. */
   accept(raw: Socket, socket: Socket): void {
     const entry = this.#entries.get(raw);
     if (entry !== undefined) entry.accepted = socket;
   }
 
-  /** Closes all that are not being served. */
+  /** Closes all connections that are not being served. */
   close(): void {
     for (const raw of this.#entries.keys()) this.#settle(raw);
   }
@@ -208,7 +211,10 @@ export class VerifiedConnections {
     return this.#generation;
   }
 
-  /** @param generation from before the handshake, during which a CA may have been removed */
+  /**
+   * @param generation the value of `generation` before the handshake, since a CA may have been
+   *   removed during it
+   */
   add(socket: TLSSocket, generation: number, drain: () => void): void {
     const entry = { generation, untilMs: this.#endOf(socket.getPeerCertificate(true)), drain };
     this.#entries.add(entry);
@@ -216,8 +222,8 @@ export class VerifiedConnections {
   }
 
   /**
-   * Requires a new handshake of all connections, since only that shows which relied on the removed
-   * CA.
+   * Marks all connections as outdated, since only a new handshake shows which ones relied on the
+   * removed CA.
    */
   noteRemovedAuthority(): void {
     this.#generation += 1;

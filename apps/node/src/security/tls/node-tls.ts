@@ -1,4 +1,7 @@
-/** A node's TLS: its current certificates, and how each port and each dialer uses them. */
+/**
+ * Manages a node's TLS: it keeps the current certificates, and applies them to incoming and
+ * outgoing connections.
+ */
 
 import { readFile } from "node:fs/promises";
 import type { Server, Socket } from "node:net";
@@ -29,13 +32,13 @@ import {
 export interface NodeTlsDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;
   readonly logger: Logger;
-  /** @default the machine's files and time, also where the node's data is in memory */
+  /** @default the machine's real files and clock, even if the node's data is in memory */
   readonly files?: CertificatePorts;
 }
 
 interface TlsStats {
   readonly certificateExpiresAtMs: number;
-  /** When the chain above the node's certificate ends. */
+  /** When the CA chain of the node's certificate expires. */
   readonly caExpiresAtMs: number | undefined;
   readonly isReloadFailing: boolean;
   readonly refusedConnections: number;
@@ -48,7 +51,10 @@ interface DialOptions {
   readonly checkServerIdentity: (host: string, shown: PeerCertificate) => Error | undefined;
 }
 
-/** Polling also notices swapped symbolic links and network file systems, unlike `fs.watch`. */
+/**
+ * The interval at which the files are polled. Unlike `fs.watch`, polling also works with swapped
+ * symbolic links and network file systems.
+ */
 const RELOAD_MS = 1_000;
 /** How long calls may continue over a connection whose certificate needs a new check. */
 export const DRAIN_MS = 30_000;
@@ -87,7 +93,7 @@ export class NodeTls {
   #reloading: Promise<void> | undefined;
   #reloadProblem: string | undefined;
   #refusedConnections = 0;
-  /** Undefined once closed. */
+  /** Cancels the next reload. It is undefined after `close`. */
   #cancelReload: (() => void) | undefined;
 
   constructor(settings: TlsSettings, certificates: Certificates, deps: Required<NodeTlsDeps>) {
@@ -119,7 +125,10 @@ export class NodeTls {
     return this.grpcConnections.get(peer)?.certificate;
   }
 
-  /** Why a request to a server of {@link NodeTls.secureHttp} must be refused. Counts it. */
+  /**
+   * Returns why a request to a server set up by {@link NodeTls.secureHttp} must be refused, if it
+   * must, and counts the refusal.
+   */
   refusalOf(socket: Socket): string | undefined {
     const { refusal } = checkConnection(socket, this.#settings);
     if (refusal !== undefined) this.noteRefusal(refusal, socket.remoteAddress);
@@ -174,7 +183,7 @@ export class NodeTls {
       return onConnection?.(socket, verdict);
     });
     server.removeAllListeners("connection").on("connection", gate.accept);
-    // The server would wait for silent connections, which it does not know of.
+    // Close the gate too, or the server would wait for silent connections that it does not know of.
     const close = server.close.bind(server);
     server.close = (callback) => {
       gate.close();
@@ -183,9 +192,10 @@ export class NodeTls {
   }
 
   /**
-   * The entrance of a port for clients. Refused connections reach `serve` too, so that they can
-   * be told why, and are closed soon afterwards.
-   * @param serve may return how to drain the connection once its certificate needs a new check
+   * Returns the connection handler of a client port. Refused connections are passed to `serve` too,
+   * so that it can tell them why, and are closed soon afterwards.
+   * @param serve may return a function that drains the connection once its certificate needs a new
+   *   check
    */
   gate(
     alpn: "h2" | "http/1.1" | "any-http",
@@ -213,7 +223,7 @@ export class NodeTls {
     return { accept, close: () => connections.close() };
   }
 
-  /** Counts a refusal. Anyone can cause them, so few are logged. */
+  /** Counts a refusal. Logging is rate-limited, since anyone can cause refusals. */
   noteRefusal(problem: string, address?: string): void {
     this.#refusedConnections += 1;
     this.#warnEvery(REFUSAL_LOG_MS, { problem, address }, "a connection was refused");

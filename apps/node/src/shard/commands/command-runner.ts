@@ -49,10 +49,10 @@ const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAK
 const LOCKED = encodeResult(refusal("NOT_SERVING", "a transaction has locked a key of this write"));
 const UNCOMPARED = encodeResult(refusal(COMPARE_FIRST.code, COMPARE_FIRST.message));
 
-/** The kind and code of a refusal, with which all refusals of that code begin. */
+/** The bytes with which every `WRONG_SHARD` refusal begins: its kind and its code. */
 const WRONG_SHARD = encodeResult(toRefusal(wrongShard(0))).slice(0, 2 + "WRONG_SHARD".length);
 
-/** Whether a command was refused for now, with its write id left unused. */
+/** Whether a command was refused only temporarily, leaving its write ID unused. */
 export function isDeferredResult(result: Uint8Array): boolean {
   if (result[0] !== LOCKED[0]) return false;
   if (Buffer.compare(result, UNCOMPARED) === 0) return true;
@@ -76,7 +76,7 @@ export class CommandRunner {
     return this.#hasChecksum;
   }
 
-  /** Whether the last command asked for a checksum. Asking clears that. */
+  /** Returns whether the last command asked for a checksum, and clears that flag. */
   takeChecksum(): boolean {
     const has = this.#hasChecksum;
     this.#hasChecksum = false;
@@ -113,7 +113,10 @@ export class CommandRunner {
     return generation !== (layout?.generation ?? 0) && !hasTrait(data, "ignoresGeneration");
   }
 
-  /** A prepare checks the locks itself, since it may hold them. */
+  /**
+   * Whether a command conflicts with a lock. Prepares are skipped: they check the locks themselves,
+   * since they may be the holder.
+   */
   #meetsLock(data: Uint8Array): boolean {
     const body = hasTrait(data, "takesLocks") ? undefined : bodyOf(data);
     const footprint = body && footprintOf(body);
@@ -126,12 +129,13 @@ export class CommandRunner {
   #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
     let verdict = this.#sessions.check(this.#state, writeId);
     if (verdict.kind === "again") {
-      // A write replaces its reservation, but a late reservation must not replace the answer.
+      // A write replaces the reservation of its ID, but a late reservation must not replace the
+      // write's answer.
       if (kind === RESERVE_ID.kind) return this.#apply(kind, reader);
       if (verdict.answer[0] === RESERVE_ID.kind) verdict = { kind: "fresh" };
     }
     if (kind === TRANSACTION_COMMANDS.finish.kind && verdict.kind !== "fresh") {
-      // Locks are released whatever the session says.
+      // A `finish` must release its locks regardless of the session's verdict.
       const answer = this.#apply(kind, reader);
       return verdict.kind === "again" && verdict.answer[0] === kind ? verdict.answer : answer;
     }
@@ -165,7 +169,7 @@ export class CommandRunner {
   #apply(kind: number, reader: ByteReader): Uint8Array {
     try {
       if (kind !== PUT.kind) return encodeResult(this.#decide(kind, reader));
-      // A put is by far the most frequent command, so no object is made of its body.
+      // A put is by far the most frequent command, so its body is read without creating an object.
       const storeKey = readStoreKey(reader);
       const ttlMs = reader.varint();
       return encodePutResult(applyPut(this.#state, storeKey, reader.rest(), ttlMs).revision);

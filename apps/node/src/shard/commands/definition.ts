@@ -13,12 +13,14 @@ import type { StoreReader } from "../store/shard-store.js";
 import type { SessionTable } from "./session-table.js";
 
 /**
- * Everything about one kind of command. A body carries all that its effect depends on beside the
- * shard's state: applying it reads no clock and draws no random number. The bytes are described in
+ * Defines one kind of command. Its effect may depend only on its body and the shard's state:
+ * applying it reads no clock and uses no random numbers. The encoding is described in
  * docs/formats/shard.md.
  */
 export interface CommandDefinition<Body, Result> {
-  /** The command's number in the log, and its result's. It never changes. */
+  /**
+   * The number that identifies the command and its result in their encodings. It must never change.
+   */
   readonly kind: number;
   /** Whether the command is admitted on a full disk, usually because it can only free space. */
   readonly freesSpace: boolean;
@@ -32,11 +34,14 @@ export interface CommandDefinition<Body, Result> {
   readonly ignoresGeneration?: true;
   readonly body: Layout<Body>;
   readonly result: Layout<Result>;
-  /** Whether it may start a time to live, a hold or a timeout, and so needs an agreed time. */
+  /**
+   * Whether the command may start a TTL, a hold or a timeout, and so needs the nodes to agree on
+   * the time.
+   */
   startsTimer(body: Body): boolean;
 }
 
-/** A write to keys that it names, all in one keyspace. */
+/** A write to explicitly named keys, all in one keyspace. */
 export interface KeyWrite<Body, Result> extends CommandDefinition<Body, Result> {
   /** The feature level that this body needs, if it has a field that is newer than the write. */
   levelOfFields?(body: Body): FeatureLevel;
@@ -44,7 +49,7 @@ export interface KeyWrite<Body, Result> extends CommandDefinition<Body, Result> 
   check(body: Body, limits: KvLimits): void;
   /** The keys under which it may store a value. */
   keysPut(body: Body): readonly Uint8Array[];
-  /** What it adds to its keyspace at most, for quotas. */
+  /** Returns an upper bound on what the write adds to its keyspace, for quotas. */
   growth(body: Body, sizeOf: SizeOf): Usage;
   /** @throws KvError to refuse the write, before anything has changed */
   apply(state: WritableState, body: Body): Result;
@@ -56,7 +61,10 @@ export interface StoreCommand<Body, Result> extends CommandDefinition<Body, Resu
   apply(shard: ShardParts, body: Body): Result;
 }
 
-/** A command whose phases share one write id, so that a known id may still have work to do. */
+/**
+ * A command whose phases share one write ID, so that it may have to run even if its ID is already
+ * known.
+ */
 export interface PhasedCommand<Body, Result> extends StoreCommand<Body, Result> {
   readonly type: string;
   /** Given the result recorded for the write id, returns what to repeat or the phase to run. */

@@ -33,7 +33,10 @@ export function rangeFootprint(range: ShardRange, writesSpans: boolean): Footpri
   return { keys: new Map(), spans: [spanOf(range)], writesSpans };
 }
 
-/** The branch is not known yet, so the writes of both count. */
+/**
+ * Returns the footprint of one shard's part of a transaction. The writes of both branches count,
+ * since it is not yet known which will run.
+ */
 export function partFootprint(part: Omit<Part, "ranges"> & Partial<Part>): Footprint {
   const { keyspace, ranges = [] } = part;
   const keys = new Map<string, boolean>();

@@ -73,7 +73,7 @@ const OPENING: Layout<{
   readonly type: "open-session";
   readonly sessionId: Uint8Array;
   readonly idleTimeoutMs: number;
-  /** Changes the shard's rule of eviction permanently. Needs feature level 9. */
+  /** Permanently switches the shard to evicting sessions by expiry. Needs feature level 9. */
   readonly evictsByExpiry?: boolean | undefined;
 }> = struct({
   type: "open-session",
@@ -109,7 +109,9 @@ const CLOSE_SESSION = storeCommand({
   },
 });
 
-/** Records that a session is in use, perhaps on other shards only. It never creates one. */
+/**
+ * Records that a session is still in use, even if only on other shards. It never creates a session.
+ */
 const RENEW_SESSION = storeCommand({
   kind: 26,
   freesSpace: false,
@@ -123,7 +125,10 @@ const RENEW_SESSION = storeCommand({
   }),
 });
 
-/** Only makes the session record the fingerprint of its write ID. The write itself may follow. */
+/**
+ * Records the fingerprint of a write ID in its session, and nothing else. The write itself may
+ * follow.
+ */
 export const RESERVE_ID = storeCommand({
   kind: 27,
   ignoresGeneration: true,
@@ -145,7 +150,10 @@ const CHECKSUM = storeCommand({
   apply: ({ state }, { type }) => ({ type, revision: state.revision }),
 });
 
-/** Moves revisions past those of the cluster that a backup came from. It never lowers them. */
+/**
+ * Raises the shard's revision above those of the cluster that a backup came from. It never lowers
+ * it.
+ */
 const RAISE_REVISION = storeCommand({
   kind: 21,
   freesSpace: false,

@@ -13,7 +13,7 @@ import { CONTRACT } from "./key-writes.js";
 const MAX_FAILED_KEYS = 16;
 
 interface Evaluation extends Vote {
-  /** The first expiry of an entry that was read; 0 for none. */
+  /** The earliest expiry time among the entries that were read, or 0 if there is none. */
   readonly expiresAtMs: number;
 }
 
@@ -37,7 +37,10 @@ export function evaluate(db: StoreReader, state: ReadableState, part: Part): Eva
   return { failedKeys, ifTrue, ifFalse, revision: state.revision, nowMs, expiresAtMs };
 }
 
-/** The first keys that fail a condition, one per range at most. @throws KvError */
+/**
+ * Returns the first keys that fail a condition, with at most one per range.
+ * @throws KvError
+ */
 export function failedKeysOf(db: StoreReader, state: ReadableState, part: Part): Uint8Array[] {
   const { keyspace } = part;
   checkUserKeyspace(keyspace);

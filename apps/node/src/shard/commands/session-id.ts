@@ -1,9 +1,10 @@
 /**
- * From feature level 7, a session ID ends with a stamp that grows over time. A shard remembers the
- * highest stamp among the sessions that it has ended, and creates none at or below it. So a delayed
- * copy of an opening cannot bring a session back without the answers to its writes.
+ * The format of session IDs. From feature level 7, an ID ends with a *stamp*, a number that grows
+ * over time. A shard remembers the highest stamp among the sessions that it has ended, and opens no
+ * session at or below it. A delayed duplicate of an open request therefore cannot revive a session
+ * without its stored answers.
  *
- * Earlier IDs have the same length and are all random. One in 2^36 of them looks stamped.
+ * Earlier IDs have the same length and are entirely random. One in 2^36 of them looks stamped.
  */
 
 export const SESSION_ID_BYTES = 16;
@@ -14,7 +15,7 @@ const MARKER_AT = 6;
 const STAMP_AT = 10;
 const STAMP_BYTES = 6;
 
-/** Replaces the end of a random ID. */
+/** Replaces the end of a random ID with a marker and the stamp. */
 export function withStamp(random: Uint8Array, stamp: number): Uint8Array {
   const id = Buffer.from(random);
   id.writeUInt32BE(MARKER, MARKER_AT);

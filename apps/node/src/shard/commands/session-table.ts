@@ -73,9 +73,12 @@ const MAX_ANSWERS = 65_536;
 const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
 const VERSION = 1;
 const FINGERPRINT_VERSION = 2;
-/** A session in use is renewed this often in each idle timeout, and shards allow one more interval. */
+/**
+ * How many times per idle timeout a session in use is renewed. Shards allow one extra renewal
+ * interval.
+ */
 export const RENEWALS = 8;
-/** One command ends only this many idle sessions, since each may have 256 records. */
+/** One command ends at most this many idle sessions, since each may have 256 records. */
 const EXPIRED_AT_ONCE = 16;
 
 const RECORD = "a session's record";
@@ -91,7 +94,10 @@ const TABLE = versioned(
   struct({ endedStamp: varint, evictsByExpiry: trailing(flag) }),
 );
 const ANSWER_FIELDS = { ...USAGE, sequence: varint, isKept: flag };
-/** The answer follows if it is kept. `keep` writes this by hand, since it runs for every put. */
+/**
+ * The header of an answer's record, followed by the answer if that is kept. `keep` writes it
+ * directly for speed, since it runs for every put.
+ */
 const ANSWER_HEAD = union(
   [
     [VERSION, ANSWER_FIELDS],
@@ -127,7 +133,10 @@ type Verdict =
 const FRESH: Verdict = { kind: "fresh" };
 
 export class SessionTable {
-  /** By id. Their order here differs between replicas; {@link byUse} does not. */
+  /**
+   * The sessions by ID. This map's order differs between replicas, whereas the order of
+   * {@link byUse} does not.
+   */
   #sessions = new Map<string, Session>();
   #earliestIdleMs = Infinity;
   #answers = 0;
@@ -145,12 +154,15 @@ export class SessionTable {
     return this.#sessions.size + this.#answers + Number(hasOwnRecord);
   }
 
-  /** No session is idle for too long before this. */
+  /** No session reaches its idle timeout before this time. */
   get earliestIdleMs(): number {
     return this.#earliestIdleMs;
   }
 
-  /** Reads the sessions of a store in place of those here. @throws MalformedBytes */
+  /**
+   * Replaces the sessions in memory with those in a store.
+   * @throws MalformedBytes
+   */
   load(db: StoreReader): void {
     const loaded = new Map<string, Session>();
     let answers = 0;
@@ -180,7 +192,10 @@ export class SessionTable {
     this.#earliestIdleMs = earliestIdle(loaded.values());
   }
 
-  /** The rule of eviction is changed by the log, so that all replicas end the same sessions. */
+  /**
+   * Switches to eviction by expiry. A log command triggers this, so that all replicas evict the
+   * same sessions.
+   */
   startEvictingByExpiry(state: ShardState): void {
     if (this.#evictsByExpiry) return;
     this.#evictsByExpiry = true;
@@ -218,8 +233,8 @@ export class SessionTable {
   }
 
   /**
-   * Restarts the idle timeout. Only the first renewal of an interval is due, so that one node of
-   * many passes it on to the other shards.
+   * Restarts a session's idle timeout. Only the first renewal in each interval returns `wasDue`, so
+   * that only one node passes it on to the other shards.
    * @throws KvError `SESSION_EXPIRED`
    */
   renew(state: ShardState, sessionId: Uint8Array): { wasDue: boolean; nextInMs: number } {
@@ -296,17 +311,21 @@ export class SessionTable {
     this.#answers += 1;
     this.#answerBytes += record.length;
     state.putRecord(answerKey(sessionId, slot), record);
-    // This session was used last, so it ends only if it exceeds the bounds by itself.
+    // This session is the most recently used, so it is evicted only if it exceeds the limits by
+    // itself.
     while (this.#answers > MAX_ANSWERS || this.#answerBytes > MAX_ANSWERS_BYTES) this.#evict(state);
   }
 
-  /** In place of {@link SessionTable.keep}, leaves the id of a fresh write unused. */
+  /** Call this instead of {@link SessionTable.keep} to leave the ID of a fresh write unused. */
   skip(state: ShardState, { sessionId }: WriteId): void {
     const session = this.#sessions.get(toMapKey(sessionId));
     if (session !== undefined) putSession(state, session);
   }
 
-  /** Ends some of those that have been idle for too long. @returns whether there are more */
+  /**
+   * Ends some of the sessions that have exceeded their idle timeout.
+   * @returns whether there are more
+   */
   endIdle(state: ShardState): boolean {
     if (this.#earliestIdleMs > state.nowMs()) return false;
     const idle = [...this.#sessions.values()].filter((one) => idleAt(one) <= state.nowMs());
@@ -321,7 +340,10 @@ export class SessionTable {
     session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
   }
 
-  /** Large answers would crowd out other sessions if they stayed until their slot is reused. */
+  /**
+   * Removes a session's acknowledged answers early. Large ones would crowd out other sessions if
+   * they stayed until their slot is reused.
+   */
   #dropAcknowledged(state: ShardState, session: Session): void {
     for (const [slot, answer] of session.slots) {
       if (answer.sequence >= session.acknowledgedBelow) continue;
@@ -331,7 +353,10 @@ export class SessionTable {
     }
   }
 
-  /** Searching all sessions is rare, whereas keeping them in order would cost every write. */
+  /**
+   * Evicts one session. It searches all of them, since evictions are rare and keeping them sorted
+   * would slow every write.
+   */
   #evict(state: ShardState): void {
     this.#end(state, victimOf([...this.#sessions.values()], this.#evictsByExpiry));
   }
@@ -366,7 +391,8 @@ function again(state: ShardState, { sessionId, fingerprint }: WriteId, slot: num
   if (stored === undefined) throw new Error("assertion: a slot in use has a record");
   const reader = new ByteReader(stored);
   const head = ANSWER_HEAD.read(reader);
-  // Around the raise to feature level 8, either attempt of one request may lack a fingerprint.
+  // While the cluster is moving to feature level 8, either attempt of a request may lack a
+  // fingerprint.
   if (fingerprint && "fingerprint" in head && Buffer.compare(fingerprint, head.fingerprint) !== 0)
     return refused(toRefusal(reusedWriteId()));
   if (head.isKept) return { kind: "again", answer: Uint8Array.from(reader.rest()) };
@@ -389,9 +415,12 @@ function putSession(state: ShardState, session: Session): void {
 }
 
 /**
- * The session that a full table ends. By expiry, short sessions that were abandoned go before a long
- * one that is used rarely. The more recently used half is exempt: otherwise, beside many abandoned
- * long sessions, each new short session would end the previous one while that is in use.
+ * Chooses the session to evict from a full table. By default, that is the least recently used.
+ *
+ * With `isByExpiry`, it is the one that would expire first, so that abandoned short sessions go
+ * before a rarely used long one. The more recently used half is exempt. Otherwise, with many
+ * abandoned long sessions, each new short session would evict the previous one while it is still in
+ * use.
  */
 function victimOf(sessions: readonly Session[], isByExpiry: boolean): Session {
   if (!isByExpiry) return sessions.reduce((a, b) => (byUse(a, b) < 0 ? a : b));

@@ -54,7 +54,10 @@ const SEAL = storeCommand({
   },
 });
 
-/** Ends the seal at `revision`. If the map has the child, the shard gives up its upper half. */
+/**
+ * Ends the seal that was made at `revision`. If the child has been published in the cluster map,
+ * the shard gives up the upper half of its range.
+ */
 const UNSEAL = storeCommand({
   kind: 23,
   freesSpace: true,
@@ -79,7 +82,10 @@ const UNSEAL = storeCommand({
   },
 });
 
-/** Removes some of the other half's expiries, holds and keys, in that order, unseen by watches. */
+/**
+ * Removes a batch of the expiries, holds and keys that belong to the other half, in that order.
+ * Watches do not see these removals.
+ */
 const TRIM = storeCommand({
   kind: 24,
   freesSpace: true,

@@ -10,7 +10,7 @@ import { storeCommand } from "./definition.js";
 import { decide, finish, prepare, resolve } from "./transaction-steps.js";
 
 const MAX_GATE_MS = 60_000;
-/** These commands end waits, so nothing may refuse or delay them. */
+/** Other calls wait for these commands, so nothing may refuse or delay them. */
 const ALWAYS_ADMITTED = { freesSpace: true, isIdempotent: true, startsTimer: () => false } as const;
 
 const PREPARE = storeCommand<messages.Prepare, messages.PrepareResult>({

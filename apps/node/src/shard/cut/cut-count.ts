@@ -62,7 +62,10 @@ export class CountStep {
     return this.#workLeft <= 0;
   }
 
-  /** Always makes progress. @returns where the shard continues, or undefined if it is done */
+  /**
+   * Counts this shard's keys from `from` on. It always makes some progress.
+   * @returns the position at which to continue, or undefined if the shard is done
+   */
   async add(cut: CutStore, nowMs: number, from: CountPosition): Promise<CountPosition | undefined> {
     const stop =
       from.type === "expiries" ? await this.#subtractExpired(cut, nowMs, from) : undefined;
@@ -88,7 +91,7 @@ export class CountStep {
     const lower = done ? { gt: expiryKey(from.atMs, done) } : { gte: expiryKey(from.atMs, start) };
     for (const entry of store.keysSync({ ...lower, lt: expiryKey(nowMs + 1, NOTHING) })) {
       const { expiresAtMs: atMs, storeKey } = dueOf(entry);
-      // The record decides, because a prepared transaction can defer its expiry.
+      // Check the record itself, because a prepared transaction can defer its expiry.
       const record = isCandidate(storeKey) ? store.getSync(storeKey) : undefined;
       if (record !== undefined && expiryOf(record) === atMs) this.count -= 1;
       const work = record ? COST.record + record.length * COST.recordByte : COST.copiedKey;

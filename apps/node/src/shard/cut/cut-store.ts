@@ -65,7 +65,7 @@ export function needsVerdicts(view: StoreView, range: KeyRange, nowMs: number): 
 function overlayOf(part: PreparedPart, succeeded: boolean, revision: number, nowMs: number) {
   return changesOf(part, succeeded).map((change): StoreChange => {
     const { storeKey, value, ttlMs, expiresAtMs = ttlMs > 0 ? nowMs + ttlMs : 0 } = change;
-    // A view of the part's record would keep both of its branches in memory.
+    // Copy the key, since a view of the part's record would keep both of its branches in memory.
     const key = Buffer.from(storeKey);
     if (value === undefined) return { type: "delete", key };
     return { type: "put", key, value: encodeStoredRecord(revision, expiresAtMs, value) };
@@ -73,8 +73,9 @@ function overlayOf(part: PreparedPart, succeeded: boolean, revision: number, now
 }
 
 /**
- * A part that has read a key may still commit after the cut, and then comes before that key's expiry.
- * Other reads wait for such a part. A cut cannot, so it shows the key as about to expire.
+ * Wraps a view so that keys whose expiry is blocked by a prepared part appear about to expire. A
+ * part that has read a key may still commit after the cut, and is then ordered before that key's
+ * expiry. Other reads wait for such a part, but a cut cannot.
  */
 function withDeferredExpiry(
   view: StoreView,

@@ -36,11 +36,14 @@ export type ShardCut = ValueOf<typeof SHARD_CUT>;
 export const PROBED = struct({
   /** No key has changed after this revision. */
   latestChange: varint,
-  /** Whether a key should have expired, which the log does not show yet. */
+  /** Whether a key is due to expire, but its expiry is not in the log yet. */
   hasDueKeys: flag,
-  /** Whether this term has no mark for a backup yet. The shard may have been rolled back. */
+  /**
+   * Whether the current Raft term has no backup mark yet. If so, the shard may have been rolled
+   * back.
+   */
   isNewTerm: flag,
-  /** The revision of the last such mark. */
+  /** The revision of the last backup mark. */
   lastMark: varint,
   /** The cluster's time when the probe arrived. */
   atMs: varint,

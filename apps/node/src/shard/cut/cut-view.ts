@@ -66,7 +66,7 @@ export class CutView {
   }
 
   /**
-   * It stops before the first value for which there is no memory.
+   * Reads keys, and stops before the first value for which there is no memory.
    * @throws KvError for damage, or one for which `isViewLost` holds
    */
   read(keyspace: number, keys: readonly Uint8Array[], memory?: ReadMemory): ReadEntry[] {

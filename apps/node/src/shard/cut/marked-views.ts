@@ -35,7 +35,10 @@ export class MarkedViews {
   readonly #clock: Pick<Clock, "schedule">;
   readonly #prepared: () => readonly PreparedPart[];
   readonly #pinned = new Map<number, Pinned>();
-  /** The timers of the views that stay without a claim, oldest first. */
+  /**
+   * The expiry timers of the recent views, which are kept even without a claim. The oldest comes
+   * first.
+   */
   readonly #recent = new Map<number, () => void>();
   #claimed = 0;
 
@@ -56,7 +59,10 @@ export class MarkedViews {
     return this.#pinned.get(revision)?.view.isOpen === true;
   }
 
-  /** If the store refuses, this replica has no view. That must not fail the command. */
+  /**
+   * Pins a view for a mark. If the store refuses, this replica has no view, but the command must
+   * not fail.
+   */
   pin(revision: number, open: () => StoreView): void {
     const finishes = new Map(this.#prepared().map(({ ticket, finish }) => [ticket, finish]));
     try {
@@ -101,7 +107,7 @@ export class MarkedViews {
     return { marked: pinned, release };
   }
 
-  /** Resolves when the views that exist now are gone, unless they are claimed. */
+  /** Resolves once all current views have either expired or been claimed. */
   async afterRecent(): Promise<void> {
     if (this.#recent.size > 0) await sleep(this.#clock, CLAIM_WITHIN_MS);
   }

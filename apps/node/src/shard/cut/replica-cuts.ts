@@ -56,7 +56,10 @@ export interface ReleaseRequest {
   readonly id: number;
   /** The revision of the mark. */
   readonly revision: number;
-  /** The parts, prepared at their own marks, whose home this shard is. */
+  /**
+   * The parts that this shard is the home of, and that were prepared when their own shards were
+   * marked.
+   */
   readonly parts: readonly PartName[];
 }
 
@@ -82,7 +85,10 @@ export class ReplicaCuts {
     return this.#deps.machine.marks.claimed;
   }
 
-  /** Confirms that this replica leads a majority and is not sealed. It blocks and writes nothing. */
+  /**
+   * Confirms that this replica is the leader, has a majority, and is not sealed for a split. It
+   * neither blocks nor writes anything.
+   */
   async probe(generation: number, scope: RequestScope): Promise<Probed> {
     const { group, machine, barrier, shardClock, time, ports } = this.#deps;
     this.#assertLeader();
@@ -106,7 +112,10 @@ export class ReplicaCuts {
     return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs, atMark };
   }
 
-  /** Proposes a mark, and blocks all later commands. @returns also the cluster's time after it */
+  /**
+   * Proposes a mark, and blocks all later commands.
+   * @returns the mark's result, and the cluster time after it was applied
+   */
   async mark(
     { generation, id, freezeMs, forBackup }: MarkRequest,
     scope: RequestScope,
@@ -153,8 +162,8 @@ export class ReplicaCuts {
   }
 
   /**
-   * Whether the view of a mark shows a range correctly without the help of other shards.
-   * @param generation the one in which the shard has the range
+   * Whether the view of a mark shows a range correctly without the verdicts of other shards.
+   * @param generation the shard generation in which the shard owns the range
    */
   standsAlone({ revision, nowMs }: ShardCut, range: ShardRange, generation: number): boolean {
     const { marks } = this.#deps.machine;
@@ -181,7 +190,8 @@ export class ReplicaCuts {
     const { machine, barrier, ports } = this.#deps;
     const deadline = new Deadline(ports.clock, scope);
     if (machine.refusal !== undefined) throw viewLost(machine.refusal);
-    // The barrier makes the leader announce its commits at once, which costs every write.
+    // Use the barrier only if needed, since it makes the leader announce its commits at once, which
+    // slows every write.
     if (machine.revision < cut.revision || barrier.isForked()) {
       await barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: cut.revision }, scope);
     }
@@ -200,7 +210,10 @@ export class ReplicaCuts {
     }
   }
 
-  /** For a claimed view: the shard's clock now, and a revision after which the view has no change. */
+  /**
+   * Returns, for a claimed view, the shard's current time and a revision after which the view has
+   * no change.
+   */
   describe({ revision, nowMs, committed }: ShardCut): { nowMs: number; latestChange: number } {
     const { machine, shardClock } = this.#deps;
     const latestChange = committed.length > 0 ? revision : Math.min(revision, machine.latestChange);
