@@ -89,7 +89,8 @@ export class LiveReads {
       const { revision } = machine;
       const isOver = (): boolean => machine.revision !== revision || machine.nowMs >= dueMs;
       this.#expireSoon();
-      // The key may have been written during a long read, and then no expiry follows.
+      // Wait only briefly, since the key may have been rewritten during a long read, and then no
+      // expiry command follows.
       if (!isOver()) await machine.waitUntil(isOver, Math.min(timeoutMs, POLL_MS), signal);
       result = await read();
     }

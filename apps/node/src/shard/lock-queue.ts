@@ -34,7 +34,10 @@ interface LockQueueDeps {
   readonly nowMs: () => number;
   /** Why this replica cannot propose any more, if it cannot. */
   readonly refusal: () => KvError | undefined;
-  /** Proposes in the order of its calls, and settles only once the proposal has. */
+  /**
+   * Proposes a command. Commands are proposed in call order, and the result settles only once the
+   * proposal has.
+   */
   readonly send: (command: Uint8Array, scope: RequestScope) => Promise<Uint8Array>;
 }
 

@@ -83,7 +83,7 @@ export class LockWaits {
     };
   }
 
-  /** Reports the first key of a waiting call that is blocked, or else the first such range. */
+  /** Reports the first blocked key of a waiting call, or else its first blocked range. */
   report({ keys, spans, writesSpans }: Footprint, isBlocked: (part: Footprint) => boolean): void {
     const { shard, onLockWait } = this.#init;
     if (onLockWait === undefined) return;
@@ -93,7 +93,8 @@ export class LockWaits {
     const name =
       key?.[0] ??
       spans.find((one) => isBlocked({ keys: new Map(), spans: [one], writesSpans }))?.from;
-    // The start of a watch waits for all keyspaces at once, with an empty name.
+    // A starting watch waits for all keyspaces at once. Its range has an empty name, and is not
+    // reported.
     if (name === undefined || name === "") return;
     const storeKey = Buffer.from(name, "latin1");
     const isRange = key === undefined;

@@ -94,7 +94,8 @@ export class LockedReads {
     const revision = this.#horizon(freshness);
     const whole = rangeFootprint(range, false);
     for (;;) {
-      // Locks may be released while a long page is read from the state that had them.
+      // Capture the locks first, since they may be released while a long page is read from the
+      // state that had them.
       const locks = machine.prepared?.blockersOf(whole, machine.nowMs, revision);
       const page = await read();
       const covered = rangeFootprint(coveredBy(page, range), false);
@@ -184,7 +185,7 @@ export class LockedReads {
   }
 }
 
-/** The part of `range` that a page accounts for. */
+/** Returns the part of `range` that a page covers. */
 export function coveredBy(
   { entries, isMore }: Pick<ShardPage, "entries" | "isMore">,
   range: ShardRange,

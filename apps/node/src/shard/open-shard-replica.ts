@@ -25,7 +25,7 @@ export async function openShardReplica(
       options: { compaction: CHECKPOINTS, ...init.group },
     });
   } catch (error) {
-    // The host closes only what it has opened.
+    // The host closes only state machines whose group it has opened, so close this one here.
     await machine.close();
     // Damage at the end of a store looks like a torn write and is truncated, which can leave the store
     // behind the start of the log. Other replicas still have that data, so reopen with the state marked

@@ -29,7 +29,7 @@ interface Moment {
 /** A ReadIndex in flight, which stale reads may share. It proves freshness as of `began`. */
 interface Proof {
   readonly began: Moment;
-  /** The leader that was asked. Once there is another, the answer may never come. */
+  /** The leader that was asked. If the leader changes, the answer may never come. */
   readonly leader: number | undefined;
   readonly done: Promise<unknown>;
 }
@@ -55,7 +55,7 @@ export class ReadBarrier {
     this.#clock = clock;
   }
 
-  /** How old the state of this replica is at most; Infinity when nothing is known. */
+  /** An upper bound on the age of this replica's state, or Infinity if nothing is known. */
   get stalenessMs(): number {
     return this.#msSince(this.#proven);
   }
@@ -93,7 +93,10 @@ export class ReadBarrier {
     return { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.wallMs() };
   }
 
-  /** The longer of the two clocks' durations. A clock that jumps costs one more proof at most. */
+  /**
+   * Returns the time since `moment`, by whichever clock shows more. A clock jump costs at most one
+   * extra proof.
+   */
   #msSince(moment: Moment | undefined): number {
     if (moment === undefined) return Infinity;
     const now = this.#now();

@@ -117,7 +117,9 @@ export function damageOf(group: RaftGroup): KvError | undefined {
   return new KvError({ code: FAILED[0], message: FAILED[1] });
 }
 
-/** A replica that has stopped or has no state refuses at once, so that others are asked. */
+/**
+ * Throws if the replica has stopped or lost its state, so that the router can ask others at once.
+ */
 export function assertRunning(group: RaftGroup, loss: KvError | undefined): void {
   const reason = loss ?? damageOf(group);
   if (reason !== undefined) throw reason;

@@ -22,7 +22,7 @@ export class ShardClock {
   /** What `#offsetMs` would be with drift corrections alone, ignoring the timestamps in the log. */
   #pacedOffsetMs: number;
   #driftMs: number;
-  /** Whether the time in which the replica was closed has been counted. */
+  /** Whether the clock has caught up with the time during which the replica was closed. */
   #isCurrent = false;
 
   /**
@@ -47,7 +47,7 @@ export class ShardClock {
   /** Returns the shard's time in whole milliseconds. Only a drift correction can move it backwards. */
   nowMs(): number {
     if (!this.#isCurrent && this.#isDetached()) return Math.floor(this.#elapsedMs());
-    // A guess never counts, since one machine's wrong clock would expire keys early.
+    // A guess is never used, since one machine's wrong clock would expire keys early.
     if (!this.#isCurrent && this.#time.isAgreed && !this.#time.isGuess) {
       this.hear(this.#time.nowMs());
       this.#pacedOffsetMs = this.#offsetMs;
@@ -85,8 +85,9 @@ export class ShardClock {
   }
 
   /**
-   * Advances at the cluster's rate. By its own clock, a follower could gain seconds a day on the
-   * leader, and would expire all locks early when it took over.
+   * Returns the shard's time, corrected for drift so that it advances at the cluster's rate. By its
+   * own clock, a follower could gain seconds a day on the leader, and would expire all locks early
+   * when it took over.
    */
   #elapsedMs(): number {
     const { driftMs = 0 } = this.#time;

@@ -3,7 +3,10 @@
 import type { ShardClock } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
 
-/** A shard's clock leads the cluster's by more than this only after a leader of an older release. */
+/**
+ * A shard's clock is further ahead of the cluster's than this only if it had a leader of an older
+ * release.
+ */
 const MAX_AHEAD_MS = 5_000;
 const RECORD_TIME_MS = 60_000;
 

@@ -40,7 +40,10 @@ export interface ShardMachineDeps extends LifecycleDeps {
   readonly keepClone?: KeepClone;
 }
 
-/** A command that walks keys has to sort the buffered ones, so a larger buffer is written first. */
+/**
+ * A command that scans keys has to sort the buffered ones, so a buffer above this size is written
+ * first.
+ */
 const MAX_WALKED_BYTES = 2048;
 const LARGE_RESULT_BYTES = 4096;
 
@@ -127,7 +130,10 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#lifecycle.require().state.holds;
   }
 
-  /** Only commands may change it. @throws KvError `NOT_SERVING` */
+  /**
+   * The shard's state. Only commands may change it.
+   * @throws KvError `NOT_SERVING`
+   */
   get state(): ShardState {
     return this.#lifecycle.require().state;
   }
@@ -184,7 +190,7 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#checksums.forget();
   }
 
-  /** Every command up to here shows in reads, and none after. */
+  /** Reads show every command up to this log index, and none after it. */
   get appliedIndex(): number {
     return this.#appliedIndex;
   }
@@ -199,12 +205,12 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#nowMs;
   }
 
-  /** Before this time of the shard's clock no key expires. */
+  /** No key expires before this time on the shard's clock. */
   get earliestExpiryMs(): number {
     return this.#lifecycle.opened?.state.earliestExpiryMs ?? Infinity;
   }
 
-  /** Before this time of the shard's clock no key, hold or session ends. */
+  /** No key, hold or session ends before this time on the shard's clock. */
   get earliestDueMs(): number {
     const opened = this.#lifecycle.opened;
     if (opened === undefined) return Infinity;
@@ -224,7 +230,10 @@ export class ShardMachine implements OnDiskStateMachine {
     return history.type === "changes" && generation > 0 ? { ...history, generation } : history;
   }
 
-  /** Loads the changes from before the restart. @returns undefined once done */
+  /**
+   * Loads the changes from before the restart.
+   * @returns undefined if they are already loaded
+   */
   loadWatchHistory(): Promise<void> | undefined {
     return this.#lifecycle.loadHistory();
   }
@@ -260,7 +269,10 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#lifecycle.opened?.db.prefetch?.(keys.map((key) => toStoreKey(keyspace, key)));
   }
 
-  /** Synchronous, unless index blocks have to be loaded or the buffer has to be written first. */
+  /**
+   * Applies commands. It is synchronous, unless index blocks must be loaded or the buffer written
+   * first.
+   */
   apply(
     commands: readonly Command[],
     isAwaited?: (index: Command["index"]) => boolean,
@@ -289,11 +301,12 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   async sync(): Promise<number> {
-    // Without its state the log is all that this replica has, so it must not be compacted.
+    // If the state is lost, the log is all that this replica has, so it must not be compacted.
     if (this.#lifecycle.loss !== undefined) return 0;
     const index = this.#appliedIndex;
     const { db, store } = this.#lifecycle.require();
-    // During the replay of the log, loading would delay the shards that are still opening.
+    // Do not load the history while the log is being replayed, since that would delay the shards
+    // that are still opening.
     if (index > this.#committedAtOpen) this.#lifecycle.startLoadingHistory();
     await this.#deps.syncLog?.();
     await store.write();
@@ -324,8 +337,9 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   /**
-   * Stops waiting for a full disk, and leaves the unwritten commands to the log. It must be called
-   * only once the group is closing, since a running one would take that for a failure.
+   * Stops waiting for space on a full disk. The unwritten commands remain in the log. Call it only
+   * once the group is closing, since a running group would treat the failed write as a failure of
+   * the replica.
    */
   giveUpWaiting(): void {
     this.#lifecycle.giveUpWaiting();
@@ -353,7 +367,8 @@ export class ShardMachine implements OnDiskStateMachine {
       if (isMarkResult(result) && index > this.#committedAtOpen) {
         this.marks.pin(state.revision, () => store.viewAt(state.head));
       }
-      // A replica that catches up would otherwise hold the values that a whole batch has read.
+      // Drop large results that nobody awaits. A replica that is catching up would otherwise keep
+      // all values that a batch has read.
       const isUnused = result.length > LARGE_RESULT_BYTES && this.#isAwaited?.(index) === false;
       results.push(isUnused ? new Uint8Array(0) : result);
       mustWrite = runner.hasChecksum || state.hasFailedRead;

@@ -30,13 +30,15 @@ const SUCCESSION_MS = 200;
 const STUCK_MS = 1_000;
 /** The minimum pause after a command that failed. */
 const RETRY_MS = 1_000;
-/** The minimum time between polls. What falls due within it goes into one command. */
+/**
+ * The minimum time between polls. Everything that falls due within it is handled by one command.
+ */
 const MIN_POLL_MS = 20;
 
 export class ShardMaintainer {
   readonly #deps: MaintenanceDeps;
   readonly #loop: BackgroundLoop<number>;
-  /** The next poll finds whatever is due by this monotonic time. */
+  /** The next poll will handle everything that is due by this monotonic time. */
   #coveredMs = Infinity;
 
   constructor(deps: MaintenanceDeps) {
@@ -65,7 +67,11 @@ export class ShardMaintainer {
     return Math.min(this.#deps.earliestDueMs(), this.#deps.trimDueMs?.() ?? Infinity);
   }
 
-  /** @param minMs the least time until the next poll, whatever is due @returns that poll's delay */
+  /**
+   * Plans the next poll.
+   * @param minMs the minimum delay, even if something is due earlier
+   * @returns the delay of that poll
+   */
   #planPoll(minMs = MIN_POLL_MS): number | undefined {
     if (this.#loop.isStopped) return undefined;
     const maxWaitMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;

@@ -1,4 +1,4 @@
-/** Opens, replaces and closes a replica's store, and knows when its state is lost. */
+/** Opens, replaces and closes a replica's store, and tracks whether its state has been lost. */
 
 import { isIndexDamage } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
@@ -36,7 +36,7 @@ export interface LifecycleDeps extends HistoryLoaderDeps {
 }
 
 export interface Opened {
-  /** Excludes the changes buffered in `store`. */
+  /** The underlying store, without the changes buffered in `store`. */
   readonly db: ShardStore;
   readonly store: BufferedStore;
   readonly state: ShardState;

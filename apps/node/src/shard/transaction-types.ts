@@ -69,14 +69,23 @@ export type PartRange = ValueOf<typeof PART_RANGE>;
  */
 export const PART_FIELDS = { ...TXN_FIELDS, ranges: list(PART_RANGE, 3) };
 export type Part = Pick<Prepare, keyof typeof PART_FIELDS | "credit"> & {
-  /** In a consistent read, the shard's generation by the router's map. Unchecked if absent. */
+  /**
+   * In a consistent read, the shard's generation according to the router's map. If absent, it is
+   * not checked.
+   */
   readonly generation?: number | undefined;
 };
 
 const BRANCH_RESULTS = struct({
-  /** What the results count towards `responseBytes`. Above that limit, `results` is empty. */
+  /**
+   * The size of the results, as counted against `responseBytes`. Above that limit, `results` is
+   * empty.
+   */
   bytes: varint,
-  /** In a vote, a get of a key that the part puts has revision 0, a placeholder for the finish's. */
+  /**
+   * In a vote, a get of a key that the part itself puts has revision 0, as a placeholder for the
+   * revision of the `finish` command.
+   */
   results: STEP_RESULTS,
 });
 export type BranchResults = ValueOf<typeof BRANCH_RESULTS>;
@@ -97,15 +106,21 @@ const PREPARE_FIELDS = struct({
   /** Unique to the attempt, so that a repeated command finds the part that it has prepared. */
   id: ID,
   home: SHARD,
-  /** To avoid deadlocks, set only while the attempt holds and requests no lock on a higher shard. */
+  /**
+   * Whether the prepare may wait for locks. To avoid deadlocks, it is set only while the attempt
+   * neither holds nor requests a lock on a higher shard.
+   */
   mayWait: flag,
-  /** Locks nothing if a condition fails. For a transaction with no `otherwise` on any shard. */
+  /**
+   * If set, nothing is locked when a condition fails. It is used if the transaction has no
+   * `otherwise` branch on any shard.
+   */
   skipIfFalse: flag,
   /** How long recovery should leave the part to its coordinator. */
   patienceMs: DURATION,
   ...PART_FIELDS,
 });
-/** Encoded `WRITTEN_KEYS`; empty if they are too many. */
+/** `keys` is the encoded `WRITTEN_KEYS`, or empty if there are too many keys. */
 const TRACKED_KEYS = { keys: sizedBytes };
 export const PREPARE = join(
   PREPARE_FIELDS,
@@ -138,7 +153,9 @@ const PARTICIPANT = struct({
 export type Participant = ValueOf<typeof PARTICIPANT>;
 export type PartName = Pick<Participant, "shard" | "ticket">;
 
-/** Without participants, this is a whole transaction on one shard. */
+/**
+ * The fields of a `decide` command. Without participants, it is a whole transaction on one shard.
+ */
 const DECIDE_FIELDS = struct({
   type: "decide",
   id: ID,
@@ -188,7 +205,7 @@ export type Resolve = ValueOf<typeof RESOLVE>;
 export const RESOLVE_RESULT = struct({
   type: "resolve",
   verdicts: list(VERDICT, 1),
-  /** The command's own entry, which follows the decisions. */
+  /** The log position of this command, which comes after the decisions that it reports. */
   position: ifTracked(LOG_POSITION),
 });
 export type ResolveResult = ValueOf<typeof RESOLVE_RESULT>;
@@ -200,7 +217,10 @@ export const FINISH = join(
     /** For each part, an entry of its home at or after the decision; revision 0 if none is known. */
     list(LOG_POSITION, 2),
     struct({
-      /** The shard remembers the revision for a later finish of the part. Needs feature level 7. */
+      /**
+       * Makes the shard remember this command's revision, for a repeated finish of the part. Needs
+       * feature level 7.
+       */
       isRecorded: lastFlag(),
     }),
   ),

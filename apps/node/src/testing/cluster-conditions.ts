@@ -5,7 +5,7 @@ import type { RunningNodeParts } from "../wiring/running-node.js";
 
 type Parts = readonly RunningNodeParts[];
 
-/** The replica that leads a shard: that of the latest term, if two say so. */
+/** Returns the node that leads a shard. If several claim to, it is the one with the latest term. */
 export function leaderOf(nodes: Parts, shard: number): RunningNodeParts | undefined {
   let found: RunningNodeParts | undefined;
   let foundTerm = -1;

@@ -1,3 +1,3 @@
-/** For tests of what uses Titan: a cluster within your own process. */
+/** An in-process cluster, for testing code that uses Titan. */
 export type { RunningNode } from "../wiring/running-node.js";
 export { TestCluster, type TestClusterOptions } from "./test-cluster.js";

@@ -59,7 +59,10 @@ export async function loadEarlier(
   }
 }
 
-/** Replaces indexes with revisions, back to the command before which the offset is unknown. */
+/**
+ * Replaces log indexes with revisions. It stops at a `raise-revision` command, before which the
+ * offset is unknown.
+ */
 function* byRevision(commands: Iterable<Command>, offset: number): Generator<Command, boolean> {
   const iterator = commands[Symbol.iterator]();
   for (;;) {
@@ -84,7 +87,7 @@ function loadFile(history: ChangeHistory, index: number, file: Uint8Array): bool
   }
 }
 
-/** A replay is bounded, since the watches that ran at the crash are not far behind. */
+/** The replay is limited, since the watches that were running at the crash are not far behind. */
 const MAX_REPLAY = { commands: 4_096, bytes: 4 * 1024 * 1024 } as const;
 const COMMANDS_AT_ONCE = 64;
 
@@ -97,9 +100,11 @@ interface Change {
 /**
  * Rebuilds the history after a crash by replaying the latest commands of the log. The store holds
  * the state after all of them, so a key's earlier value is known only if it was last written before
- * the replay or within it. Where a command's effect cannot be known, the history begins after it.
- * @param commands the newest first; their iterator returns `true` if there never was an earlier one
- * @param first the revision before the first command that there ever was
+ * the replay or within it. If a command's effect cannot be determined, the history begins after
+ * that command.
+ * @param commands the commands, newest first. Their iterator returns `true` if it reached the
+ *   shard's very first command.
+ * @param first the revision before the shard's very first command
  */
 export async function historyFromLog(
   history: ChangeHistory,
@@ -158,9 +163,12 @@ class PastState implements WritableState {
   readonly #lookup: Lookup;
   /** A stored record whose revision is at most this has not been changed by the replayed commands. */
   #floor: number;
-  /** What the replayed commands have left under each key; undefined after a removal. */
+  /**
+   * The record that the replayed commands have left under each key, or undefined if they removed
+   * it.
+   */
   readonly #left = new Map<string, Uint8Array | undefined>();
-  /** The replayed prepares by ticket; undefined once finished. */
+  /** The replayed prepares, keyed by ticket (their revision). A finished one maps to undefined. */
   readonly #parts = new Map<number, TimedPart | undefined>();
   #changes: Change[] = [];
   #nowMs = 0;
@@ -190,7 +198,7 @@ class PastState implements WritableState {
       if (!isKeyWrite(body)) {
         // Neither changes a key for watches: a trim only removes keys that a split has moved elsewhere.
         if (body.type === "trim" || body.type === "mark") return [];
-        // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
+        // The keys that an expiry or a keyspace drop removed are not recorded anywhere.
         if (hasTrait(data, "walksKeys")) throw new Unknowable();
         return [];
       }
@@ -198,7 +206,7 @@ class PastState implements WritableState {
       if (writeId !== undefined || !this.#apply(body)) this.#findWritten(body);
       return this.#changes;
     } catch {
-      // This includes a value that the disk cannot read.
+      // The command's effect is unknown. An unreadable value on disk also ends up here.
       this.#floor = index;
       this.#left.clear();
       return undefined;
@@ -264,7 +272,10 @@ class PastState implements WritableState {
     return this.#changes;
   }
 
-  /** The put itself shows which expiry it kept, if it was the key's last write. */
+  /**
+   * Returns the entry whose expiry a TTL-keeping put has kept. If that put was the key's last
+   * write, the stored record shows the expiry.
+   */
   #withKeptExpiry(storeKey: Uint8Array, atMs: number): Entry | undefined {
     const last = this.#lookup(storeKey);
     if (last !== undefined && revisionOf(last) === this.revision) return liveEntry(last, 0);

@@ -23,7 +23,7 @@ export class HistoryBudget {
   readonly #used = { changes: 0, bytes: 0 };
   #limit: HistorySize;
 
-  /** @param limitFor the total for a number of histories */
+  /** @param limitFor returns the total limit for a given number of histories */
   constructor(limitFor: (histories: number) => HistorySize) {
     this.#limitFor = limitFor;
     this.#limit = limitFor(1);
@@ -33,7 +33,7 @@ export class HistoryBudget {
     return this.#used;
   }
 
-  /** What each history can keep when all are busy. */
+  /** The size that each history can keep when all of them are busy. */
   get share(): HistorySize {
     const count = Math.max(1, this.#histories.size);
     return { changes: this.#limit.changes / count, bytes: this.#limit.bytes / count };

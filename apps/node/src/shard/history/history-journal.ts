@@ -43,7 +43,7 @@ export class HistoryJournal {
   #bytes = 0;
   /** The revision at which the last chunk ends. */
   #through: number | undefined;
-  /** The last change to the files, after which the next one runs. */
+  /** The latest file operation. The next one waits for it. */
   #appending: Promise<void> | undefined;
 
   constructor(
@@ -62,7 +62,11 @@ export class HistoryJournal {
     this.#cipher = cipher;
   }
 
-  /** Cuts the journal back to the store's revision. @returns it in the form of a history file */
+  /**
+   * Truncates the journal to the store's revision.
+   * @returns its contents in the format of a history file, or undefined if it does not reach that
+   *   revision
+   */
   async recover(revision: number): Promise<Uint8Array | undefined> {
     let parts: Buffer[] = [];
     let through: number | undefined;
@@ -109,7 +113,7 @@ export class HistoryJournal {
     return this.#appending;
   }
 
-  /** Leaves the files for the next opening. It never fails. */
+  /** Closes the journal, and keeps its files for the next start. It never fails. */
   close(): Promise<void> | undefined {
     return this.#appending?.then(() => this.#closeFile()).catch(() => {});
   }
@@ -118,7 +122,7 @@ export class HistoryJournal {
     this.#through = through;
     this.#appending = Promise.resolve(this.#appending)
       .then(() => this.#write(this.#cipher?.seal(chunk, PLACE) ?? chunk))
-      // On a full disk, the store needs the space more.
+      // If the write fails, remove the journal. On a full disk, the store needs the space more.
       .catch(() => this.#remove().catch(() => {}));
     return this.#appending;
   }
@@ -137,7 +141,9 @@ export class HistoryJournal {
     this.#bytes += frame.length;
   }
 
-  /** It ends at the first chunk that is torn or damaged, or was written with other encryption. */
+  /**
+   * Yields the chunks of a file, up to the first that is torn, damaged or encrypted differently.
+   */
   *#chunksOf(bytes: Buffer): Generator<Buffer> {
     for (let at = 0; at + FRAME_BYTES < bytes.length; ) {
       const end = at + FRAME_BYTES + bytes.readUInt32LE(at);

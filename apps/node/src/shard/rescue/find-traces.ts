@@ -109,7 +109,7 @@ class TraceSearch {
       const homes = this.#request.behind
         .filter((one) => one.revision < decidedAt && one.after < revision)
         .map(({ shard }) => shard);
-      // Only the prepare names the home.
+      // Without the prepare, the home is unknown, so all candidates are unexplained.
       if (prepare === undefined) this.#giveUp(homes);
       else if (homes.includes(prepare.home)) {
         const { id, keyspace, home } = prepare;

@@ -9,7 +9,7 @@ export interface ReplicaLog {
    */
   commands(through: number): Iterable<Command>;
   termAt(index: number): number | undefined;
-  /** It keeps rising while the shard has a majority. */
+  /** The replica's commit index. It keeps rising while the shard has a majority. */
   readonly commitIndex: number;
   /** Waits a bounded time for a committed entry that the shard's leader has yet to send. */
   catchUp(revision: number): Promise<void>;
@@ -63,7 +63,7 @@ export function commandsThrough(
       if (command.body?.type === "raise-revision") break;
     }
   } catch {
-    // What could be read is complete from its first command on.
+    // If the log is unreadable, return what was read, which is complete from its oldest command on.
   }
   return { commands, after: (commands.at(-1)?.index ?? index + 1) - 1 };
 }

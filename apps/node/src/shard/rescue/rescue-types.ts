@@ -24,14 +24,17 @@ export const SURVEY_REQUEST = struct({
 });
 export type SurveyRequest = ValueOf<typeof SURVEY_REQUEST>;
 
-/** A shard after the entries of its log that are known to be committed. */
+/** A shard's state after applying the log entries that are known to be committed. */
 export const SURVEY = struct({
   revision: varint,
-  /** The commands in the log after that. */
+  /** The number of further commands in the log, which are not known to be committed. */
   unconfirmed: varint,
   /** The last revision at which a transaction wrote without recording its dependencies, or 0. */
   untrackedThrough: varint,
-  /** In the order of their shards. The term is 0 if it is not known. */
+  /**
+   * The positions in other shards' logs that this state depends on, sorted by shard. The term is 0
+   * if it is unknown.
+   */
   dependencies: list(struct({ shard: varint, revision: varint, term: varint }), 3),
   /** The stored verdicts on each other shard's parts, for `verdictIn`. */
   verdicts: list(struct({ shard: varint, record: list(varint, 1) }), 2),
@@ -39,12 +42,13 @@ export const SURVEY = struct({
 });
 export type Survey = ValueOf<typeof SURVEY>;
 
-/** A shard whose pin lacks something on which this one depends. */
+/** Another shard whose pin lacks an entry on which this shard depends. */
 const BEHIND = struct({
   shard: varint,
   revision: varint,
   /**
-   * The revision of this shard on which that pin depends. Entries up to it need nothing that it lacks.
+   * The revision of this shard on which the other shard's pin depends. This shard's entries up to
+   * that revision need nothing that the pin lacks.
    */
   after: varint,
 });
@@ -69,14 +73,14 @@ const TRACE = struct({
   keyspace: varint,
   /** What the shard has done with its part. */
   step: oneOf(["prepared", "decided", "finished"], "an unknown step"),
-  /** Set unless the shard is the home. */
+  /** The transaction's home. It is set unless this shard is the home. */
   home: varint,
   ticket: varint,
-  /** Set if the shard is the home. */
+  /** The other shards' parts. They are set only if this shard is the home. */
   participants: list(PART_NAME, 2),
-  /** The written keys. While the branch is not known, they are those of both. */
+  /** The written keys. If the branch is unknown, they are the keys of both branches. */
   keys: list(sizedBytes, 1),
-  /** Whether they include the keys of the other shards. */
+  /** Whether `keys` includes the keys on the other shards. */
   hasAllKeys: flag,
 });
 export type Trace = ValueOf<typeof TRACE>;

@@ -70,7 +70,8 @@ export async function settle(survivor: Survivor, request: SettleRequest): Promis
     throw new KvError({ code: "NOT_SERVING", message: "its log was compacted meanwhile" });
   }
   const logMs = readShardHead(view).nowMs;
-  // With a revision above the pin's, an incremental backup never expects the value in its base.
+  // Give the added writes a revision above the pin's, so that an incremental backup never assumes
+  // that its base has them.
   const cut = { shard: survivor.shard, revision: revision + 1, nowMs: logMs, committed };
   return { ...findTraces(view, survivor.log, request), view: cutStoreOf(view, cut).store, logMs };
 }
@@ -86,7 +87,7 @@ async function advance(
   // If the shard still commits, advance only as far as needed: later entries add new dependencies.
   const wanted = Math.max(committedAtPin, highestOf(committed) - offset);
   const commitIndex = Math.min(log.commitIndex, wanted);
-  // A leader's entries up to a committed one of its term are committed, as are all before them.
+  // If an entry is committed, so are all earlier entries of its term, and every entry before those.
   const isCommitted = ({ index: at, term }: LoggedCommand): boolean =>
     at + offset <= atLeast ||
     (at <= commitIndex && log.termAt(at) === term) ||

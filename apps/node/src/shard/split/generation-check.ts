@@ -17,7 +17,10 @@ import type { Freshness } from "../shard-replica.js";
  */
 const EARLY_MS = 100;
 const MAX_EARLY_SHARE = 0.2;
-/** The router repeats a refused write, and meanwhile learns whether its key has a new owner. */
+/**
+ * How long a write waits for the unseal. The router retries a refused write, and meanwhile learns
+ * whether its key has a new owner.
+ */
 const WRITE_WAIT = { maxMs: 1_000, share: 0.5 };
 /** How soon a waiting call notices that the replica has closed or lost its leadership. */
 const POLL_MS = 250;

@@ -44,7 +44,7 @@ export class CellUsage implements Usage {
     this.#add(this.#cells.rangeOf(key), Math.sign(after) - Math.sign(before), after - before);
   }
 
-  /** A copy of the part in `range`; undefined if that divides a cell. */
+  /** Returns a copy of the usage within `range`, or undefined if the range divides a cell. */
   within({ start, end }: TokenRange): CellUsage | undefined {
     const [from, to] = [this.#cellAt(start), this.#cellAt(end)];
     if (from === undefined || to === undefined) return undefined;

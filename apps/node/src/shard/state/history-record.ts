@@ -26,7 +26,10 @@ export interface RecordHead {
   readonly storedBytes: number;
 }
 
-/** Writes all but the stored record. @returns where that belongs */
+/**
+ * Writes a change's header and key.
+ * @returns the offset at which its stored record belongs
+ */
 export function writeHead(bytes: Buffer, at: number, head: RecordHead): number {
   bytes[at] = HISTORY_KINDS.indexOf(head.kind);
   bytes.writeUInt32LE(head.storeKey.length, at + 1);

@@ -89,7 +89,8 @@ export class HoldTable {
     const { reverse } = range;
     const keysIn = (part: TextSpan) => this.#namesIn(part, reverse);
     this.#held.expire(nowMs);
-    // Without holds, `release` does not tell the index of writes, which a paused read relies on.
+    // Bypass the index if there are no holds. `release` then does not report writes to it, and a
+    // paused read relies on those reports.
     const names = this.size === 0 ? keysIn(span) : this.#held.freeKeys(span, reverse, { keysIn });
     for (const name of names) {
       if ((this.#ends.get(name) ?? 0) <= nowMs) yield Buffer.from(name, "latin1");

@@ -46,7 +46,10 @@ export function* ownedRows<Row extends Uint8Array | { readonly key: Uint8Array }
   }
 }
 
-/** All keys that equal `storeKey` up to the end of its hash tag have the same token. */
+/**
+ * Returns the rest of `range` after all keys that match `storeKey` up to the end of its hash tag,
+ * since they all have the same token. It returns undefined if the key has no tag.
+ */
 function pastHashTag(storeKey: Uint8Array, range: KeyRange): KeyRange | undefined {
   const key = fromStoreKey(storeKey);
   const tag = routingKey(key);

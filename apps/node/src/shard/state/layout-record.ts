@@ -52,16 +52,19 @@ const TRIM = struct({
 const LAYOUT_FIELDS = struct({
   /** The number of the newest child, or 0. */
   generation: varint,
-  /** The shard owns the tokens from `start` up to, but without, `end`. */
+  /** The shard owns the tokens from `start` (inclusive) to `end` (exclusive). */
   start: TOKEN,
   end: TOKEN,
   /** The revision at which the shard was split off; 0 for an initial shard. */
   startRevision: varint,
-  /** The log length of its ancestors. Adding it to log indexes keeps sessions ordered by last use. */
+  /**
+   * The total log length of the shard's ancestors. Adding it to log indexes keeps sessions ordered
+   * by last use across splits.
+   */
   inheritedEntries: varint,
   /** The shard's time when its range last changed. */
   splitAtMs: varint,
-  /** Oldest first, each with the revision at which it starts. */
+  /** The shards that were split off, oldest first, each with the revision at which it starts. */
   children: list(struct({ shard: varint, revision: varint }), 2),
   seal: optional(SEAL),
   /** Present while the store may hold keys outside the range. */

@@ -51,21 +51,24 @@ const FOOTPRINT: Layout<Footprint> = struct({
 });
 
 const HEAD_FIELDS = struct({
-  /** The attempt's id, as `toMapKey` names it. */
+  /** The ID of the transaction attempt, in the string form of `toMapKey`. */
   id: text,
   ticket: varint,
   home: varint,
   keyspace: varint,
   atMs: varint,
   patienceMs: varint,
-  /** The first expiry of an entry that the part has read; 0 for none. */
+  /** The earliest expiry time among the entries that the part has read, or 0 if there is none. */
   expiresAtMs: varint,
   footprint: FOOTPRINT,
 });
 const HEAD = versioned(1, "a prepared part", HEAD_FIELDS);
 type PartHead = ValueOf<typeof HEAD>;
 
-/** This is separate from the part, so that a snapshot can keep it without retaining the values. */
+/**
+ * Records when a part finished. It is a separate object, so that a snapshot can keep it without
+ * retaining the part's values.
+ */
 export interface PartFinish {
   /** The revision of the command that finished the part, and so of its writes. */
   revision?: number;
@@ -82,7 +85,7 @@ export interface PreparedPart extends PartHead {
 export class PreparedTable {
   readonly #db: BufferedStore;
   readonly #revision: () => number;
-  /** By ticket. Most parts finish in that order, so searches are short. */
+  /** The parts, ordered by ticket. Most finish in that order, so searches are short. */
   readonly #parts: PreparedPart[] = [];
   readonly #byId = new ChurnMap<string, PreparedPart>();
   readonly #locks = new LockIndex<PreparedPart>();
@@ -92,7 +95,7 @@ export class PreparedTable {
   /** Counts the parts that were removed, so that waiters know when to look again. */
   removals = 0;
 
-  /** @param revision returns that of the command being applied */
+  /** @param revision returns the revision of the command being applied */
   constructor(db: BufferedStore, revision: () => number) {
     this.#revision = revision;
     this.#db = db;
@@ -108,7 +111,7 @@ export class PreparedTable {
     return this.size >= MAX_PREPARED || this.#bytes >= MAX_PREPARED_BYTES;
   }
 
-  /** The oldest first. */
+  /** Returns all parts, oldest first. */
   all(): readonly PreparedPart[] {
     return this.#parts;
   }
@@ -126,7 +129,10 @@ export class PreparedTable {
     return this.#locks.some(footprint, conflictAt(nowMs, through));
   }
 
-  /** The shard that decides a part for which {@link PreparedTable.blocks} holds, if there is one. */
+  /**
+   * Returns the home of the oldest part that blocks `footprint` (see {@link PreparedTable.blocks}),
+   * if there is one.
+   */
   awaitedHome(footprint: Footprint, nowMs: number, through = Infinity): number | undefined {
     const parts = this.overlapping(footprint, conflictAt(nowMs, through));
     return parts.sort((a, b) => a.ticket - b.ticket)[0]?.home;

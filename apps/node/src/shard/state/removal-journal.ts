@@ -1,10 +1,10 @@
 /**
- * The keys that the latest takes, range deletions and transactions removed. The log does not show
- * them, so the history for watches could not be rebuilt after a crash without these records.
+ * Records the keys that recent takes, range deletions and transactions removed. The log does not
+ * show those keys, so the watch history could not be rebuilt after a crash without these records.
  *
  * A command that removes keys overwrites slot `index % SLOTS` with: version 1, its index (varint),
- * and a flag for whether the keys fit. If so, each follows as a flag (1: expired) and a sized store
- * key.
+ * and a flag for whether the keys fit. If they do, each follows as a flag (1: expired) and a
+ * length-prefixed store key.
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";

@@ -21,7 +21,7 @@ const RECORD = versioned(1, "the steps of restores", struct({ steps: list(RESTOR
 
 export class RestoreStepTable {
   readonly #writer: RecordWriter;
-  /** The most recently raised comes last. */
+  /** The highest step of each restore. The most recently raised one comes last. */
   #steps: readonly RestoreStep[];
 
   constructor(db: StoreReader, writer: RecordWriter) {

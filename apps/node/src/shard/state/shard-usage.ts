@@ -49,9 +49,11 @@ export class ShardUsage {
   readonly #counts = new Map<number, Count>();
   #cells = ONE_CELL;
   #forChild: ChildCounts | undefined;
-  /** The revision at which the store was opened, until a client's key changes. */
+  /** The revision at which the store was opened. It becomes undefined once a user's key changes. */
   openedAt: number | undefined;
-  /** Prepared writes count as applied, since nothing may refuse them later. */
+  /**
+   * The prepared transactions. Their writes count as applied, since they cannot be refused later.
+   */
   pending:
     | { readonly size: number; growthOf(keyspace: number, exceptId?: Uint8Array): Usage }
     | undefined;
@@ -71,7 +73,7 @@ export class ShardUsage {
     }
   }
 
-  /** Keeps the counts of `range` for the child that a seal is for. */
+  /** Saves the counts within `range` for the child shard when this shard is sealed. */
   seal(child: number, revision: number, range: TokenRange): void {
     const counts = new Map<number, CellUsage>();
     for (const [keyspace, { used, cursor }] of this.#counts) {
@@ -81,7 +83,10 @@ export class ShardUsage {
     this.#forChild = { child, revision, counts };
   }
 
-  /** Takes the counts that the parent has kept for `shard`, if its keys are still those of the seal. */
+  /**
+   * Takes over the counts that the parent saved for `shard`, provided that no key has changed since
+   * the seal.
+   */
   inherit(shard: number, parent: ShardUsage): void {
     const kept = parent.#forChild;
     if (kept?.child !== shard || kept.revision !== this.openedAt) return;
@@ -99,7 +104,10 @@ export class ShardUsage {
     }
   }
 
-  /** @param range limits the count to a half that this replica has yet to narrow to */
+  /**
+   * Returns a keyspace's usage.
+   * @param range limits the count to one half of a split that this replica has not completed yet
+   */
   of(keyspace: number, range?: TokenRange): Readonly<Usage & Pick<Count, "cursor">> | undefined {
     const count = this.#counts.get(keyspace);
     const used = range === undefined ? count?.used : count?.used.within(range);

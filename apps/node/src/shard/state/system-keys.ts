@@ -51,7 +51,7 @@ export const REMOVALS_PREFIX = prefixOf(REMOVALS);
 export const PREPARED_PREFIX = prefixOf(PREPARED);
 export const TRANSACTION_PREFIX = prefixOf(TRANSACTION);
 
-/** Gathers writes of such records for the store's next batch. */
+/** Collects writes of internal records for the store's next batch. */
 export interface RecordWriter {
   putRecord(key: Uint8Array, value: Uint8Array): void;
   removeRecord(key: Uint8Array): void;
@@ -147,7 +147,7 @@ export interface ShardHead {
 }
 
 const HEAD_FIELDS = { index: varint, nowMs: varint, expiring: varint };
-/** A head without an offset keeps the version that earlier releases read. */
+/** A head without a revision offset is written in version 1, which earlier releases can read. */
 const PLAIN_HEAD = versioned(1, "the shard's head", struct(HEAD_FIELDS));
 const OFFSET_HEAD = versioned(
   2,

@@ -18,7 +18,7 @@ import { type RecordWriter, TRANSACTION_PREFIX, transactionKey } from "./system-
 
 const VERSION = 1;
 
-/** The numbers of the records. */
+/** The numbers that identify the records in their keys. */
 const LAST_COMMIT = 0;
 const GATES = 1;
 const CUTS = 2;
@@ -37,12 +37,16 @@ const MAX_CUTS = 32;
 const FINISHES_PER_PAGE = 32;
 const FINISH_PAGES = 128;
 /**
- * Enough for an hour in which a backup follower retries, or another one takes a cut each second.
+ * The recorded marks last for an hour at one cut per second. That lets a continuous backup retry
+ * for that long while another one takes cuts.
  */
 const MARKS_PER_PAGE = 32;
 const MARK_PAGES = 128;
 
-/** What a command did, recorded where rebuilding the watch history from the log could not tell. */
+/**
+ * The recorded effects of commands. They are stored only if a rebuild of the watch history could
+ * not infer them from the log.
+ */
 const EFFECTS = [undefined, "locked", "then", "otherwise"] as const;
 type Effect = (typeof EFFECTS)[number];
 /** Each effect takes two bits. The pages cover twice as many commands as a rebuild replays. */
@@ -89,7 +93,10 @@ export class TransactionRecords {
     if (revision > (this.#get(number)[0] ?? 0)) this.#set(number, [revision, term]);
   }
 
-  /** By shard. A decision without tracking shows only in the verdicts, which have no term. */
+  /**
+   * Returns the position in each other shard's log that this state depends on, sorted by shard. A
+   * decision without tracking appears only in the verdicts, which have no term.
+   */
   dependencies(): (LogPosition & { readonly shard: number })[] {
     const found = new Map<number, LogPosition>();
     for (const { shard, record } of this.verdictRecords()) {
@@ -106,7 +113,10 @@ export class TransactionRecords {
       .map(([shard, position]) => ({ shard, ...position }));
   }
 
-  /** Each is an argument for {@link verdictIn}. */
+  /**
+   * Returns the stored verdicts on each other shard's parts, in the form that {@link verdictIn}
+   * reads.
+   */
   verdictRecords(): { readonly shard: number; readonly record: readonly number[] }[] {
     return [...this.#records]
       .filter(([number]) => number >= FIRST_VERDICTS && number < FIRST_DEPENDENCIES)
@@ -144,7 +154,10 @@ export class TransactionRecords {
     return verdictIn(this.#get(FIRST_VERDICTS + shard), ticket);
   }
 
-  /** Aborts an undecided part. One number records that, so all older undecided ones abort too. */
+  /**
+   * Aborts an undecided part. Only the highest aborted ticket is stored, so all older undecided
+   * parts of that shard abort too.
+   */
   abort({ shard, ticket }: PartName): void {
     const [finished = 0, , ...commits] = this.#get(FIRST_VERDICTS + shard);
     this.#set(FIRST_VERDICTS + shard, [finished, ticket, ...commits]);
@@ -181,7 +194,10 @@ export class TransactionRecords {
     this.#setNamed(GATES, next.slice(-MAX_GATES));
   }
 
-  /** Keeps the first list that is not empty for each id. @returns the list that is kept */
+  /**
+   * Stores a backup's cut, unless it is empty or one is already stored under this ID.
+   * @returns the stored list
+   */
   keepCut(id: Uint8Array, values: readonly number[]): readonly number[] {
     const cuts = this.#named(CUTS);
     const known = cuts.find((cut) => Buffer.compare(cut.id, id) === 0);
@@ -250,8 +266,9 @@ export function lastMarkMsOf(view: StoreReader): number {
 }
 
 /**
- * Whether a backup's mark is known to be part of the shard's past. A shard that is rolled back repeats
- * revisions, and one that resumes from a memory image also keeps its term, so nothing else proves it.
+ * Whether a backup's mark is known to be in this shard's history. Revisions and terms cannot prove
+ * that: a shard that is rolled back repeats revisions, and one that resumes from a memory image
+ * also keeps its term.
  */
 export function hasMark(view: StoreReader, timeMs: number, revision: number): boolean {
   const [count = 0] = decode(view.getSync(transactionKey(LAST_MARK)));

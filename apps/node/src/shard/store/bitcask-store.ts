@@ -30,8 +30,8 @@ const lastChecks = new WeakMap<FileSystem, Promise<boolean>>();
 /** The caller must hold the lock of the node's data directory. */
 export async function openShardStore(path: string, options: StoreOptions): Promise<ShardStore> {
   const db = await Bitcask.open(path, options).catch(async (error: unknown) => {
-    // The error names a file if the lock record is damaged. Under the node's own lock, that record
-    // can only be this node's.
+    // The error names a file if the lock record is damaged. This node holds the data directory's
+    // lock, so the record can only be its own, and is safe to remove.
     if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
     await options.ports.fileSystem.unlink(error.file);
     return Bitcask.open(path, options);
@@ -81,7 +81,10 @@ export async function wasSalvaged(path: string, fileSystem: FileSystem): Promise
   return (await fileSystem.list(path)).some((name) => name.startsWith("damaged-"));
 }
 
-/** A damaged dead record can make a checkpoint fail to open. It is then rebuilt from `view`. */
+/**
+ * Rebuilds a checkpoint from `view` if it is corrupt. Even damage to an overwritten record can keep
+ * a checkpoint from opening.
+ */
 async function repairCheckpoint(
   view: Snapshot,
   path: string,
@@ -119,7 +122,8 @@ async function copyEntries(view: Snapshot, copy: Bitcask): Promise<void> {
 async function isCorrupt(path: string, options: BitcaskOptions): Promise<boolean> {
   try {
     if (options.index === "disk") {
-      // The keys may not fit in memory. The receiver reads only the files without a valid hint.
+      // Verify the files without opening the store, since the keys may not fit in memory. Only
+      // damage in files without a valid hint file matters, since the receiver reads no others.
       const { encryption, ports } = options;
       const { files, damages } = await verify(path, { encryption, ports });
       return damages.some(

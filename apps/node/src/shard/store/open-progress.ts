@@ -3,7 +3,10 @@ import type { Logger } from "../../model/logger.js";
 
 const PROGRESS_INTERVAL_MS = 5_000;
 
-/** Logs the progress of a store that is slow to open, as in a conversion. */
+/**
+ * Logs the progress of a store that is slow to open, for example because its index is being
+ * converted.
+ */
 export function progressLogger(
   clock: Clock,
   logger: Logger,

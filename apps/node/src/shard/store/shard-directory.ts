@@ -17,7 +17,7 @@ const DIVERGENT = "divergent";
 const MAX_NOTE_BYTES = 256;
 const STORE = /^store-([1-9][0-9]*)$/u;
 const CRC_BYTES = 4;
-/** No name of a store is longer. */
+/** An upper bound on the size of the file `current`. */
 const MAX_CURRENT_BYTES = 64;
 
 export class ShardDirectory {
@@ -50,7 +50,8 @@ export class ShardDirectory {
     if (number > 0) for (const name of JOURNALS) keep.add(name);
     this.hasJournal = JOURNALS.some((name) => names.includes(name));
     const leftovers = names.filter((name) => !keep.has(name));
-    // Until the name `current` is durable, a power cut could bring back one that names a leftover.
+    // Sync first. Otherwise a power cut could bring back an older `current` that names a removed
+    // store.
     if (leftovers.length > 0) await synced(syncNames(this.#fileSystem, this.path), this.path);
     for (const name of leftovers) await removeTree(this.#fileSystem, this.#join(name));
     return number > 0;
@@ -71,7 +72,9 @@ export class ShardDirectory {
     await this.#replace(CLONE_NOTE, bytes);
   }
 
-  /** Undefined if there is none or it is damaged. */
+  /**
+   * Reads the note from `saveCloneNote`. It returns undefined if the note is missing or damaged.
+   */
   async readCloneNote(): Promise<Uint8Array | undefined> {
     const bytes = await this.#read(CLONE_NOTE, MAX_NOTE_BYTES);
     return bytes && checked(bytes);
@@ -82,7 +85,7 @@ export class ShardDirectory {
     await this.#replace(DIVERGENT, new Uint8Array(0));
   }
 
-  /** A fresh directory for a store, which is not the shard's yet. */
+  /** Creates the directory for a new store. It becomes the current store only with `take`. */
   async begin(): Promise<{ readonly number: number; readonly path: string }> {
     const number = this.#nextNumber;
     this.#nextNumber += 1;
@@ -126,7 +129,7 @@ export class ShardDirectory {
     return this.#fileSystem.join(this.path, name);
   }
 
-  /** `undefined` when it is not there, or larger than it can be. */
+  /** Reads a file, or returns undefined if it is missing or larger than `maxBytes`. */
   async #read(name: string, maxBytes: number): Promise<Buffer | undefined> {
     const stat = await this.#fileSystem.stat(this.#join(name));
     if (stat === undefined || stat.size > maxBytes) return undefined;
@@ -202,7 +205,7 @@ function parseCurrent(bytes: Buffer, path: string): number {
   throw new DamagedDirectory(`the file ${CURRENT} in ${path} is damaged`);
 }
 
-/** The content behind the checksum; undefined if that does not match. */
+/** Returns the content that follows the checksum, or undefined if the checksum does not match. */
 function checked(bytes: Buffer): Uint8Array | undefined {
   if (bytes.length < CRC_BYTES) return undefined;
   const content = bytes.subarray(CRC_BYTES);

@@ -24,7 +24,10 @@ const NAME = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$/u;
 /** The history is held in memory and so is bounded; files are not. */
 const MAX_HISTORY_BYTES = 1024 * 1024 * 1024;
 
-/** A frozen store and its history as chunks. `directory` has to stay until they are read. */
+/**
+ * Yields a frozen store and its history as chunks. `directory` must exist until they have all been
+ * read.
+ */
 async function* writeSnapshot(
   fileSystem: FileSystem,
   directory: string,
@@ -185,7 +188,7 @@ class ByteSource {
   /** Exactly `length` bytes, as a copy. @throws DamagedSnapshot at the end */
   async take(length: number): Promise<Buffer> {
     const parts: Uint8Array[] = [];
-    // Parts are gathered as they come, so a false length costs no memory.
+    // Collect the parts as they arrive, so that a corrupt length allocates no memory.
     for (let left = length; left > 0; ) {
       const part = await this.takeSome(left);
       parts.push(part);
@@ -207,7 +210,7 @@ class ByteSource {
     return part;
   }
 
-  /** @throws DamagedSnapshot when more comes; what the chunks throw at their end */
+  /** @throws DamagedSnapshot if more data follows, or any error that the chunk stream ends with */
   async expectEnd(): Promise<void> {
     if (this.#at < this.#chunk.length) throw new DamagedSnapshot("trailing bytes");
     for (;;) {

@@ -14,7 +14,10 @@ export type StoreChange =
   | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: "delete"; readonly key: Uint8Array; readonly value?: undefined };
 
-/** Reads are synchronous because commands are. A scan sees the state at its first step. */
+/**
+ * Reads are synchronous, because commands are applied synchronously. A scan sees the state as of
+ * the start of its iteration.
+ */
 export interface StoreReader {
   getSync(key: Uint8Array): Uint8Array | undefined;
   has(key: Uint8Array): boolean;
@@ -24,7 +27,7 @@ export interface StoreReader {
 
 export interface PartialCount {
   readonly count: number;
-  /** The count covers the range up to and including this key. Without it, it covers all of it. */
+  /** The last key that the count includes, or undefined if it covers the whole range. */
   readonly last: Uint8Array | undefined;
 }
 
@@ -69,7 +72,7 @@ type Counters<Name extends string> = Readonly<Record<Name, number>>;
 export interface StoreStats extends Counters<"keys" | "indexBytes" | "liveBytes" | "deadBytes"> {
   /** Present with a disk index, whose `indexBytes` are 0. */
   readonly index?: IndexStats;
-  /** What a memory index keeps for open views, beside its `indexBytes`. */
+  /** The memory that an in-memory index retains for open views, in addition to `indexBytes`. */
   readonly retainedBytes?: number;
   readonly files: { readonly length: number };
   readonly writes: Counters<"bytes">;

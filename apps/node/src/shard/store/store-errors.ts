@@ -42,7 +42,8 @@ function hasCode(error: unknown, ...codes: BitcaskError["code"][]): error is Bit
 /** Makes a failed sync fatal: the system may have dropped pages, which a retry would not report. */
 export async function synced(sync: Promise<unknown>, file: string): Promise<void> {
   await sync.catch((cause: unknown) => {
-    // Without a free descriptor the directory was not even opened, so no sync has failed.
+    // Running out of file descriptors is not fatal: the directory was not even opened, so no sync
+    // has failed.
     if (isOutOfDescriptors(cause)) throw cause;
     const message = `${file} could not be synced: ${reasonOf(cause)}`;
     throw new BitcaskError({ code: "BITCASK_SYNC_FAILED", message, file, cause });
