@@ -20,7 +20,7 @@ import {
 import { isCaughtUp, isLed, isSettled, leaderOf } from "./cluster-conditions.js";
 import { MemoryDisk, type NodeDisk, temporaryDisk } from "./node-disk.js";
 
-/** Settings of all nodes, as of `startNode`, and those of the test cluster itself. */
+/** The settings that every node passes to `startNode`, plus the test cluster's own options. */
 export interface TestClusterOptions
   extends Omit<
     NodeOptions,
@@ -35,7 +35,7 @@ export interface TestClusterOptions
    * @default "memory"
    */
   readonly storage?: "memory" | "temporary" | undefined;
-  /** Longest that a wait takes before it fails, in milliseconds. @default 30_000 */
+  /** How long a wait may take before it fails, in milliseconds. @default 30_000 */
   readonly waitTimeoutMs?: number | undefined;
 }
 
@@ -85,8 +85,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Resolves when all nodes serve and every shard has a leader.
-   * @throws NodeError; RangeError for a number of nodes that cannot be
+   * Resolves when all nodes are serving and every shard has a leader.
+   * @throws NodeError; RangeError for an invalid number of nodes
    */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const { nodes = DEFAULT_NODES } = options;
@@ -114,7 +114,7 @@ export class TestCluster implements AsyncDisposable {
     return this.#members.flatMap(({ id, running }) => (running === undefined ? [] : [id]));
   }
 
-  /** A node that runs. @throws RangeError when it does not, or there is none of that id */
+  /** Returns a running node. @throws RangeError if it is stopped or the id is unknown */
   node(id: string): RunningNode {
     const { running } = this.#member(id);
     if (running === undefined) throw new RangeError(`node ${id} is not running`);
@@ -155,9 +155,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Ends a node abruptly: nothing is handed over, calls are cut off, and its disk takes nothing
-   * more. With `storage: "memory"` all that was not synced is lost. Peers notice at once, as after
-   * `kill -9`, so this does not play a frozen process.
+   * Stops a node abruptly: it hands over no leadership, its calls are cut off, and its disk accepts
+   * no more writes. With `storage: "memory"`, unsynced data is lost. Peers notice at once, as after
+   * `kill -9`, so this does not simulate a frozen process.
    */
   async crash(id: string): Promise<void> {
     const node = this.node(id);
@@ -190,8 +190,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Sets the wall clock of one node, or of all, ahead or back. That moves no deadline.
-   * @param aheadMs 0 makes it right again
+   * Sets the wall clock of one node, or of all, ahead or back. Deadlines are not affected.
+   * @param aheadMs 0 restores the correct time
    * @throws RangeError
    */
   setWallClock(aheadMs: number, id?: string): void {
@@ -225,7 +225,7 @@ export class TestCluster implements AsyncDisposable {
     return this.until("every replica has caught up", () => isCaughtUp(this.#parts()));
   }
 
-  /** Waits until nothing moves, and every shard has all its replicas, caught up. */
+  /** Waits until no replica is moving, and every shard has all its replicas, caught up. */
   settled(): Promise<void> {
     return this.until("the cluster has settled", () => isSettled(this.#parts()));
   }

@@ -28,10 +28,13 @@ type ClientSideDeps = Omit<FrontendSetup, OwnParts> &
 
 const MIN_PEER_BYTES = 32 * 1024 * 1024;
 
-/** It listens from the start, and refuses calls on keys until {@link ClientSide.open}. */
+/**
+ * The client-facing half of a node. It listens early in startup, but refuses calls on keys until
+ * {@link ClientSide.open} is called.
+ */
 export class ClientSide {
   readonly status: NodeStatus;
-  /** Whether Hello offers to create a cluster with the nodes of `--peers`. */
+  /** Whether the answer to a Hello call offers to create a cluster with the nodes of `--peers`. */
   isFounding: boolean;
   /** Called for each Hello before it is answered. */
   onHello: ((request: HelloRequest) => void) | undefined;
@@ -83,7 +86,10 @@ export class ClientSide {
     return this.#frontends;
   }
 
-  /** The two further stores are those of quorum keyspaces and their hints. */
+  /**
+   * Describes the node's need for file descriptors. Besides one store per replica, there is one for
+   * quorum keyspaces and one for their hints.
+   */
   #needs(): DescriptorNeeds {
     const cluster = this.#open;
     return {

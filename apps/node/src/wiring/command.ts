@@ -153,7 +153,8 @@ async function serve(
       const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
       if (code !== undefined) return code;
     }
-    // The other nodes may be started only after this start has returned.
+    // Reports the start while still waiting for peers, because they may be launched only after this
+    // node has reported its start.
     node = await runNode(settings, { ...deps, extension, onWaitingForPeers: reportStart });
     reportStart();
   } catch (error) {
@@ -233,7 +234,7 @@ function reportStartFailure(error: unknown, config: Config, logger: Logger, io: 
 }
 
 export function processIo(process: NodeJS.Process): ProcessIo {
-  // Whoever reads the log may go away, and its disk may be full: neither may take the store down.
+  // The log's reader may exit or its disk may fill up. Neither must crash the node.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   // A container's terminal outlives its users, so SIGHUP there is always sent on purpose.
   const stopsOnHangup = (process.stdout.isTTY || process.stderr.isTTY) && !isContainer(process.env);

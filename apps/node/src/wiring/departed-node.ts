@@ -18,7 +18,10 @@ interface DepartedDeps {
   readonly signal: AbortSignal;
 }
 
-/** The time for a scale-down to stop a node that was restarted while it was draining. */
+/**
+ * The delay before exiting. It gives a scale-down time to stop a node that was restarted while it
+ * was draining.
+ */
 const REJOIN_DELAY_MS = 30_000;
 
 /**
@@ -89,7 +92,7 @@ async function keepReplicas(
     await syncNames(fileSystem, fileSystem.join(to, ".."));
     await syncNames(fileSystem, directory.path);
   };
-  // The marker of the departure stays until the end.
+  // The last path is the marker file that records the departure, which must stay until the end.
   for (const [at, path] of directory.memberPaths.slice(0, -1).entries()) {
     await move(path, next.memberPaths[at] as string);
   }
@@ -98,8 +101,9 @@ async function keepReplicas(
 }
 
 /**
- * A supervisor restarts a process that exits or fails /livez, and the restart joins again. That
- * would undo a removal, so the node stays idle, unless it was removed before this start.
+ * Keeps a removed node idle, because a supervisor restarts a process that exits or fails /livez,
+ * and the restart would rejoin the cluster and undo the removal. A node that was removed before
+ * this start exits after a delay instead.
  */
 export async function idleAfterLeaving(
   { httpAddr }: Settings,

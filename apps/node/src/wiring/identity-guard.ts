@@ -78,7 +78,7 @@ export class IdentityGuard {
     this.#withdraw(cluster, refusal);
   }
 
-  /** Must follow the last write to the log. Never rejects. */
+  /** Stops the guard. Call it after the last write to the log. It never rejects. */
   async close(): Promise<void> {
     const { directory, failure } = this.#deps;
     if (this.#running === undefined) return;
@@ -91,7 +91,7 @@ export class IdentityGuard {
 
   #withdraw({ calls }: Cluster, refusal: NodeError): void {
     this.#deps.failure.withdraw(refusal);
-    // Its connections would displace those of the real member until the node is closed.
+    // Otherwise this node's connections would displace the real member's until this node closes.
     calls.transport.close().catch(() => undefined);
   }
 }

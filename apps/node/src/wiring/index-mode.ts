@@ -20,7 +20,11 @@ const MIN_BYTES_PER_KEY = 64;
 /** The lowest limit that a store accepts. */
 const MIN_KEYDIR_BYTES = 4 * MiB;
 
-/** The caller holds the lock of the data directory. @throws NodeError if the keys may not fit */
+/**
+ * Returns the index mode to use, and records it if it has changed. The caller must hold the lock of
+ * the data directory.
+ * @throws NodeError if the keys may not fit in memory
+ */
 export async function adoptIndexMode(
   wanted: IndexMode | undefined,
   deps: IndexModeDeps,

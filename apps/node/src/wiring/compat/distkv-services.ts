@@ -37,7 +37,10 @@ const BATCH_WIDTH = 32;
 
 const fail = (failure: FailureStatus) => ({ error_message: errorText(failure) });
 
-/** An unset level reads as ONE, so ONE must be as safe as QUORUM, which such clients always got. */
+/**
+ * An unset level is decoded as ONE, and clients that leave it unset have always had QUORUM. So ONE
+ * is treated as QUORUM.
+ */
 function levelsOf(level: ValueOf<typeof Level>) {
   if (typeof level === "number")
     throw invalidField("consistency_level", `${level} is not a known value`);
@@ -56,7 +59,7 @@ async function batchPut(
 ) {
   const { settings, ports } = gateway.path;
   const levels = levelsOf(consistency_level);
-  // Of two entries with one key, a map has the last.
+  // If a key appears twice, the last entry wins, as in a protobuf map.
   const values = new Map(items.map(({ key, value }) => [key, value]));
   if (values.size > settings.maxBatchOperations) {
     const message = `the batch has ${values.size} keys, the limit is ${settings.maxBatchOperations} (--max-batch-operations)`;
@@ -105,7 +108,8 @@ export const DistKV = {
         const written = await gateway.put(put, context).catch(async (error: unknown) => {
           if (!(error instanceof CallError) || error.failure.reason !== "TOO_MANY_SIBLINGS")
             throw error;
-          // Nor can they resolve siblings. They read only the newest value, which this one becomes.
+          // Its clients cannot resolve siblings either. They read only the newest value, so the put
+          // is repeated without a clock, which replaces the siblings.
           const replacing = await gateway.put({ ...put, clock: undefined }, context);
           gateway.warn(
             "a Put at the sibling limit replaced concurrent values that its vector_clock did not cover; clients should pass the clock of their latest Get",

@@ -22,7 +22,7 @@ function duration(text: string, source: string): string {
   throw new ConfigError(`${source}: ${quote(text)}: expected a duration, such as 500ms or 1m30s`);
 }
 
-/** A tuning value that the original accepts is moved into Titan's range. */
+/** Clamps a tuning value that distkv accepts to Titan's range, with a warning. */
 function within(min: number, max: number): NonNullable<Option["convert"]> {
   return (text, source, warn) => {
     if (!/^[1-9]\d*$/.test(text)) return text;
@@ -68,7 +68,7 @@ function completeSeeds(draft: Draft, address: string): void {
       );
     }
   }
-  // A pod beyond that list can be reached only by its full name.
+  // A pod that is not in the seed list can be reached only by its full name, so it advertises that.
   const [seed = ""] = others;
   const stemOf = (name: string) => /^(.+)-\d+$/.exec(name)?.[1];
   const stem = stemOf(nodeId);

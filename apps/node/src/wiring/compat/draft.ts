@@ -11,7 +11,10 @@ const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
 
 export class Draft {
   readonly warnings: string[] = [];
-  /** The container's own defaults, for the node ID and the data directory, come afterwards. */
+  /**
+   * Whether the node runs in the container image. The image's defaults for the node ID and the data
+   * directory are applied after the mode's.
+   */
   readonly isContainer: boolean;
   readonly sources: Map<SettingName, Given>;
   readonly #mode: string;

@@ -18,7 +18,10 @@ import { errorText, isUnavailable, type Method, type Mode } from "./mode.js";
 import { compile } from "./schema.js";
 
 const MAX_WAITING_CALLS = 1024;
-/** A store that takes longer is being rebuilt, and the other replicas can serve meanwhile. */
+/**
+ * How long startup waits for the quorum store to open. A store that takes longer is being rebuilt,
+ * and the other replicas can serve meanwhile.
+ */
 const STORE_WAIT_MS = 10_000;
 const RETRY_MS = 250;
 const ATTEMPTS_PER_REPORT = 40;
@@ -55,7 +58,7 @@ export class CompatExtension implements NodeExtension {
     return Object.entries(services).flatMap(([service, methods]) =>
       Object.entries(methods).map(([name, method]) => ({
         ...this.#codecOf(service, name),
-        // The gateway names the method of each call that it makes.
+        // This is a placeholder: the gateway sets the real method on each call that it makes.
         method: "getStatus",
         handle: (request, context) => this.#answer(method, request, gateway, context),
       })),
@@ -98,7 +101,7 @@ export class CompatExtension implements NodeExtension {
     for (const wake of waiting) wake();
   }
 
-  /** Nodes that start together all try, and one succeeds. */
+  /** Creates the mode's keyspace. Nodes that start together all try, and one succeeds. */
   async #createKeyspace(cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<void> {
     if (cluster.map.current.standby !== undefined) {
       // Until its promotion, a standby has only its primary's keyspaces.
@@ -160,7 +163,7 @@ export class CompatExtension implements NodeExtension {
   }
 }
 
-/** A plain object, unlike the front end's, so that the gateway can copy it. */
+/** Copies the front end's call context into a plain object, which the gateway can spread. */
 function contextOf(call: UnaryContext, waitedMs: number): UnaryContext {
   const { method, peer, metadata, timeLeftMs } = call;
   return {

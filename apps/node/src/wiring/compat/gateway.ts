@@ -28,7 +28,7 @@ import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { Contexts } from "../../quorum/replication/contexts.js";
 import { recordKey } from "../../quorum/replication/store-keys.js";
 
-/** The values of the mode's flags for R and W. Without them, the keyspace's apply. */
+/** The values of the mode's flags for R and W. If one is unset, the keyspace's setting applies. */
 export interface Quorums {
   readonly r?: number | undefined;
   readonly w?: number | undefined;
@@ -38,7 +38,7 @@ export type Clock = readonly (readonly [actor: string, counter: number])[];
 
 interface KeyRequest {
   readonly key: string;
-  /** The request's own counts, which are never lowered. 0 selects the default. */
+  /** The request's own R and W, which are never lowered. 0 selects the default. */
   readonly r?: number;
   readonly w?: number;
   /** Asks all replicas, whatever the counts. */
@@ -46,7 +46,9 @@ interface KeyRequest {
 }
 
 interface WriteRequest extends KeyRequest {
-  /** What the writer has read. Without it, the write replaces what R replicas hold. */
+  /**
+   * The clock that the writer last read. Without it, the write replaces the values on R replicas.
+   */
   readonly clock?: Clock | undefined;
 }
 
@@ -55,13 +57,13 @@ interface Member {
   readonly address: string;
   readonly status: "ALIVE" | "SUSPECT" | "DEAD";
   readonly incarnation: number;
-  /** 0 if it has not been seen. */
+  /** When the member was last seen, in wall-clock time, or 0 if never. */
   readonly lastSeenMs: number;
 }
 
 type Written = { readonly versions?: Versions | undefined };
 type ContractWrite = PutRequest | DeleteRequest;
-/** A request of the contract, whose quorum options are made from `given` once it is admitted. */
+/** A request of Titan's own API. Its quorum options are derived from `given` after admission. */
 type Pending<Request> = Request & { readonly given: WriteRequest };
 
 /** The memory of one decoded clock entry, apart from its name. */

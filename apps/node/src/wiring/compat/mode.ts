@@ -8,10 +8,13 @@ import type { Gateway } from "./gateway.js";
 import type { Type } from "./schema.js";
 
 export interface Option {
-  /** Without dashes. */
+  /** The flag's name, without dashes. */
   readonly flag: string;
   readonly variable?: string;
-  /** `r` and `w` are the mode's own. Without a target, the option is ignored with a warning. */
+  /**
+   * The Titan setting that the option maps to, or `r` or `w` for the mode's read or write quorum.
+   * Without a target, the option is ignored with a warning.
+   */
   readonly target?: SettingName | "r" | "w";
   /** Translates the value. @throws ConfigError */
   readonly convert?: (text: string, source: string, warn: (warning: string) => void) => string;
@@ -19,7 +22,7 @@ export interface Option {
 
 export interface Mode {
   readonly options: readonly Option[];
-  /** Variables that are not settings. */
+  /** Other environment variables that the mode reads, which are not settings. */
   readonly alsoReads?: readonly string[];
   /** Adds defaults and derived settings, once all sources are merged. @throws ConfigError */
   complete(draft: Draft): void;
@@ -47,7 +50,10 @@ export function method<Request, Response>(
   return { request, response, ...handling };
 }
 
-/** A failure for a response's error field, which has no other way to tell the outcome. */
+/**
+ * Formats a failure for a response's error field. The text mentions an unknown outcome, because the
+ * response has no field for it.
+ */
 export function errorText({ message, metadata }: FailureStatus): string {
   return metadata["outcome"] === "unknown"
     ? `${message}; the write may have been applied`

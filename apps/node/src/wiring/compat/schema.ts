@@ -18,7 +18,7 @@ export interface Type<Value = unknown> {
   readonly isNested?: boolean;
   readonly isRepeated?: boolean;
   readonly isMapEntry?: boolean;
-  /** Never set: it carries the type. */
+  /** Never set at run time. It only carries the value's TypeScript type. */
   readonly value?: Value;
 }
 
@@ -86,7 +86,7 @@ export function compile(
     const { name, fields, values } = type;
     if (fields === undefined && values === undefined) return;
     symbols.add(`${scope}.${name}`);
-    // The values of an enumeration are its siblings, not its members.
+    // In protobuf, enum values belong to the scope that contains the enum, not to the enum itself.
     for (const value of values ?? []) symbols.add(`${scope}.${value}`);
     if (fields === undefined) {
       into[name] = { values: Object.fromEntries(values?.map((one, at) => [one, at]) ?? []) };

@@ -31,7 +31,8 @@ const KeyValueStore = {
         const [value] = (await gateway.get({ key }, context)).values;
         return value === undefined ? {} : { found: true, value };
       },
-      // Its clients take a response without `found` for a miss, even if it has an error.
+      // titan-kv's clients treat a response without `found` as a miss, even if it has an error. So
+      // most failures are sent as a gRPC status.
       fail: (failure) => (failure.status === "INVALID_ARGUMENT" ? fail(failure) : undefined),
     },
   ),

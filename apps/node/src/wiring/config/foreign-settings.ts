@@ -70,7 +70,8 @@ const VARIABLES: Readonly<
   R: ["kvstore", COUNT, { text: R }],
   W: ["kvstore", COUNT, { text: W }],
   ADDRESS: ["distkv", ADDRESSES, "grpcAddr"],
-  // Also with stray quotes, other separators or no port, since to overlook it splits the cluster.
+  // This also matches stray quotes, other separators and missing ports, because overlooking the
+  // variable would create a separate cluster.
   SEED_NODES: ["distkv", /:\d|[a-z]|\d\.\d/i, "join"],
   REPLICAS: ["distkv", COUNT, "replicationFactor"],
   READ_QUORUM: ["distkv", COUNT, { text: R }],
@@ -128,7 +129,7 @@ export function foreignVariableWarnings(
     if (isRead || !form.test(value)) return [];
     const isSetting = typeof equivalent === "string";
     const kind = isSetting ? sources.get(equivalent)?.kind : undefined;
-    // It would be overridden even if it were read.
+    // A flag or a Titan variable would override this variable anyway, so no warning is needed.
     if (kind === "flag" || kind === "variable") return [];
     const text = isSetting ? `${flagOf(equivalent)} (${variableOf(equivalent)})` : equivalent.text;
     const message = `environment variable ${name} is read only with --compat ${modes}; Titan's equivalent is ${text}`;

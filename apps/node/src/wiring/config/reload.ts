@@ -55,7 +55,7 @@ export function settingsReloader(
   };
 }
 
-/** A second read of a pipe finds nothing, or blocks the node. */
+/** Accepts only regular files. Reading a pipe a second time returns nothing or blocks the node. */
 function rereadable(path: string): string {
   if (statSync(path).isFile()) return path;
   throw new Error("only a regular file can be reloaded");

@@ -18,7 +18,7 @@ export interface Given {
   readonly source: string;
 }
 
-/** The source with the highest precedence of each setting that has one. */
+/** For each setting that was given, the value from the source with the highest precedence. */
 export type Sources = ReadonlyMap<SettingName, Given>;
 
 /** A flag, variable or file is invalid. The message is for the operator. */

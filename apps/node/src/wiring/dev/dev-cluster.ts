@@ -6,7 +6,7 @@ import type { DevNode } from "./dev-plan.js";
 import type { DevScreen } from "./dev-screen.js";
 import { sharedEnvironment } from "./dev-settings.js";
 
-/** Long enough for a user to see the other nodes carry on. */
+/** The delay before a killed node restarts: long enough to watch the other nodes carry on. */
 const START_AGAIN_MS = 5_000;
 
 interface Member {
@@ -17,7 +17,7 @@ interface Member {
 }
 
 export class DevCluster {
-  /** Resolves when no node runs any more and none will, with the exit code. */
+  /** Resolves with the exit code once all nodes have exited and none is due to restart. */
   readonly ended: Promise<number>;
   readonly #members: readonly Member[];
   readonly #bin: string;
@@ -75,8 +75,8 @@ export class DevCluster {
   /** Runs a node as a process of its own, which ends when this one does. */
   #start(member: Member): DevProcess {
     const { node, print } = member;
-    // It is detached, so that Ctrl-C reaches it once, through us. The IPC channel tells it when we
-    // are gone.
+    // The child is detached, so Ctrl-C reaches it only through this process. It notices that this
+    // process has exited when the IPC channel closes.
     const child = spawn(process.execPath, [this.#bin, ...node.args], {
       detached: true,
       env: sharedEnvironment(process.env),
@@ -121,7 +121,7 @@ export class DevCluster {
       } else {
         this.#screen.say(`\n${id} exited with ${signal ?? `code ${code}`}.\n\n`);
         this.#code = code ?? 1;
-        // Without one of its founders there is no cluster to wait for.
+        // The cluster cannot form without all its initial nodes, so the others are stopped.
         if (!this.#hasServed) this.stop();
       }
     } else if (code !== EXIT_OK && this.#code === EXIT_OK) this.#code = code ?? 1;

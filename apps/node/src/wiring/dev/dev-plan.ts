@@ -46,10 +46,10 @@ export function parseDevOptions(args: readonly string[]) {
     throw new ConfigError(`--nodes: "${nodes}": expected 1 to ${MAX_DEV_NODES}`);
   }
   return {
-    /** Undefined means as many as there are, or three for a new cluster. */
+    /** The number of nodes. It defaults to the existing cluster's size, or three for a new one. */
     nodes: nodes === undefined ? undefined : Number(nodes),
     dataDir: own.get("--data-dir") ?? DEFAULT_DATA_DIR,
-    /** Where the first node listens. Undefined means where it did, or the default. */
+    /** The first node's gRPC address. If undefined, the saved or the default address is used. */
     grpcAddr: addressIn(own, "--grpc-addr"),
     /** The HTTP address of the first node. */
     httpAddr: addressIn(own, "--http-addr"),

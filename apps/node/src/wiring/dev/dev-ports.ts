@@ -24,8 +24,9 @@ export async function freeAddressFor(
 }
 
 /**
- * A port looks free until its node listens, and while that restarts. So that no other cluster
- * chooses it then, this process holds the UDP port of the same number until it exits.
+ * Reserves a TCP port by holding the UDP port of the same number until this process exits.
+ * Otherwise another local cluster could choose the port before its node listens, or while the node
+ * restarts.
  */
 function claim(port: number): Promise<boolean> {
   if (claimed.has(port)) return Promise.resolve(true);

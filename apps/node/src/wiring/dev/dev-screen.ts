@@ -22,7 +22,7 @@ export class DevScreen {
     this.#isColored = isColored;
   }
 
-  /** Whether somebody sees a status line. */
+  /** Whether the output is a terminal, which can show a status line. */
   get isLive(): boolean {
     return this.#terminal.isTTY === true;
   }
@@ -31,7 +31,10 @@ export class DevScreen {
     this.#terminal.write(this.#status === "" ? text : `${BEGIN_OF_LINE}${text}${this.#status}`);
   }
 
-  /** Returns a function that prints a node's output, in whatever pieces. `at` picks the colour. */
+  /**
+   * Returns a function that takes chunks of a node's output and prints them as prefixed lines. `at`
+   * selects the colour.
+   */
   log(name: string, at: number): (chunk: string) => void {
     const color = COLORS[at % COLORS.length] ?? 0;
     const prefix = this.#isColored ? `\u001B[${color}m${name} |\u001B[0m ` : `${name} | `;

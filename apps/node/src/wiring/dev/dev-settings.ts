@@ -38,7 +38,7 @@ export function ignoredVariableWarnings(environment: Environment): string[] {
 
 /** The settings that a node would load. @throws ConfigError */
 export function loadNodeConfig(args: readonly string[], environment: Environment): Config {
-  // The nodes apply a mode themselves, and take only Titan's own flags from here.
+  // Each node applies `--compat` itself, so it is removed here and only Titan's flags are parsed.
   const { rest } = selectMode(args, environment);
   const command = loadConfig(configInput(rest, sharedEnvironment(environment)));
   if (command.type === "serve") return command;
