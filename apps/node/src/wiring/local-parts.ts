@@ -21,14 +21,14 @@ import { openData } from "./open-data.js";
 export interface NodeDeps {
   readonly ports: StorePorts;
   readonly logger: ComponentLogger;
-  /** Ends a start that waits for other nodes. */
+  /** Cancels a startup that is waiting for other nodes. */
   readonly signal: AbortSignal;
   readonly extension?: NodeExtension | undefined;
-  /** Is called whenever the node listens, but needs other nodes to complete its start. */
+  /** Called whenever the node is listening but needs other nodes to complete its startup. */
   readonly onWaitingForPeers?: () => void;
 }
 
-/** What was opened so far, as the functions that close it. */
+/** The functions that close the resources opened so far. */
 export type Opened = (() => Promise<unknown>)[];
 
 export type LocalParts = Awaited<ReturnType<typeof openLocalParts>>;

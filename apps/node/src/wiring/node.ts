@@ -1,4 +1,4 @@
-/** The composition root: makes every part of a node, in order, and takes them down again. */
+/** The composition root: creates every part of a node in order, and closes them again. */
 
 import type { z } from "zod";
 import type { Cluster } from "../cluster/admin/cluster.js";
@@ -24,8 +24,8 @@ import { withLogSync } from "./open-log.js";
 import { partsOf, RunningNode } from "./running-node.js";
 
 /**
- * The settings of `titan-node --help`, in camelCase; sizes in bytes or as `"64KiB"`, times in
- * milliseconds or as `"10s"`. Beside them, what a node asks of the outside world.
+ * The settings of `titan-node --help`, in camelCase. Sizes are in bytes or like `"64KiB"`, and
+ * times are in milliseconds or like `"10s"`. The other options are the node's dependencies.
  */
 export type NodeOptions = z.input<typeof settingsSchema> & {
   /** Disk, clock, randomness and processes. @default the real one of each */
@@ -60,7 +60,7 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
       ...(ports?.processes !== undefined && { residentBytes: undefined }),
       ...ports,
     },
-    // A logger from outside has a level of its own, so it gets everything unless told otherwise.
+    // An injected logger has its own level, so by default it receives every message.
     logger: withLevels(logger ?? silentLogger, {
       ...result.data,
       logLevel: settings.logLevel ?? "debug",
@@ -161,7 +161,8 @@ async function joinCluster(local: LocalParts, deps: NodeDeps, opened: Opened) {
     },
   };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
-  // A standby that kept its progress, but not the keys before it, would never fetch them again.
+  // A standby always syncs. If a power cut kept its recorded progress but lost keys written
+  // earlier, it would never fetch those keys again.
   let mayBeStandby = (): boolean => true;
   const mustSync = () => mayBeStandby();
   const sync = withLogSync(data.logs, settings, clock, mustSync, (error) => failure.fail(error));
@@ -190,14 +191,18 @@ async function joinCluster(local: LocalParts, deps: NodeDeps, opened: Opened) {
 }
 
 const LOOK_MS = 10;
-/** This is longer than elections take. Without a majority, stale reads can still be served. */
+/**
+ * The longest wait for readiness, which is longer than elections take. The node then starts anyway,
+ * because it can serve stale reads without a majority.
+ */
 const LONGEST_MS = 5_000;
 /** Peers that are running connect within this time. */
 const CONNECT_MS = 500;
 
 /**
- * Resolves when this node's replicas are open and know their leaders, or after a while.
- * @throws NodeError `NODE_STOPPED`, `NODE_STORE_FAILED`; on a node alone, what keeps a replica from opening
+ * Resolves when this node's replicas are open and know their leaders, or after `LONGEST_MS`.
+ * @throws NodeError `NODE_STOPPED`, `NODE_STORE_FAILED`; in a single-node cluster, also the error
+ *   that keeps a replica from opening
  */
 async function whenReady(
   cluster: Cluster,
@@ -241,7 +246,10 @@ function isReady({ replicas, meta }: Cluster): boolean {
   return replicas.replicas().every(({ leader, isForked }) => leader !== undefined || isForked);
 }
 
-/** The departure is written to disk first, or the next start would have to be told again. */
+/**
+ * Returns `onLeft`, to be called when the node has left its cluster, and the promise that it
+ * resolves. The departure is written to disk first, so that the next start knows of it.
+ */
 function departure(directory: NodeDirectory, logger: Logger) {
   let noting: Promise<void> | undefined;
   let resolve: (value: "left") => void;

@@ -13,7 +13,10 @@ const MIB = 1024 * 1024;
 const LEAST_SEGMENT_BYTES = 16 * MIB;
 const BATCHES_PER_SEGMENT = 4;
 const BATCH_ROOM_BYTES = 64 * 1024;
-/** Entries that are kept longer reach V8's old generation, which costs more than reading a few. */
+/**
+ * Entries that stay cached longer reach V8's old generation, which costs more than reading a few of
+ * them from disk.
+ */
 const CACHED_ENTRIES = 8192;
 /** The threshold is low, because checkpoints soon discard the oldest entries of busy shards anyway. */
 const REWRITE_LIVE_SHARE = 1 / 32;
@@ -27,7 +30,8 @@ export interface OpenLogDeps {
 }
 
 /**
- * @returns the log itself, and the way to read and write entries, which encrypts if there are keys
+ * @returns `wal`, the log itself, and `logs`, which reads and writes its entries and encrypts them
+ *   if there are keys
  * @throws RaftWalError
  */
 export async function openLog(
@@ -51,7 +55,7 @@ export async function openLog(
 
 interface LogSync {
   readonly logs: GroupLogs;
-  /** Ends the timer, and makes durable what is not. @throws what the log throws */
+  /** Cancels the timer and syncs the log. @throws the log's error */
   close(): Promise<void>;
 }
 

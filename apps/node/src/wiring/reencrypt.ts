@@ -1,6 +1,6 @@
 /**
- * Brings a whole data directory under the current key before the node starts. Every step can be
- * repeated, and the former keys stay listed until the last one, so a crash only costs time.
+ * Re-encrypts a whole data directory with the current key before the node starts. Every step can be
+ * repeated, and the former keys stay listed until the last step, so a crash only costs time.
  */
 
 import { deepStrictEqual } from "node:assert";

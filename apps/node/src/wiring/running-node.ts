@@ -34,11 +34,11 @@ export interface RunningNodeParts extends Frontends {
  */
 const MAX_RESIGN_MS = 1_000;
 
-/** The calls of other nodes take milliseconds, unless they hang. */
+/** The longest wait for calls from other nodes to finish. They normally take milliseconds. */
 const MAX_DRAIN_MS = 1_000;
 
 export let partsOf: (node: RunningNode) => RunningNodeParts;
-/** Drops a node as if its process had died, without a word to anybody. Never rejects. */
+/** Stops a node as if its process had died, without notifying anyone. Never rejects. */
 export let abandon: (node: RunningNode) => Promise<void>;
 
 export class RunningNode {
@@ -85,12 +85,15 @@ export class RunningNode {
     this.left = parts.left;
   }
 
-  /** @internal The way to the shards for what runs in this process, below gRPC and its bounds. */
+  /**
+   * @internal Gives code in this process direct access to the shards, bypassing gRPC and its
+   *   limits.
+   */
   get router(): Router {
     return this.#parts.front.router;
   }
 
-  /** As ClusterService.GetStatus answers. */
+  /** Returns the same status as ClusterService.GetStatus. */
   status(): Promise<GetStatusResponse> {
     return this.#parts.front.status.read();
   }
@@ -110,7 +113,7 @@ export class RunningNode {
     const { cluster, front, health, closeLog } = this.#parts;
     front.stop();
     health.close();
-    // A crash ignores whatever the disk or the peers refuse.
+    // This simulates a crash, so errors from the disk or the peers are ignored.
     const ignore = (): undefined => undefined;
     await Promise.all([front.close(0).catch(ignore), cluster.close().catch(ignore)]);
     await closeLog().catch(ignore);
@@ -124,7 +127,8 @@ export class RunningNode {
     logger.info({}, "stopping: waiting for requests in flight");
     health.set("not-serving");
     health.close();
-    // HTTP clients and proxies may not retry a refusal, so they leave while calls still succeed.
+    // HTTP clients and proxies may not retry a refusal, so their connections are drained first,
+    // while calls still succeed.
     await api?.drain(shutdownTimeout / 4);
     const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
     await cluster.resign(Math.min(resignMs, shutdownTimeout));

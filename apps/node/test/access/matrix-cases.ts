@@ -1,4 +1,4 @@
-/** What the matrix test sends, and who must get through. */
+/** The requests that the access matrix test sends, and the users that each must be allowed for. */
 import type { Grant } from "@titan/client";
 import type { DeepPartial } from "@titan/proto";
 import type { MethodName, RequestOf } from "../../src/calls/rpc/calls.js";
@@ -24,7 +24,10 @@ export const ROLES: Readonly<Record<string, readonly Grant[]>> = {
 
 const ADMINS = ["admin", "root"];
 const GLOBAL = [...ADMINS, "read-write"];
-/** "certificate" has the role "both", and no token. */
+/**
+ * The users that may read and write under the prefix. The user "certificate" has the role "both"
+ * and no token.
+ */
 const INSIDE = [...GLOBAL, "owner", "prefix-admin", "both", "certificate"];
 const GRANTED = [...INSIDE, "reader", "writer", "read-only"];
 export const USERS = [...GRANTED, "nothing"];
@@ -39,11 +42,17 @@ const PLACES = [
 export interface Case<Request = unknown> {
   readonly request: Request;
   readonly allowed: readonly string[];
-  /** Whether an allowed call has to succeed. Others are invalid, so that they change nothing. */
+  /**
+   * Whether an allowed call must succeed. The other requests are deliberately invalid, so that they
+   * change nothing.
+   */
   readonly succeeds?: boolean;
 }
 
-/** Inside the prefix, outside it, and under the same prefix in another keyspace. */
+/**
+ * Builds three cases: a key inside the prefix, one outside it, and one under the same prefix in
+ * another keyspace.
+ */
 function everywhere<const Request>(need: Need, make: (key: Uint8Array) => Request) {
   return PLACES.map((place) => ({
     request: { ...make(Buffer.from(place.key)), keyspace: place.keyspace },
@@ -52,7 +61,7 @@ function everywhere<const Request>(need: Need, make: (key: Uint8Array) => Reques
   }));
 }
 
-/** Allowed calls are then refused for their `snapshot_id`. */
+/** Marks cases whose allowed calls still fail, because they have no valid `snapshot_id`. */
 function withoutSnapshot<Request>(cases: readonly Case<Request>[]): Case<Request>[] {
   return cases.map((one) => ({ ...one, succeeds: false }));
 }

@@ -1,4 +1,4 @@
-/** Calls as any gRPC client makes them, without the SDK's retries and routing. */
+/** A plain gRPC client, without the SDK's retries and routing. */
 import { type Methods, SERVICES } from "@titan/proto";
 import { type Channel, type Client, ClientError, createClient, Metadata, Status } from "nice-grpc";
 

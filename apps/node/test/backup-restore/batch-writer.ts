@@ -9,7 +9,7 @@ import { assertLedger, underLoad } from "../harness/load.js";
 
 interface Write {
   readonly keys: readonly string[];
-  /** Decides the values. 0 stands for a deletion. */
+  /** Determines the values that were written. 0 means a deletion. */
   readonly version: number;
   readonly shard: number;
   readonly revision: number;
@@ -26,7 +26,9 @@ export class BatchWriter {
   readonly #client: TitanClient<Uint8Array>;
   readonly #groups: number;
   readonly #valueBytes: number;
-  /** Values are slices of it, so they hardly compress and need not be kept. */
+  /**
+   * Random bytes of which all values are slices, so values compress poorly and need not be stored.
+   */
   readonly #noise: Buffer;
   #version = 0;
 

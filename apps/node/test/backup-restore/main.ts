@@ -1,7 +1,7 @@
 /**
- * Three nodes are backed up under load, fully and then incrementally, and destroyed. Five nodes
- * with another number of shards get the backups. Every key must be as the writers' own record has
- * it at the revisions in the manifest.
+ * Backs up three nodes under load, fully and then incrementally, and destroys them. The backups are
+ * restored to five nodes with a different number of shards. Every key must match the writers' own
+ * record at the revisions in the manifest.
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -26,7 +26,9 @@ const MIB = 1024 * 1024;
 const timeoutMs = 120_000;
 const encryptionKey = randomBytes(32);
 
-/** Afterwards the nodes are killed and their directories removed. */
+/**
+ * Runs `work` with a client of a new cluster, then kills the nodes and removes their directories.
+ */
 function withClient<Result>(
   shape: { readonly nodes: number; readonly shards: number },
   work: (client: TitanClient<Uint8Array>) => Promise<Result>,
@@ -39,7 +41,8 @@ function withClient<Result>(
 async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [string, string]) {
   const writer = new BatchWriter(client, flags.megabytes * MIB, flags["value-bytes"]);
   await phase(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => writer.fill());
-  // An operator has a connection of their own, which the load does not fill.
+  // Backups use a separate connection, as an operator's would, so that the load does not saturate
+  // it.
   await using operator = new TitanClient({ endpoints: [(await client.status()).endpoint] });
   const take = async (name: string, path: string, base?: string) => {
     const enough = writer.writes.length + 50;

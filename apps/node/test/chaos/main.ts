@@ -1,6 +1,6 @@
 /**
- * Clients record what they are told while nodes and their network suffer random faults. After
- * healing, every key is read through every node, and the history is checked.
+ * Clients record the responses to their calls while random faults hit the nodes and the network.
+ * After healing, every key is read through every node, and the history is checked.
  */
 import { readFlags } from "../harness/suite.js";
 import { runTrial } from "../harness/trial.js";

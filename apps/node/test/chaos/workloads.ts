@@ -15,7 +15,7 @@ import { assertLedger, scanAll } from "../harness/load.js";
 import { fail, say } from "../harness/suite.js";
 import type { Workload } from "../harness/trial.js";
 
-/** Keeps histories short enough to check. */
+/** The longest pause between calls. Pauses keep histories short enough to check. */
 const MAX_PAUSE_MS = 30;
 /** Added after a failed call, so that a dead node is not asked as fast as it can refuse. */
 const MAX_FAILURE_PAUSE_MS = 70;

@@ -90,7 +90,10 @@ async function checkOptions(): Promise<void> {
   assert.doesNotMatch(resource(closed, "NetworkPolicy"), /7440|7480/);
 }
 
-/** A ConfigMap changes under running pods, which do not mount the Secrets that it then names. */
+/**
+ * Checks that settings are part of the pod template. A ConfigMap would change under running pods,
+ * and could then name Secrets that they have not mounted.
+ */
 async function checkSettings(): Promise<void> {
   const pods = resource(await render({ access: { existingSecret: "root" } }), "StatefulSet");
   assert.match(

@@ -16,7 +16,10 @@ import { createChannel, createClient } from "nice-grpc";
 import { expect, onTestFinished } from "vitest";
 
 const BIN = join(import.meta.dirname, "../../bin/titan-node.js");
-/** These ports, and those 10000 higher, are below both the ephemeral ones and `freeAddresses`. */
+/**
+ * The blocks of ports that tests use. These ports, and the peer ports 10000 above them, are below
+ * both the ephemeral range and the range of `freeAddresses`.
+ */
 const BLOCKS = { first: 1100, ports: 6, count: 150 };
 const UNAVAILABLE = 14;
 

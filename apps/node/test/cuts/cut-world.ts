@@ -1,4 +1,7 @@
-/** Real replicas of several shards in virtual time, with `Cuts` on each node. */
+/**
+ * Runs real replicas of several shards in virtual time, with `Cuts` on each node. A cut is a
+ * consistent snapshot across shards.
+ */
 
 import { FakeMachine, SeededRandom } from "@titan/bitcask/testing";
 import { onTestFinished } from "vitest";
@@ -81,7 +84,7 @@ export class CutWorld {
     await this.world.settled(replica.group.waitForLeader());
   }
 
-  /** It does not let time pass. */
+  /** Proposes a command on the shard's leader, without advancing virtual time. */
   async propose<Body extends CommandBody>(shard: number, body: Body, scope: RequestScope = LIMITS) {
     const leader = this.leader(shard);
     const generation = leader.layout?.generation;
@@ -125,7 +128,7 @@ export class CutWorld {
     }
   }
 
-  /** Keeps the next such call from arriving until `resume`. */
+  /** Holds back the next call of the step `paused` until `resume` is called. */
   pauseAt(paused: string) {
     let resume = (): void => {};
     const resumed = new Promise<void>((resolve) => (resume = resolve));

@@ -11,13 +11,13 @@ export const KEYSPACE = "shop";
 const WAIT_MS = 60_000;
 
 export interface DemoNode extends ClusterNode {
-  /** It talks to this node only. */
+  /** A client that talks only to this node. */
   readonly client: TitanClient;
 }
 
 interface Stage {
   readonly nodes: readonly [DemoNode, DemoNode, DemoNode];
-  /** It numbers the nodes from 0. */
+  /** Controls the network between the nodes, which it numbers from 0. */
   readonly network: ProcessCluster["network"];
 }
 

@@ -9,7 +9,7 @@ import { assertLedger, increment, measured, phase, scanAll } from "../harness/lo
 import { readFlags, within } from "../harness/suite.js";
 import { runTrial, type Trial, untilSettled, type Workload } from "../harness/trial.js";
 
-// The seconds are those of load before and after the changes. Each caller has its own keys.
+// `seconds` is how long the load runs before and after the changes. Each caller has its own keys.
 const flags = readFlags({ seconds: 10, callers: 8, keys: 400, shards: 16 });
 
 const SETTLED = { timeoutMs: 180_000, isBalanced: true };

@@ -18,14 +18,17 @@ const flags = readFlags({
   keys: 2_000_000,
   // Each doubling waits ten seconds for the one before.
   shards: 16,
-  // At most one for each split on six nodes.
+  // The number of kills in the last stage. There is at most one per split.
   kills: 8,
   index: "memory",
 });
 assert.ok(flags.keys >= 2, "--keys must be at least 2");
 assert.ok(flags.shards > 4, "--shards must be more than 4");
 
-/** Each stage adds its nodes, and then splits while it writes keys up to its share. */
+/**
+ * Each stage adds its nodes, and then splits shards while writing keys, until `keyShare` of all
+ * keys exist.
+ */
 const STAGES = [
   { nodes: 1, shards: 1, keyShare: 0.5, kills: 0 },
   { nodes: 1, shards: 2, keyShare: 0.6, kills: 0 },
@@ -84,7 +87,7 @@ async function run(trial: Trial, Released: typeof TitanClient): Promise<void> {
   await Promise.all(workloads.map((one) => one.verify()));
 }
 
-// It finds the checkout from its own path, so it must stay out of this suite's bundle.
+// The installer finds the checkout from its own path, so it must stay out of this suite's bundle.
 const { href } = pathToFileURL(resolve("test", "releases", "install-release.mjs"));
 const { canInstallRelease, importSdk } = (await import(href)) as typeof Installer;
 if (canInstallRelease("9eb556e5")) {

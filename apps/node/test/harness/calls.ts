@@ -6,7 +6,7 @@ import type { Caller, Result } from "@titan/testkit/transactions";
 import type { TestRandom } from "@titan/testkit/world";
 import { count, fail } from "./suite.js";
 
-/** Kills and partitions explain no other error. */
+/** The only errors that kills and partitions can explain. */
 const EXPECTED = /^CLIENT_(UNAVAILABLE|TIMEOUT|OVERLOADED)$/;
 
 /** Counts the outcome of a call. An error code that is not `expected` fails the suite. */

@@ -1,4 +1,7 @@
-/** Faults of nodes and of their network. The seed decides which one strikes whom, and when. */
+/**
+ * Injects faults into nodes and their network. The seed selects each fault, its target and its
+ * time.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterNode, ProcessCluster } from "@titan/testkit";
 import { sample } from "@titan/testkit/transactions";
@@ -17,7 +20,7 @@ type Fault = readonly [name: string, weight: number, inject: () => unknown];
 export class Faults {
   readonly #cluster: ProcessCluster;
   readonly #random: TestRandom;
-  /** Each of these ends by itself. */
+  /** The faults that `random` chooses from, with their weights. Each ends by itself. */
   readonly #transient: readonly Fault[] = [
     ["kill -9", 5, () => this.#restart([this.victim()])],
     ["kill -9 of a majority", 2, () => this.#restart(this.#majority())],

@@ -30,7 +30,7 @@ export async function measured<T>(call: Promise<T>): Promise<T> {
   return answer;
 }
 
-/** Prints how long `work` took, and how the measured calls fared meanwhile. */
+/** Prints how long `work` took, and the rate and worst latency of the measured calls. */
 export async function phase<T>(name: string, work: () => Promise<T>): Promise<T> {
   meter = { calls: 0, slowestMs: 0 };
   const beganMs = performance.now();
@@ -49,7 +49,7 @@ export async function increment(client: TitanClient, key: string, ledger: Ledger
   ledger.record(key, String(next));
 }
 
-/** Passes each change to `see` until the signal. Resolves when the watch has begun. */
+/** Passes each change to `see` until the signal aborts. Resolves when the watch has begun. */
 export async function follow(
   client: TitanClient,
   options: { prefix: string; signal: AbortSignal; giveUpAfterMs: number },

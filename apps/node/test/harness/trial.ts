@@ -21,7 +21,9 @@ interface Topology {
   readonly shards: number;
   /** Network faults need proxies between the nodes. */
   readonly isProxied?: boolean;
-  /** Odd seeds then spread the leaders evenly, so that a fault on any node strikes one. */
+  /**
+   * If set, runs with an odd seed spread the leaders evenly, so that a fault on any node hits one.
+   */
   readonly variesPlacement?: boolean;
   /** Further flags of every node. */
   readonly args?: readonly string[];
@@ -44,7 +46,9 @@ type Options = Omit<ClientOptions<"string", "string">, "endpoints">;
 
 export class Trial {
   readonly cluster: ProcessCluster;
-  /** For workloads. The faults have their own, so that timing does not change them. */
+  /**
+   * The random source for workloads. Faults have their own, so that timing does not change them.
+   */
   readonly random: TestRandom;
   readonly faults: Faults;
   /** Nodes that were told to leave, and so may exit by themselves. */

@@ -9,7 +9,10 @@ export const MAX_PAUSE_MS = 200;
 
 export interface Callers {
   readonly random: TestRandom;
-  /** The first finds the leaders, and each other one stays with a node. */
+  /**
+   * The clients without `exactlyOnce`. The first finds the leaders, and each of the others talks to
+   * one node.
+   */
   readonly plain: readonly TitanClient[];
   readonly pick: (exactlyOnce: boolean) => TitanClient;
 }
@@ -20,7 +23,8 @@ export function connectCallers(trial: Trial): Callers {
     ...trial.connectToEach(options),
   ];
   const plain = connect({ exactlyOnce: false, timeoutMs: 3_000 });
-  // These outlast the faults, so that few unknown outcomes can excuse a loss.
+  // These clients retry for longer than the faults last. So few outcomes are unknown, and few
+  // losses can be excused.
   const once = connect({ exactlyOnce: true, timeoutMs: LONG_TIMEOUT_MS });
   const { random } = trial;
   return { random, plain, pick: (exactlyOnce) => random.pick(exactlyOnce ? once : plain) };

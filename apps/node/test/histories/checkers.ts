@@ -11,7 +11,7 @@ export interface Append {
   readonly length?: number | undefined;
 }
 
-/** Times are of one monotonic clock. The take happened somewhere between them. */
+/** One `take` call, which took effect between `startMs` and `endMs` on a shared monotonic clock. */
 export interface Take {
   readonly startMs: number;
   readonly endMs: number;
@@ -22,7 +22,7 @@ export interface Take {
 
 export interface QueueHistory {
   readonly holdMs: number | undefined;
-  /** Each key is put once. */
+  /** The outcome of each key's put. Each key is put once. */
   readonly puts: Map<string, Outcome>;
   readonly takes: Take[];
   readonly deletes: { readonly key: string; readonly endMs: number; readonly outcome: Outcome }[];
@@ -30,7 +30,7 @@ export interface QueueHistory {
 
 export interface MirrorHistory {
   readonly contents: ReadonlyMap<string, string>;
-  /** What its listener was told, applied to an empty map. */
+  /** The changes that the mirror's listener received, applied to an empty map. */
   readonly heard: ReadonlyMap<string, string>;
   /** Reads of a growing list after `sync()`, with the length acknowledged before that call. */
   readonly reads: readonly { readonly acknowledged: number; readonly length: number }[];
@@ -83,7 +83,10 @@ function checkTakesOf(key: string, takes: readonly Take[], history: QueueHistory
   return findings;
 }
 
-/** A held key goes only by a delete. A removing take without an answer may lose `limit` keys. */
+/**
+ * Looks for lost keys. With holds, only a delete may remove a key. Without holds, a take whose
+ * outcome is unknown may lose up to `limit` keys.
+ */
 function checkLosses(history: QueueHistory, left: readonly string[]): string[] {
   const { holdMs, puts, takes, deletes } = history;
   const isHeld = holdMs !== undefined;

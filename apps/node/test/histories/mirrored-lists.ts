@@ -1,4 +1,7 @@
-/** Contended updates of lists, and two mirrors of these and of keys that come and go. */
+/**
+ * Runs contended updates of lists, and checks two mirrors of those lists and of keys that are put,
+ * deleted and expired.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { attempt } from "../harness/calls.js";

@@ -45,7 +45,7 @@ function createQueue(
     for (const { key, value } of answer) {
       if (value !== key) fail(`${key} came with the value ${value}`);
     }
-    // To the cluster, a taker that has died is one that never deletes its keys.
+    // Not deleting the keys simulates a taker that has died.
     if (holdMs === undefined || abandons) return;
     for (const key of keys) {
       const { outcome } = await attempt(client.delete(key));

@@ -138,7 +138,8 @@ export class PodRunner {
         hosts += `${address} ${prefix}${metadata.name}.${DOMAIN}\n`;
       }
     }
-    // The file is mounted, so it is overwritten in place, and is never empty.
+    // The file is bind-mounted, so it is overwritten in place, and padded so that it never needs
+    // truncating.
     writeFileSync(join(this.#home, "hosts"), hosts.padEnd(HOSTS_BYTES, "\n"), { flag: "r+" });
   }
 }

@@ -47,7 +47,7 @@ export class Release {
     return running.filter(({ object }) => object.spec.subdomain === `${this.name}-peers`);
   }
 
-  /** @returns the values that use them */
+  /** Creates the Secrets for TLS, access and encryption. @returns the chart values that use them */
   async createSecrets(): Promise<object> {
     const secrets = {
       tls: await this.#issueCertificate(),

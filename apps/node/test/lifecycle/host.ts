@@ -1,4 +1,4 @@
-/** A machine or container with a node on it: its disk stays, its process comes and goes. */
+/** A machine or container that runs one node. Its disk persists across restarts of the process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 const PACKAGE = join(import.meta.dirname, "..", "..", "..");
 const BIN = join(PACKAGE, "bin", "titan-node.js");
 const ENTRYPOINT = join(PACKAGE, "..", "..", "deploy", "docker", "entrypoint.sh");
-/** Gives the shell its own host name and hosts file, and continues with what follows. */
+/** A script that sets the host name and the hosts file, and then runs its remaining arguments. */
 const ENTER = 'hostname "$0" && mount --bind "$1" /etc/hosts && shift && exec "$@"';
 
 const GRACE_MS = 30_000;
@@ -16,11 +16,11 @@ export interface HostInit {
   readonly dataDir: string;
   readonly grpcPort: number;
   readonly raftPort: number;
-  /** `--peers` or `--join`, and what belongs to it. */
+  /** The `--peers` or `--join` flag, with its value. */
   readonly entry: readonly string[];
-  /** Names of containers, as /etc/hosts has them; undefined for a plain process. */
+  /** The hosts file that names the containers, or undefined for a plain process. */
   readonly hostsFile: string | undefined;
-  /** A folder in which titan-node is a command. */
+  /** A folder that contains the `titan-node` command. */
   readonly binFolder: string;
 }
 
@@ -38,7 +38,7 @@ export class Host {
   #output = "";
   #wasAsked = false;
   #ended: Promise<Ending> | undefined;
-  /** Containers that were made for it so far: each has a name of its own. */
+  /** The number of containers created for this host so far. Each gets a different name. */
   #containers = 0;
 
   constructor(init: HostInit) {
@@ -50,7 +50,7 @@ export class Host {
     return `127.0.0.1:${this.#init.grpcPort}`;
   }
 
-  /** What it is called in the cluster: after the container that first had its disk. */
+  /** The node's ID in the cluster. In a container, it is the name of the disk's first container. */
   get nodeId(): string {
     const identity = readFileSync(join(this.#init.dataDir, "node.json"), "utf8");
     return (JSON.parse(identity) as { readonly nodeId: string }).nodeId;
@@ -86,7 +86,8 @@ export class Host {
       child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
     } else {
       this.#containers += 1;
-      // The first one is named as the list of founders says; later ones as chance has it.
+      // The first container has the name in `--peers`. Later ones get new names, as recreated
+      // containers do.
       const name = this.#containers === 1 ? id : `${id}-again${this.#containers}`;
       const namespaces = ["--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"];
       const words = [...namespaces, "sh", "-c", ENTER, name, hostsFile, ENTRYPOINT, ...flags];
@@ -115,7 +116,7 @@ export class Host {
     });
   }
 
-  /** Does what a container engine does: the signal goes to the first process, and after a while it is killed. */
+  /** Signals the first process, as a container engine does, and kills it after a grace period. */
   signal(name: "SIGTERM" | "SIGKILL"): void {
     this.#wasAsked = true;
     const overdue = setTimeout(() => this.signal("SIGKILL"), GRACE_MS);

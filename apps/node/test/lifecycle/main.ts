@@ -1,6 +1,7 @@
 /**
- * A cluster that is written to grows and shrinks by chance, and is stopped and started as a whole in any order, also in the
- * middle of a change. After each round every node has to be back by itself, in the one cluster, with every key.
+ * Adds and removes nodes at random in a cluster that receives writes. All nodes are stopped and
+ * restarted in random order, even in the middle of a membership change. After each round, every
+ * node must be back in the same cluster without help, and no key may be lost.
  */
 
 import { chmodSync, writeFileSync } from "node:fs";
@@ -25,9 +26,9 @@ const FOUNDERS = 3;
 const MAX_NODES = 5;
 const KEYS_PER_ROUND = 20;
 const LONG_TIMEOUT_MS = 180_000;
-/** Half of what containers are given. */
+/** A stop counts as slow after half of the usual grace period of containers. */
 const SLOW_STOP_MS = 5_000;
-/** Of containers in a hosts file: founders, and nodes that join later. */
+/** The number of hosts in the hosts file, for the initial nodes and for those that join later. */
 const MAX_HOSTS = 200;
 
 const random = new TestRandom(flags.seed);
@@ -37,7 +38,7 @@ class Lifecycle {
   readonly #directory: string;
   readonly #written = new Ledger();
   #hosts: Host[] = [];
-  /** Told to leave: each may end at any moment. */
+  /** The nodes that were told to leave. Each may exit at any moment. */
   readonly #leavers = new Set<Host>();
   #made = 0;
   #clusterId: string | undefined;
@@ -163,7 +164,10 @@ class Lifecycle {
     return `all stopped, the slowest within ${tookMs} ms`;
   }
 
-  /** Every node serves, or has left; they are of one cluster, and everything is there. */
+  /**
+   * Checks that every node is serving or has left, that all are in one cluster, and that no key is
+   * lost.
+   */
   async #check(): Promise<void> {
     for (const host of this.#hosts) {
       const what = `${host.id} to serve`;
@@ -196,7 +200,7 @@ class Lifecycle {
 }
 
 function expectOrder({ id, hasLeft, output }: Host, { status, last }: Ending): void {
-  // The program had not begun yet: it dies of the signal.
+  // The signal arrived before the program had installed its handler.
   if (status === "SIGTERM" && output === "") return;
   const isOrderly = !output.includes('"msg":"serving"') || output.includes("all data is on disk");
   if (status === 0 && (isOrderly || hasLeft)) return;

@@ -20,10 +20,10 @@ export interface Target {
 }
 
 interface Burst {
-  /** At a scale of 1. */
+  /** The number of calls with `--scale 1`. */
   readonly calls: number;
   call(client: TitanClient, n: number, target: Target): Promise<unknown>;
-  /** Runs while the calls wait for it. */
+  /** Causes the events that the calls are waiting for. */
   cause?(client: TitanClient): Promise<unknown>;
 }
 

@@ -24,12 +24,12 @@ const flags = readFlags({
   scale: 1,
   // A regular expression for the names of bursts and stalls; "sustained" is the load of new keys.
   only: "",
-  // Of each of the two sustained loads.
+  // The duration of each of the two sustained loads.
   seconds: 15,
   quorum: false,
 });
 
-/** Bursts must mostly queue and succeed. */
+/** The share of a burst's calls that may fail. Most must be queued and succeed. */
 const MAX_FAILED_SHARE = 0.1;
 const STALL_MS = 3_000;
 const WATCH_BEGIN_MS = 1_500;

@@ -1,11 +1,11 @@
-/** Clients that ask for much and then stop reading. */
+/** Clients that request a lot of data and then stop reading. */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import type { TitanClient } from "@titan/client";
 import { keyOf, type Target } from "./bursts.js";
 
 interface Stall {
-  /** At a scale of 1, for all clients together. */
+  /** The number of calls of all clients together, with `--scale 1`. */
   readonly calls: number;
   readonly pipelining: boolean;
   begin(client: TitanClient, n: number, target: Target): Promise<unknown>;

@@ -34,7 +34,7 @@ async function splitAndKill({ cluster, faults }: Trial, [isolated, other]: reado
   return sets;
 }
 
-/** @param sets those that were written before, to which it adds its own */
+/** @param sets the sets written earlier; the workload adds its own and checks them all */
 function sharedSets(
   { random }: Trial,
   clients: readonly TitanClient[],

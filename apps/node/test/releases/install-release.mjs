@@ -24,7 +24,7 @@ export function installRelease(release, folder) {
   };
 }
 
-/** The release's SDK, with its backup functions. The first release has none. */
+/** Imports the release's SDK and its backup functions, which the first release lacks. */
 export async function importSdk(release) {
   const dist = join(buildRelease(release).folder, "packages/client/dist");
   const load = (path) => import(pathToFileURL(join(dist, path)).href);

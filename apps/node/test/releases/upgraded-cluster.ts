@@ -87,7 +87,7 @@ function withProcedures(controls: Controls, from: Release, start: Start): Upgrad
   };
 }
 
-/** Counts, so that a write which is lost or applied twice shows in the next answer. */
+/** Increments counters, so that a lost or repeated write shows in the next response. */
 class Load {
   rounds = 0;
   readonly ended: Promise<unknown>;

@@ -19,7 +19,7 @@ const { TitanClient } = await import(
   pathToFileURL(join(checkout, "packages/client/dist/index.js")).href
 );
 const ADDRESS = "127.0.0.1:27420";
-/** Long enough for as long as anybody reads this. */
+/** A time to live that outlasts any test that will read this data. */
 const FOR_EVER_MS = 100 * 365 * 86_400_000;
 
 const folder = await mkdtemp(join(tmpdir(), "titan-release-"));
@@ -42,7 +42,7 @@ async function pack(directory) {
   const files = {};
   for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
-    // A lock says who wrote it, which holds on that machine alone.
+    // A lock file names its holder, which is meaningful only on that machine.
     if (entry.isFile() && entry.name !== "lock")
       files[relative(directory, path)] = (await readFile(path)).toString("base64");
   }

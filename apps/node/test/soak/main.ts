@@ -20,7 +20,7 @@ const FULL_MINUTES = 45;
 const flags = readFlags({ minutes: FULL_MINUTES, churn: 84 });
 
 const DURATION_MS = flags.minutes * 60_000;
-/** A minute of the schedule, which is written for the full run. */
+/** The real length of one minute of the schedule, which is scaled to `--minutes`. */
 const MINUTE_MS = DURATION_MS / FULL_MINUTES;
 const OUTAGE_MS = 10 * MINUTE_MS;
 const CHURN_BYTES = flags.churn * 1024;
@@ -216,7 +216,8 @@ class Soak {
   }
 
   async #audit(signal: AbortSignal): Promise<string> {
-    // Inside the loop, the compiled form of `using` would throw one error in all later rounds.
+    // This is a separate function because, inside the loop, the compiled form of `using` would
+    // rethrow one error in all later rounds.
     const read = async (): Promise<void> => {
       await using snapshot = await this.#sites.to.snapshot();
       this.#totals.push(await totalOf(snapshot.entries({ prefix: "account/" })));
@@ -239,7 +240,7 @@ class Soak {
     await this.#at(minute);
     await until(`${shards} shards`, async () => {
       if ((await from.status()).cluster?.shards.length === shards) return true;
-      // It is refused while a replica is catching up.
+      // `growShards` is refused while a replica is catching up, so it is retried.
       await from.alter.growShards(shards);
       return false;
     });

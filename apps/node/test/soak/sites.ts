@@ -9,14 +9,16 @@ import { SERVER, within } from "../harness/suite.js";
 import { REPOSITORY, run } from "../support/programs.js";
 
 export const WAIT_MS = 600_000;
-/** A sixteenth of --max-memory, which is at its minimum. */
+/**
+ * The size of a node's change history: a sixteenth of --max-memory, which is set to its minimum.
+ */
 export const HISTORY_BYTES = 24 * 2 ** 20;
 
 const CLI = join(REPOSITORY, "apps", "cli", "bin", "titan.js");
 const NODE_FLAGS = [
   "--shards=1",
   "--log-level=warn",
-  // Small bounds are reached early.
+  // The limits are small, so that the run reaches them early.
   "--max-memory=384MiB",
   "--cache-bytes=1MiB",
   "--data-file-bytes=1MiB",
@@ -35,7 +37,7 @@ export class Sites implements AsyncDisposable {
   readonly to: TitanClient;
   readonly follower: ManagedProcess;
   readonly restorer: ManagedProcess;
-  /** Has the directories primary, standby, storage and spool. */
+  /** The parent of the directories primary, standby, storage and spool. */
   readonly directory: string;
   readonly #key = randomBytes(32).toString("hex");
   readonly #target: string;
@@ -88,7 +90,10 @@ export class Sites implements AsyncDisposable {
     ]);
   }
 
-  /** A link to itself fails every access, as a broken mount does, and does not look like a deletion. */
+  /**
+   * Makes the backup target available or not. When down, it is a symbolic link to itself, which
+   * fails every access like a broken mount and does not look like a deletion.
+   */
   setTarget(state: "up" | "down"): void {
     const next = join(this.directory, "next-mount");
     symlinkSync(state === "up" ? "storage" : "mount", next);

@@ -6,7 +6,10 @@ import type { Sites } from "./sites.js";
 
 const MIB = 2 ** 20;
 const LOG_DIRECTORY = join("raft", "log");
-/** The parts of the run that are compared. No process restarts in them, which would hide a leak. */
+/**
+ * The two parts of the run that are compared. They contain no restarts, since a restart would hide
+ * a leak.
+ */
 const WINDOWS = [
   [0.6, 0.8],
   [0.8, 1],

@@ -12,7 +12,10 @@ import { untilKeyspace } from "../harness/trial.js";
 import { ACCOUNTS, TOTAL } from "../support/accounts.js";
 import { WAIT_MS } from "./sites.js";
 
-/** A log is bounded in entries. With one hash tag, the only large log reaches that bound early. */
+/**
+ * A Raft log is limited by its number of entries. The hash tag sends all churn to one shard, so
+ * that its log reaches the limit early.
+ */
 export const CHURN_PREFIX = "{busy}/churn/";
 /** The history does not count values of 8 KiB or more. */
 const CHURN_VALUE_BYTES = 7 * 1024;
@@ -28,7 +31,9 @@ const LEASE_MS = 7 * 86_400_000;
 
 const padded = (number: number): string => String(number).padStart(9, "0");
 
-/** @returns a step that makes all writes that are due at once, so that slow calls keep the rate */
+/**
+ * @returns a step that issues all overdue writes together, so that slow calls do not lower the rate
+ */
 function atRate(perSecond: number, keys: number, write: (key: number) => Promise<void>) {
   const startedMs = performance.now();
   let written = 0;

@@ -1,4 +1,7 @@
-/** A test cluster whose shards a test splits, and routers on no node that keep an old map. */
+/**
+ * A test cluster whose shards can be split on demand, with standalone routers that keep an outdated
+ * map.
+ */
 
 import { SystemClock } from "@titan/bitcask";
 import { SeededRandom } from "@titan/bitcask/testing";
@@ -78,7 +81,7 @@ export class RoutingRig extends TransactionRig {
     }
   }
 
-  /** An unused key in that eighth of the tokens. */
+  /** Returns an unused key whose token lies in the given eighth of the token range. */
   keyIn(eighth: number, prefix = "k"): Uint8Array {
     const eighths = layoutOf({
       shards: Array.from({ length: 8 }, (_, shard) => ({
@@ -128,7 +131,10 @@ export class RoutingRig extends TransactionRig {
     });
   }
 
-  /** A remote router whose first `step` is applied, but loses its answer while `event` runs. */
+  /**
+   * Returns a remote router whose first `step` is applied, but whose answer is lost after `event`
+   * has run.
+   */
   losing(step: string, event: () => Promise<unknown>, then?: Intercept): Router {
     let isLost = false;
     return this.remote(async (next, send) => {

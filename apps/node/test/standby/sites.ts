@@ -1,4 +1,7 @@
-/** A primary with its follower and a standby with its restorer, in this process. */
+/**
+ * A primary cluster and a standby cluster in this process. The follower writes the primary's
+ * continuous backup, and the restorer applies it to the standby.
+ */
 import { type ClientOptions, TitanClient } from "@titan/client";
 import {
   type FollowOptions,

@@ -1,6 +1,6 @@
 /**
- * Nodes that route to each other without Raft. Each shard has one real state, which all its replicas
- * show, and a leader that the test names. What goes wrong is up to the test.
+ * Fake nodes that route to each other without Raft. All replicas of a shard share one real state.
+ * The test chooses the leader and injects the failures.
  */
 
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
@@ -38,7 +38,10 @@ import { ShardState } from "../../src/shard/state/shard-state.js";
 import { fakePeers } from "./fake-peers.js";
 import { KV_LIMITS } from "./kv-limits.js";
 
-/** What befalls a proposal: before it is applied, after, or never answered. */
+/**
+ * What happens to a proposal: it succeeds, is refused, is applied but loses its answer, or is not
+ * applied and reports an unknown outcome.
+ */
 export type Fate = "fine" | "refused" | "lost-after" | "unknown-before";
 
 const UNBOUNDED = { changes: Infinity, bytes: Infinity };
@@ -68,16 +71,16 @@ function memoryStore(): BufferedStore {
 export class FakeShard {
   readonly shard: number;
   leader: number | undefined = 1;
-  /** Each by its node; a test may take some out. */
+  /** The replicas, by node number. A test may remove some. */
   readonly replicas = new Map<number, FakeReplica>();
   readonly db = memoryStore();
   readonly changes: ShardChange[] = [];
-  /** Changes up to here are forgotten. */
+  /** The history is compacted up to this revision. */
   floor = 0;
   readonly nowMs = 1_000;
-  /** Of the next proposals, in order; fine when there is none. */
+  /** The fates of the next proposals, in order. When it is empty, proposals succeed. */
   readonly fates: Fate[] = [];
-  /** The commands that were run, including repetitions that a session answered. */
+  /** The number of commands run, including duplicates that were answered from a session. */
   applied = 0;
   readonly #history = new ChangeHistory({ changes: 65_536, bytes: 2 ** 24 });
   readonly #state = new ShardState(
@@ -141,7 +144,7 @@ export class FakeShard {
     });
   }
 
-  /** Lets those who wait for changes look again. */
+  /** Wakes the callers that are waiting for changes. */
   poke(): void {
     for (const wake of this.#waiting) wake();
   }
@@ -151,13 +154,13 @@ export class FakeReplica implements ShardReplica {
   readonly shard: number;
   readonly node: number;
   readonly #state: FakeShard;
-  /** Fails reads, while set. */
+  /** While this is set, reads fail with it. */
   readFailure: KvError | undefined;
-  /** Whom this replica follows, when not the leader. */
+  /** If set, the replica reports this node as the leader instead of the real one. */
   belief: number | undefined;
-  /** What this replica remembers only from here on. */
+  /** This replica's history is compacted up to this revision. */
   floor = 0;
-  /** Reads that came in, with their keys. */
+  /** The reads received so far, each with its number of keys. */
   readonly reads: { readonly keys: number; readonly freshness: Freshness }[] = [];
   scans = 0;
 

@@ -2,14 +2,14 @@ import type { RequestScope } from "../../src/model/request-scope.js";
 import type { CallHandler, PeerCalls, PeerHandler } from "../../src/peer/peer-calls.js";
 import { withCodecs } from "../../src/peer/peer-network.js";
 
-/** A test's network, which carries encoded bodies by the names of their calls. */
+/** A test's network, which carries encoded bodies and dispatches them by method name. */
 interface Wire {
   serve(method: string, handler: PeerHandler): unknown;
   call(to: number, method: string, body: Uint8Array, scope: RequestScope): Promise<Uint8Array>;
   isReachable(to: number): boolean;
 }
 
-/** @param self a call to this node bypasses the wire; without it, none does */
+/** @param self the local node, whose calls to itself bypass the wire; by default none do */
 export function fakePeers(wire: Partial<Wire>, self = 0): PeerCalls {
   const handlers = new Map<string, CallHandler<never, unknown>>();
   return {

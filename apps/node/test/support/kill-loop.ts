@@ -1,10 +1,10 @@
 /**
- * Kills a node with SIGKILL under concurrent writers, over and over, and checks after each restart
- * that every writer's keys are as its last acknowledged write left them, or as its unanswered one did.
+ * Repeatedly kills a node with SIGKILL under concurrent writers. After each restart, every writer's
+ * keys must reflect its last acknowledged write or its unanswered one.
  *
  * Each writer owns a few keys of one shard, and has one write in progress: a put, a delete, or a
- * batch over all of its keys. The ledger has them as one row, so half a batch is a value that
- * nobody wrote.
+ * batch over all of its keys. The ledger records a writer's keys as one row, so a partly applied
+ * batch shows as a value that nobody wrote.
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -17,7 +17,7 @@ import { bytes, connect, type TestClient } from "./test-node.js";
 const ROWS = Array.from({ length: 64 }, (_, writer) => `{w${writer}}/`);
 const COLUMNS = [0, 1, 2, 3];
 const ABSENT = "-";
-/** A round ends after a random number of answers, at most so many, and a random moment more. */
+/** A round ends after a random number of answers, up to this many, plus a short random delay. */
 const MAX_ROUND_ANSWERS = 500;
 const MAX_ROUND_MS = 500;
 const MAX_EXTRA_MS = 10;
@@ -120,7 +120,7 @@ export class KillLoop {
     const cellsOf = (row: string) => COLUMNS.map((column) => stored.get(row + column) ?? ABSENT);
     const found = ROWS.map((row) => [row, cellsOf(row).join()] as const);
     assertLedger(this.#ledger, found, when);
-    // What was read after a restart may not go away again.
+    // Values that were read after a restart must survive later restarts.
     for (const [row, cells] of found) this.#ledger.record(row, cells);
     for (const row of ROWS) for (const column of COLUMNS) stored.delete(row + column);
     assert.deepEqual([...stored.keys()], [], `${when} has invented keys`);

@@ -1,6 +1,6 @@
 import type { KvLimits } from "../../src/model/kv/limits.js";
 
-/** Small enough that a test reaches each. */
+/** Limits that are small enough for a test to reach. */
 export const SMALL_LIMITS: KvLimits = {
   keyBytes: 64,
   valueBytes: 256,
@@ -11,7 +11,7 @@ export const SMALL_LIMITS: KvLimits = {
   scanPageKeys: 4,
 };
 
-/** As wide as a test needs where limits are not its subject. */
+/** Generous limits, for tests that are not about limits. */
 export const KV_LIMITS: KvLimits = {
   keyBytes: 1024,
   valueBytes: 1024 * 1024,

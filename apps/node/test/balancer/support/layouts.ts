@@ -38,7 +38,10 @@ export function copyOf(original: ToyCluster): ToyCluster {
 
 type MoreFacts = () => Partial<ClusterFacts>;
 
-/** @returns the plan at rest, or the last of `turns` plans */
+/**
+ * Performs the planner's steps for up to `turns` turns. @returns the first plan without a step, or
+ * else the last plan
+ */
 export function advance(cluster: ToyCluster, turns: number, more?: MoreFacts): Plan {
   for (let turn = 1; ; turn += 1) {
     // Three ticks let a learner catch up.

@@ -1,4 +1,4 @@
-/** A cluster with the real map and balancer, whose groups do at once what the map says. */
+/** A model cluster with the real map and balancer, whose Raft groups follow the map instantly. */
 
 import type { ClusterFacts, Plan } from "../../../src/cluster/balancer/facts.js";
 import { GrowthPolicy } from "../../../src/cluster/balancer/growth-policy.js";

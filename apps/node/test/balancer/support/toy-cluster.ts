@@ -1,4 +1,4 @@
-/** A cluster of groups that do at once what they are told, or do not: what the balancer is tested on. */
+/** A model cluster for balancer tests, whose Raft groups perform each step instantly. */
 
 import type { ClusterFacts, ShardFacts, Step } from "../../../src/cluster/balancer/facts.js";
 import type { ClusterMap, MapNode } from "../../../src/model/map/cluster-map.js";
@@ -7,7 +7,7 @@ interface ToyShard {
   leader: number;
   voters: number[];
   learners: number[];
-  /** Entries that a learner is behind; what `tick` lessens. */
+  /** How many entries each learner is behind. `tick` reduces it. */
   lag: Map<number, number>;
 }
 
@@ -17,7 +17,7 @@ export class ToyCluster {
   readonly shards: ToyShard[];
   readonly down = new Set<number>();
   readonly silentMs = new Map<number, number>();
-  /** Members that a shard lost, over time: to see that nothing moves needlessly. */
+  /** The number of moves begun so far, so that tests can check that nothing moves needlessly. */
   moves = 0;
 
   constructor(nodes: readonly MapNode[], shards: number, replicationFactor: number) {

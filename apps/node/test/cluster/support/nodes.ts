@@ -21,7 +21,7 @@ export class TestNodes {
     return join(this.#directory, id);
   }
 
-  /** Takes a node's disk away. */
+  /** Deletes a node's data directory. */
   wipe(id: string): Promise<void> {
     return rm(this.dataDir(id), { recursive: true });
   }
@@ -65,7 +65,7 @@ function asPeers(peers: NodeOptions["peers"]): readonly StaticPeer[] {
   return Array.isArray(peers) ? peers.filter((peer) => typeof peer !== "string") : [];
 }
 
-/** Runs `body`; whatever it started is closed, and what it kept removed. */
+/** Runs `body`, then closes the nodes that it started and removes their data. */
 export function withNodes(body: (nodes: TestNodes) => Promise<void>): Promise<void> {
   return withDirectory(async (directory) => {
     const nodes = new TestNodes(directory);
