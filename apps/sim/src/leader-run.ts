@@ -84,7 +84,10 @@ async function transferManually(run: LeaderRun): Promise<void> {
 class LeaderRun {
   readonly cluster: SimCluster;
   readonly client: SimClient;
-  /** If false, the model saturates a node that leads any shard, as if smaller batches ate the gain. */
+  /**
+   * If false, any node that leads a shard is saturated, as if smaller batches cancelled the gain
+   * from spreading.
+   */
   doesSpreadingHelp = true;
   readonly #cpuMs = new Map<string | undefined, number>();
   #writes = 0;

@@ -67,7 +67,7 @@ function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Ge
     yield `shard ${shard} is not led by the node that the map prefers`;
   } else if (leader !== undefined && !cluster.transfers.has(`${shard} ${leader.id}`)) {
     const rival = holders.find((node) => node !== leader && shardsLed(node) >= shardsLed(leader));
-    // Of two nodes that lead equally many, only one gives way.
+    // If two nodes lead equally many shards, the one with the higher number hands them over.
     if (rival && (shardsLed(rival) > shardsLed(leader) || numberOf(rival) < numberOf(leader))) {
       yield `shard ${shard} is led by ${leader.id} instead of ${rival.id}`;
     }

@@ -10,7 +10,7 @@ import { FakeCluster, routerOf } from "./fake-cluster.js";
 import { MachineFixture } from "./shard-machine.js";
 
 interface Controls {
-  /** What the shards were asked, such as "propose 2" and "scan 0". */
+  /** The requests that the shards received, such as "propose 2" and "scan 0". */
   asked: string[];
   /** The shard that refuses proposals. */
   failing?: number | undefined;
@@ -20,7 +20,7 @@ interface Controls {
   losing?: number | undefined;
   nowMs: number;
   level: number;
-  /** The level that an attempt to raise it reaches. */
+  /** The feature level that `raiseFeatureLevel` reaches. */
   commonLevel: number;
 }
 

@@ -1,4 +1,4 @@
-/** A slow, obvious twin of a shard's state machine: a map, and no store. */
+/** A slow but simple reference model of a shard's state machine, with a map instead of a store. */
 
 import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
@@ -17,7 +17,7 @@ export class ModelShard {
   #index = 0;
   #entries = new Map<string, Entry>();
 
-  /** What a key holds by the shard's clock. */
+  /** Returns a key's entry, unless it has expired by the shard's clock. */
   get(storeKey: Buffer): Entry | undefined {
     const entry = this.#entries.get(storeKey.toString("hex"));
     return (entry?.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.nowMs ? undefined : entry;

@@ -1,8 +1,11 @@
-/** Random calls on a few keys, and what they come to. */
+/** Generates random calls on a few keys, runs them and records their results. */
 import { isClientError, type TitanClient, type TxnOperation, type TxnRequest } from "@titan/client";
 import fc from "fast-check";
 
-/** Servers number as they like: so this is the revision that the key has, or one that no key has. */
+/**
+ * A symbolic revision, because the real numbers differ between servers: the key's own, 0, or one
+ * higher than any.
+ */
 type Revision = "its own" | "none" | "later than any";
 
 export type Call =
@@ -43,7 +46,7 @@ interface Condition {
 
 const KEYS = 6;
 const key = () => fc.nat(KEYS - 1);
-/** Few, so that conditions hold now and then; some are counters. */
+/** There are few values, so that conditions sometimes hold. Some are valid counters. */
 const value = () => fc.constantFrom("", "0", "7", "-3", "a", "ab", "9007199254740991");
 const revision = () => fc.constantFrom<Revision>("its own", "none", "later than any");
 
@@ -83,7 +86,8 @@ export function calls(): fc.Arbitrary<readonly Call[]> {
     }),
     fc.record({
       call: fc.constantFrom("batch", "txn"),
-      // One without keys is of no shard that others are compared with.
+      // At least one step is needed, since a call without keys has no shard whose revisions are
+      // comparable with the others.
       steps: fc.array(step, { minLength: 1, maxLength: 6 }),
       if: fc.array(condition, { maxLength: 2 }),
     }),
@@ -100,9 +104,9 @@ export function calls(): fc.Arbitrary<readonly Call[]> {
 }
 
 /**
- * Makes the calls one after the other, under a watch.
- * @returns what each gave, what the watch told, in words that are the same wherever they are made: revisions are named
- *   by their order
+ * Makes the calls one after the other, while watching their keys.
+ * @returns the results and the watch's events, with each revision replaced by its rank, so that
+ *   they are comparable between servers
  */
 export async function makeCalls(
   client: TitanClient,
@@ -190,7 +194,9 @@ async function endOf(made: Promise<unknown>): Promise<unknown> {
   }
 }
 
-/** A copy in which each revision is its rank among all of them, and a time to live is only there. */
+/**
+ * Returns a copy in which each revision is replaced by its rank, and each time to live by "some".
+ */
 function ranked(found: unknown): unknown {
   const revisions = new Set<number>();
   JSON.stringify(found, (name, value: unknown) => {

@@ -1,4 +1,4 @@
-/** What a failed call said, in one flat object that tests can match. */
+/** The error of a failed call, as one flat object that tests can match. */
 
 import { Status } from "nice-grpc";
 import { ErrorInfo, RetryInfo, RichClientError } from "nice-grpc-error-details";
@@ -19,7 +19,7 @@ export async function failureOf(call: Promise<unknown>): Promise<Failure> {
   return failure;
 }
 
-/** What a call failed with, with google.rpc details; undefined when it did not fail. */
+/** Returns a call's error with its google.rpc details, or undefined if the call succeeded. */
 export async function refusalOf(call: Promise<unknown>): Promise<Failure | undefined> {
   try {
     await call;

@@ -1,4 +1,6 @@
-/** A router over one real shard, on one node of this process: disk and log in memory, time virtual. */
+/**
+ * A router over one real shard in this process, with an in-memory disk and log, and virtual time.
+ */
 
 import type { KvLimits } from "../../src/model/kv/limits.js";
 import type { Entry } from "../../src/model/kv/requests.js";
@@ -39,7 +41,7 @@ export class RoutedShard {
     return { keyspace, writeId: undefined, limits: { timeoutMs: 5_000 } };
   }
 
-  /** Not waited for, as all that follow; see {@link RoutedShard.settled}. */
+  /** This and the other writes do not advance time. Await them with {@link RoutedShard.settled}. */
   put(key: string, value: string, ttlMs = 0) {
     return this.router.put({ key: bytes(key), value: bytes(value), ttlMs }, this.call);
   }
@@ -52,7 +54,7 @@ export class RoutedShard {
     return this.router.increment({ key: bytes("n"), delta, ttlMs }, this.call);
   }
 
-  /** @param expected `undefined`: nothing */
+  /** @param expected `undefined` expects the key to be absent */
   swap(expected: string | undefined, newValue: string) {
     return this.router.compareAndSet(
       {

@@ -1,4 +1,4 @@
-/** What tests do to a shard of several replicas. */
+/** Helpers for tests of a shard with several replicas. */
 
 import { onTestFinished } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
@@ -33,7 +33,7 @@ export function read(
   return replica.read(1, [Buffer.from(key)], freshness, { timeoutMs });
 }
 
-/** The error that a call fails with, once time has passed. */
+/** Advances time until the call fails, and returns its error. */
 export async function failure(world: ShardWorld, call: Promise<unknown>): Promise<KvError> {
   const settled = await world.settled(
     call.then(

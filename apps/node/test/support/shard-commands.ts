@@ -1,4 +1,4 @@
-/** Commands of every sort that a shard knows, always the same by their number. */
+/** Generates shard commands of many types. The same number always gives the same command. */
 import type { ShardCommand } from "../../src/shard/commands/command-codec.js";
 
 const KEYSPACE = 1;
@@ -68,7 +68,7 @@ const SORTS: readonly ((number: number) => ShardCommand["body"])[] = [
   () => ({ type: "drop-keyspace", keyspace: 7 }),
 ];
 
-/** Times continue by 10 ms, and back now and then, as those of another leader might. */
+/** Timestamps advance by 10 ms per command, and sometimes go back, as after a change of leader. */
 export function commandOfEverySort(number: number): ShardCommand {
   const body = (SORTS[number % SORTS.length] ?? SORTS[1])?.(number);
   if (body === undefined) throw new Error("there are sorts");

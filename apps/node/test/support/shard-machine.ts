@@ -1,4 +1,4 @@
-/** A shard's state on a disk in memory, without a group: commands get indexes one after the other. */
+/** A shard's state machine on an in-memory disk, without Raft. Commands get consecutive indexes. */
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import type { Command } from "@titan/raft";
 import {
@@ -17,7 +17,7 @@ export class MachineFixture {
   readonly fileSystem: MemoryFileSystem;
   readonly machine: ShardMachine;
   readonly clock = new ManualClock();
-  /** What has been applied, as the log of a group keeps it. */
+  /** The commands applied so far, standing in for the Raft log. */
   readonly log: Command[];
   index = 0;
 
@@ -79,7 +79,7 @@ export class MachineFixture {
     return this.run({ type: "put", keyspace: 1, ...bytes, ttlMs }, atMs);
   }
 
-  /** Another one on what a kill of the process leaves. */
+  /** Opens a new fixture on the same files, as after a kill of the process. */
   reopen(options: ShardOptions = {}): Promise<MachineFixture> {
     return MachineFixture.open(this.fileSystem, options, this.log);
   }
@@ -97,7 +97,9 @@ export class MachineFixture {
     this.index = index;
   }
 
-  /** Everything stored, in hex, but for where it stands. */
+  /**
+   * Returns all stored records in hex, except the head record, which holds the store's position.
+   */
   records(): readonly string[] {
     const records: string[] = [];
     for (const { key, value } of this.machine.db.entriesSync({ gt: Buffer.from([0, 0, 1]) })) {

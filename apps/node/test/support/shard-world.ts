@@ -39,11 +39,11 @@ export interface ShardWorldOptions {
   readonly compaction?: CompactionOptions;
   readonly droppedKeyspaces?: () => readonly number[];
   readonly quotas?: (node: number) => NonNullable<ProposerInit["quotas"]>;
-  /** @default one that has long been agreed on */
+  /** The cluster time. @default a clock that the nodes have already agreed on */
   readonly time?: (clock: ManualClock) => ClusterTime;
 }
 
-/** What a node has left on its disk. */
+/** The log and the files that remain after a node has ended. */
 export interface NodeRemains {
   readonly log: MemoryGroupLogs;
   readonly fileSystem: MemoryFileSystem;
@@ -68,7 +68,7 @@ export class ShardWorld {
     this.#time = (options.time ?? agreedTime)(this.clock);
   }
 
-  /** Nodes 1 to `count`, the founders of the shard. */
+  /** Starts nodes 1 to `count` as the shard's initial members, and waits for a leader. */
   async found(count: number): Promise<OpenShardReplica[]> {
     const founders = Array.from({ length: count }, (_, at) => at + 1);
     const replicas: OpenShardReplica[] = [];
@@ -142,7 +142,9 @@ export class ShardWorld {
     for (const { transport } of this.nodes.values()) transport.heal();
   }
 
-  /** Kills the process and cuts the power: the log keeps all, the disk what was synced. */
+  /**
+   * Kills the process and cuts the power. The log keeps everything, and the disk only synced data.
+   */
   async kill(id: number): Promise<NodeRemains> {
     const { log, fileSystem, transport, host } = this.node(id);
     const survivor = fileSystem.crash();
@@ -153,7 +155,7 @@ export class ShardWorld {
     return { log, fileSystem: survivor };
   }
 
-  /** Ends a node in good order. */
+  /** Stops a node gracefully. */
   async stop(id: number): Promise<NodeRemains> {
     const { log, fileSystem, host } = this.node(id);
     this.nodes.delete(id);
@@ -203,7 +205,7 @@ export class ShardWorld {
     return found?.entry === undefined ? undefined : Buffer.from(found.entry.value).toString();
   }
 
-  /** Changes who is in the group, once it may be changed. */
+  /** Changes the membership of the Raft group, and advances time until that is done. */
   async change(
     leader: OpenShardReplica,
     operation: "add-learner" | "add-voter" | "remove",
@@ -213,7 +215,7 @@ export class ShardWorld {
     await this.settled(leader.group.changeConfig({ transition: "auto", changes }));
   }
 
-  /** Lets time pass, a millisecond after the other. */
+  /** Advances time in steps of one millisecond. */
   async run(milliseconds: number): Promise<void> {
     for (let passed = 0; passed < milliseconds; passed += 1) {
       this.clock.advance(1);
@@ -252,7 +254,7 @@ export class ShardWorld {
   }
 }
 
-/** That of nodes which have long agreed on it. */
+/** Returns a cluster clock that the nodes have already agreed on. */
 function agreedTime(clock: ManualClock): ClusterClock {
   const keep = (): void => undefined;
   const time = new ClusterClock({ clock, machine: undefined, kept: undefined, keep });

@@ -11,22 +11,22 @@ export interface Ending {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A process that was started; it may not serve yet, or never. */
+/** A started process, which may not be serving yet and may never do so. */
 export interface SpawnedNode {
   readonly child: ChildProcess;
-  /** Resolves with the address once it serves; rejects with its output when it ends before. */
+  /** Resolves with the address once the node serves. Rejects with its output if it exits first. */
   readonly listening: Promise<string>;
   readonly ended: Promise<Ending>;
   readonly output: () => { readonly stdout: string; readonly stderr: string };
 }
 
-/** The process's environment beside our own, and its user. */
+/** Extra environment variables for the process, and the user to run it as. */
 export interface SpawnOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly uid?: number;
 }
 
-/** Starts titan-node. Ports of its own are chosen unless `args` say otherwise. */
+/** Starts titan-node, on free ports unless `args` give its addresses. */
 export function spawnNode(args: readonly string[], options: SpawnOptions = {}): SpawnedNode {
   const hasAddress = args.some((arg) => arg.startsWith("--grpc-addr"));
   const hasRaftAddress = args.some((arg) => arg.startsWith("--raft-addr"));
@@ -52,7 +52,8 @@ export function spawnNode(args: readonly string[], options: SpawnOptions = {}): 
     child.once("error", reject);
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });
-  // Node's "close" event would say both, but never comes after a disconnect of ours.
+  // The child's "close" event would cover both exit and end of output, but it never fires after we
+  // disconnect.
   const drained = [child.stdout, child.stderr].map((stream) => stream && once(stream, "close"));
   const ended = Promise.all([exited, ...drained]).then(([ending]) => ending);
   const listening = new Promise<string>((resolve, reject) => {
@@ -64,7 +65,7 @@ export function spawnNode(args: readonly string[], options: SpawnOptions = {}): 
       reject,
     );
   });
-  // Who only waits for the end must not be told about this as an unhandled rejection.
+  // Prevents an unhandled rejection for callers that only wait for `ended`.
   listening.catch(() => undefined);
   return { child, listening, ended, output: () => ({ stdout, stderr }) };
 }

@@ -1,4 +1,4 @@
-/** A node in this process, on a port of its own and a directory that goes away, and a client of it. */
+/** Runs a node in this process, on a free port and in a temporary directory, with a client. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ export async function withDirectory<T>(body: (directory: string) => Promise<T>):
   }
 }
 
-/** A connection and what it reaches. */
+/** A gRPC channel and the clients of its services. */
 export interface TestClient {
   readonly channel: Channel;
   readonly kv: Client<typeof KvServiceDefinition>;
@@ -32,7 +32,8 @@ export interface TestClient {
 
 /** Clients of the services at `address`; they throw RichClientError where the server sent details. */
 export function connect(address: string, options: ChannelOptions = {}): TestClient {
-  // A pool of its own: connections shared between tests would hide who closes what.
+  // Each channel has its own pool, because connections shared between tests would hide which test
+  // closes them.
   const channel = createChannel(address, undefined, {
     "grpc.use_local_subchannel_pool": 1,
     ...options,

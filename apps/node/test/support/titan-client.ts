@@ -11,12 +11,12 @@ type MoreOptions = Omit<ClientOptions, "endpoints" | "values" | "keys">;
 export interface TitanRig {
   readonly client: TitanClient;
   readonly address: string;
-  /** The same node through a client with other options; closed with the rig. */
+  /** Creates another client of the node with other options. It is closed with the rig. */
   readonly connect: (options: MoreOptions) => TitanClient;
   readonly restart: () => Promise<void>;
 }
 
-/** Runs `body` with a node that does not sync, unless told to, and a client with time enough. */
+/** Runs `body` with a node that by default does not sync, and a client with a long timeout. */
 export async function withTitan(
   body: (rig: TitanRig) => Promise<void>,
   options: NodeOptions = {},
@@ -51,10 +51,10 @@ export async function withTitan(
   });
 }
 
-/** What a call came to. Anything but an answer or a typed error is thrown on. */
+/** What is known about whether a write took effect. */
 export type Outcome = "applied" | "not-applied" | "unknown";
 
-/** Awaits a write and says what is known of it. */
+/** Awaits a write and returns its outcome. Errors other than client errors are rethrown. */
 export async function outcomeOf(write: Promise<unknown>): Promise<Outcome> {
   try {
     await write;

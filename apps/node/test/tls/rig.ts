@@ -47,7 +47,7 @@ export class TlsRig {
     return client;
   }
 
-  /** Waits for so many matching lines, and then forgets the log. */
+  /** Waits for `count` matching lines, and then clears the log. */
   async logged(pattern: RegExp, count = 1): Promise<void> {
     await until(() => this.log.filter((line) => pattern.test(line)).length >= count);
     this.log.length = 0;

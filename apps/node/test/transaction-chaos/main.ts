@@ -18,7 +18,7 @@ import { callerOf } from "../harness/calls.js";
 import { count, countOf, describe, fail, hasFailed, readFlags, say } from "../harness/suite.js";
 import { runTrial, statusOf, type Trial } from "../harness/trial.js";
 
-// The minutes are those under faults. Healing and checks add to them.
+// `minutes` counts only the time under faults. Healing and checks take extra time.
 const flags = readFlags({ minutes: 10, nodes: 3, shards: 4 });
 assert.ok(flags.minutes > 0, "--minutes must be a positive number");
 assert.ok(flags.nodes >= 2 && flags.shards >= 2, "--nodes and --shards must be at least 2");

@@ -55,7 +55,7 @@ async function checkOrder(client: SimClient): Promise<void> {
   const [first, second] = keys as [string, string];
   await client.retryUntilOk("connect", (sdk) => sdk.putMany(entriesOf(keys, "initial")));
   const values = await client.retryUntilOk("put, putMany and put", async (sdk) => {
-    // Another timeout keeps the single puts out of the run.
+    // A different timeout keeps the single puts from being merged into the run.
     const alone = { timeoutMs: 4_321 };
     await Promise.all([
       sdk.put(first, "earlier", alone),
@@ -68,7 +68,7 @@ async function checkOrder(client: SimClient): Promise<void> {
     client.fail("puts in order", `${first} and ${second} are ${values.join(" and ")}`);
 }
 
-/** Shows that the workload reaches the code that it is meant for. */
+/** Counts the puts that are proposed in runs, to prove that the workload reaches the fast path. */
 class RunCounter {
   puts = 0;
   readonly #cluster: SimCluster;

@@ -40,7 +40,7 @@ export interface ClusterPlan {
     /** Whether copies of protocol messages reach the shards seconds later. */
     readonly hasLateCopies: boolean;
   };
-  /** Set if the workload uses collections, to their two names. */
+  /** The names of the two collections, if the workload uses collections. */
   readonly collections?: readonly string[];
   /** Set if the operator splits shards. */
   readonly splits?: {
@@ -65,7 +65,10 @@ export interface ClusterPlan {
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;
   readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
-  /** Always set, since the default cache is shared by all stores of a real process. */
+  /**
+   * The size of the value cache. It is always set, because the default cache is shared by all
+   * stores of a real process.
+   */
   readonly cacheBytes: number;
   readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
   readonly store: Partial<Record<"dataFileMaxBytes" | "imageTailRecords" | "imageCheckMs", number>>;

@@ -64,7 +64,10 @@ export class OwnerChecker {
     }
   }
 
-  /** A child that only a minority had cloned would not survive the loss of one node. */
+  /**
+   * Checks that a majority has cloned the new child shard. Otherwise it would not survive the loss
+   * of one node.
+   */
   #checkClones(shards: ClusterMap["shards"]): void {
     const { nodes, victim, world } = this.#cluster;
     const child = shards.length - 1;
@@ -81,7 +84,8 @@ export class OwnerChecker {
 
   #check({ by, shard, index, key }: Write): void {
     const { releases, world } = this.#cluster;
-    // The shards that existed when the write was applied, as far as they concern this one.
+    // Find the layout that applied at this write: the latest one in which this shard had not yet
+    // been split by a later seal.
     const last = this.#shards.findLastIndex(
       ({ origin }, at) =>
         !origin || at === shard || (origin.parent === shard && origin.index < index),

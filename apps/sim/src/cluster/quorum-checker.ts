@@ -186,7 +186,7 @@ export class QuorumChecker {
     for (const copy of this.#lateCopies) {
       if (copy.to !== to || !copy.body.includes(Buffer.from(key))) continue;
       this.#lateCopies.delete(copy);
-      // If all arrived, the copy of the delete would hide a revived value.
+      // Drop some copies. If all arrived, the copy of the delete would hide a revived value.
       if (this.#cluster.world.random.chance(0.5)) continue;
       this.#cluster.count("quorum: late copies sent");
       copy.send();

@@ -165,7 +165,7 @@ function watchWrites({ ShardState }: Release): void {
     writes[method] = function watched(this: Checkout.ShardState, key, ...rest) {
       const node = currentNode();
       for (const group of node.cluster.scenario.splits ? node.stateMachines.keys() : []) {
-        // The history is rebuilt on a state of its own.
+        // Skip other states, such as the separate one on which the watch history is rebuilt.
         if (stateOf(node, group) !== this) continue;
         const shard = group - FIRST_SHARD_GROUP;
         node.cluster.owners.onWrite(node, shard, this.index, key);

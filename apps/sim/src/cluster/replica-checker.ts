@@ -62,7 +62,7 @@ export class ReplicaChecker {
         if (!isHead(key)) hash = crc32(Buffer.concat([key, value]), hash);
       }
     } catch (error) {
-      // A damaged value that nobody has read waits for the next audit.
+      // Injected damage that no read has hit yet is left for the node's next audit to find.
       if (node === this.#cluster.victim && (error as { code?: string }).code === "BITCASK_CORRUPT")
         return;
       if (node.hadDiskErrors && (error as { file?: string }).file?.endsWith(".run")) return;

@@ -21,14 +21,14 @@ export class SimClient {
   readonly process: Process;
   readonly random: TestRandom;
   readonly options: ClientOptions<"string", "string">;
-  /** Functions given to `run` that have not ended. */
+  /** The number of tasks passed to `run` that have not ended. */
   tasks = 0;
   /** The share of calls that it aborts midway. */
   abortChance = 0;
   /** Chooses the node for a call, as a load balancer would. By default the SDK does. */
   chooseAddress: () => string | undefined = () => undefined;
   readonly #sdksByAddress = new Map<string, TitanClient>();
-  /** Every SDK that it has made, the current one last. */
+  /** Every SDK client created so far. The last one is in use. */
   readonly #sdks: TitanClient[] = [];
   #endpoints: readonly string[] = [];
   #values = 0;
@@ -96,7 +96,9 @@ export class SimClient {
     });
   }
 
-  /** Repeats `step` a few times around each beginning and end of a fault, where the bugs are. */
+  /**
+   * Repeats `step` a few times around the start and end of each fault, where bugs are most likely.
+   */
   repeat(step: () => Promise<void>): void {
     const { scenario, beganMs } = this.cluster;
     const burst = async (): Promise<void> => {

@@ -46,7 +46,10 @@ export class SimCluster {
   shardTags: readonly string[] = [];
   /** The share of requests to shards that are delayed. */
   stallRate = 0;
-  /** Called before each read barrier. If it returns true, the barrier waits for its call of `pass`. */
+  /**
+   * Called before each read barrier. If it returns true, the barrier waits until the hook calls
+   * `pass`.
+   */
   onBarrier: ((node: SimNode, pass: () => void) => boolean) | undefined;
   /** Watch histories drop their changes beyond this number. */
   maxHistoryChanges = Infinity;
@@ -60,7 +63,9 @@ export class SimCluster {
   isRolledBack = false;
   /** Whether any node has changed its address. */
   hasMoved = false;
-  /** Whether a replica was taken from a node during its outage, when it could not hand over. */
+  /**
+   * Whether a replica was reassigned while its node was down, and so could not hand over its data.
+   */
   hasReplacedHolder = false;
   /** When the workloads and the schedule of faults began. */
   beganMs = 0;

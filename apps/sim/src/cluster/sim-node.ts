@@ -13,7 +13,10 @@ const GRPC_PORT = 7420;
 /** Without a mode, a node keeps its previous one. */
 const INDEX_MODES = ["disk", "disk", "disk", "disk", "memory", undefined] as const;
 const RESTART_MS = 2_000;
-/** By the node's own clock. Containers allow 10 s, but a slow disk may add to that. */
+/**
+ * The time allowed for a graceful stop, by the node's own clock. Containers allow 10 s, but a slow
+ * disk may add to that.
+ */
 const STOP_WITHIN_MS = 60_000;
 
 /** Log messages that indicate a bug in the node. */

@@ -6,7 +6,9 @@ import type { SimCluster } from "./sim-cluster.js";
 
 /** The largest relative drift of a monotonic clock: five times that of a poor oscillator. */
 export const MAX_DRIFT = 0.0005;
-/** Nodes compare clocks over round trips of up to a second, and ignore sleeps under half of one. */
+/**
+ * Nodes compare clocks over round trips of up to a second, and ignore sleeps under half a second.
+ */
 const RESOLUTION_MS = 1_000;
 
 export class TimeChecker {
@@ -48,7 +50,7 @@ export class TimeChecker {
 
   noteStart(machine: Machine): void {
     const { nodes, members, scenario } = this.#cluster;
-    // A copied folder brings along the last reading of the machine that it came from.
+    // A copied data directory contains the last clock reading of the machine that it came from.
     const isCopy = machine.name.endsWith("'") && this.#wereSet.size > 0;
     const hasBooted = machine.boots > 1 || scenario.startsEarly;
     const isNode = nodes.some((node) => node.machine === machine);

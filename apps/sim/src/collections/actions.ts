@@ -30,7 +30,8 @@ export interface Table {
 export const FIRST_INDEXES = {
   email: { fields: ["email"], unique: true },
   group: { fields: ["group", "rank"] },
-  // It exists before the migration that gives it entries, so no index build hides an early answer.
+  // This index exists before the migration that fills it, so no index build can hide a query that
+  // is answered too early.
   shelf: { fields: ["shelf", "rank"] },
 } as const;
 export const ALL_INDEXES = { ...FIRST_INDEXES, rank: { fields: ["rank"] } } as const;
@@ -67,7 +68,10 @@ const FIRST_SHELF = 10;
 /** The answer of a call that is refused because records lack the migration. */
 export const NOT_MIGRATED = "not migrated";
 
-/** A bare function has to be repeatable. A second run of the named migration gives a wrong shelf. */
+/**
+ * The two forms of the migration. A bare function must be idempotent. The named one is not, so
+ * running it twice gives a wrong shelf.
+ */
 export const MIGRATIONS = {
   bare: withShelf,
   named: {
@@ -77,7 +81,7 @@ export const MIGRATIONS = {
   },
 } as const;
 
-/** What a callback throws. Its message says what the callback has read. */
+/** The error that the workload's callbacks throw. Its message holds the values that they read. */
 export class Refusal extends Error {}
 
 export function anyItem(random: TestRandom, version: string): Item {

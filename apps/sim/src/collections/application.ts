@@ -47,7 +47,7 @@ type Entry = { -readonly [Field in keyof Operation<State>]: Operation<State>[Fie
 
 /** The collection that is migrated. */
 const UPGRADED = 1;
-/** Ends a build or a check, whose `timeoutMs` bounds only each step. */
+/** The time limit of an index build or a check, since their `timeoutMs` limits only each step. */
 const MAINTENANCE_MS = 10_000;
 const ALL: Query = { index: undefined, group: 0, reverse: false, limit: IDS };
 const FIRST_ITEMS = Array.from({ length: IDS }, (_, id): Item | undefined =>
@@ -128,7 +128,10 @@ export class Application {
     ]);
   }
 
-  /** The newer version serves from its open, and completes the migration later. */
+  /**
+   * Opens the collection as the newer version, which serves at once, and then completes the
+   * migration.
+   */
   async upgrade(client: SimClient): Promise<void> {
     const register = (sdk: TitanClient, options: CallOptions): Promise<Handle> =>
       this.#handle(sdk, UPGRADED, { isUpgraded: true }, options);
@@ -138,7 +141,8 @@ export class Application {
       await client.sleep(500);
     this.#migration = "registered";
     await this.#call(client, [UPGRADED, page({ ...ALL, index: "shelf" })]);
-    // Its reads migrate records, which most runs leave to the other calls.
+    // A live query migrates the records that it reads, so most runs go without it and leave that to
+    // the other calls.
     if (client.random.chance(0.3)) this.follow(client, UPGRADED, { ...ALL, index: "shelf" });
     while (!(await this.#maintain(client, "migrate", build))) await client.sleep(500);
     this.#migration = "complete";
@@ -219,7 +223,9 @@ export class Application {
     await readWhileLagging(client, write, () => this.#call(client, [0, page(query)]));
   }
 
-  /** What a callback reads first may be stale, but must not reach its caller. */
+  /**
+   * Checks that a callback's first read, which may be stale, never determines the caller's result.
+   */
   async getWhileLagging(client: SimClient): Promise<void> {
     const item = { ...anyItem(client.random, ""), email: client.unique() };
     const write = (): Promise<void> =>
@@ -412,7 +418,7 @@ export class Application {
   }
 }
 
-/** @returns nothing if the model gives other answers than these */
+/** @returns the next state, or undefined if the model's answers differ from `answers` */
 function applySteps(
   state: State,
   steps: readonly Step[],

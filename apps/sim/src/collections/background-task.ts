@@ -8,7 +8,7 @@ const WAIT_LIMIT_MS = 40_000;
 
 interface Steps<Handle> {
   open(sdk: TitanClient, options: CallOptions): Promise<Handle>;
-  /** It has to continue until `signal` fires. */
+  /** Runs the task, which must continue until `signal` aborts. */
   run(handle: Handle, signal: AbortSignal): Promise<void>;
 }
 
@@ -48,7 +48,7 @@ export class BackgroundTask<Handle> {
     const { signal } = this.#controller;
     const opened = await client.call(`start ${this.name}`, async (_, options) => {
       const handle = await this.#steps.open(sdk, options);
-      // The history shows each answer, and has no use for the contents of a handle.
+      // Answers are written to the history, so the handle is hidden in a closure.
       return { run: () => this.#steps.run(handle, signal) };
     });
     if (opened.outcome !== "ok") return client.sleep(RETRY_MS);

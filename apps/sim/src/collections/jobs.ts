@@ -10,7 +10,9 @@ import { scanAll } from "../workloads/workload.js";
 import { Refusal } from "./actions.js";
 import { BackgroundTask, waitUntil } from "./background-task.js";
 
-/** The stored job is only its name. This is what its handler does, and what has become of it. */
+/**
+ * The queue stores only a job's name. This record holds its handler's behaviour and its progress.
+ */
 interface Job {
   readonly name: string;
   /** The handler throws in the attempts up to this number. */
@@ -123,7 +125,9 @@ export class Jobs {
     cluster.count("collections: dead letters");
   }
 
-  /** The workers that went through the faults get no help, unless they cannot empty the queue. */
+  /**
+   * Waits for the queue to empty. An extra worker starts only if the existing ones cannot empty it.
+   */
   async #drain(checker: SimClient): Promise<void> {
     const { clients, time } = this.#cluster;
     const mayBeDueMuchLater = clients.some(({ process }) => time.wasSet(process.machine));
@@ -183,7 +187,7 @@ export class Jobs {
 
   async #open(sdk: TitanClient, options: CallOptions = {}): Promise<Queue<string>> {
     const { releases, scenario } = this.#cluster;
-    // With the name of a collection, the queue also has its tag, if there is one.
+    // The queue takes a collection's name, so that it shares the collection's hash tag, if any.
     const name = scenario.collections?.[0] as string;
     const queue =
       this.#queues.get(sdk) ??

@@ -13,7 +13,7 @@ export const collections: Workload = (cluster) => {
   const { clients, scenario, world } = cluster;
   const application = new Application(cluster, scenario.collections ?? []);
   const times = (scenario.transactions?.turns ?? []).map(({ atMs }) => atMs).sort((a, b) => a - b);
-  // By then a frozen leader has been replaced, and it answers these calls before it learns that.
+  // At these times a frozen leader has been replaced. It answers these calls before learning that.
   const lateTimes = scenario.faults
     .filter(({ name }) => name === "frozen leader")
     .map(({ atMs, forMs }) => atMs + forMs - 500);

@@ -18,7 +18,10 @@ const HEAL_WITHIN_MS = 120_000;
 /** The balancer pauses for 3 s between polls, and waits a second for each response. */
 const NOTICE_WITHIN_MS = 5_000;
 const STEP_WITHIN_MS = 1_500;
-/** Machines never return at the same moment. This is less than any `--replace-after` of a run. */
+/**
+ * The period over which machines return, since they never return at once. It is shorter than any
+ * run's `--replace-after`.
+ */
 const RETURN_WITHIN_MS = 3_000;
 
 const DOMAINS = {
@@ -33,7 +36,7 @@ export const HEALING_FAULTS = {
   "lasting outage": (context: FaultContext): Promise<void> =>
     outage(context, (down) => awaitHealing(context, down)),
 
-  /** The new node is in the zone of another, on the same host or on a new one. */
+  /** Adds a node in the target node's zone, on the same host or on a new one. */
   async "join on a host"({ cluster, random, node, report }: FaultContext): Promise<void> {
     const host = random.chance(0.5) ? node.host : hostAt(countHosts(cluster.nodes));
     report(`${cluster.addAt("join", { host, zone: node.zone }).id} on ${host}`);

@@ -21,7 +21,7 @@ import {
 export class HealingInvariant {
   readonly #cluster: SimCluster;
   readonly #down: readonly SimNode[];
-  /** The groups whose majority was on no single host, as required, when the outage began. */
+  /** The groups that had no majority on a single host when the outage began. */
   readonly #wereSpread: readonly number[];
 
   constructor(cluster: SimCluster, down: readonly SimNode[]) {
@@ -41,7 +41,9 @@ export class HealingInvariant {
     return haveMajority(this.live, configOf(this.live, group));
   }
 
-  /** Why no replica has to be rebuilt; undefined if the cluster has to heal. */
+  /**
+   * Returns the reason why the cluster cannot be expected to heal, or undefined if it must heal.
+   */
   obstacle(): string | undefined {
     const cluster = this.#cluster;
     if (!this.hasMajority(META_GROUP)) return "the map has no majority";

@@ -56,7 +56,7 @@ const OPERATIONS = [
 const DISTURBANCES = ["kill", "power cut", "reset connections"] as const;
 const OUTAGE_AT_MS = 1_000;
 const REPLACE_AFTER_MS = 6_000;
-/** A brief outage leaves its nodes as much time again to reconnect. */
+/** The longest brief outage. `--replace-after` is twice this, which leaves time to reconnect. */
 const BRIEF_MS = 10_000;
 const BRIEF_EVERY = 11;
 

@@ -28,7 +28,10 @@ export function watchRemovals(cluster: SimCluster, down: readonly SimNode[]): vo
   });
 }
 
-/** The zones that are down entirely, if the others are too few for the replicas. */
+/**
+ * Returns the nodes of zones that are entirely down, if the other zones are fewer than the
+ * replication factor.
+ */
 function nodesOfNeededZones(cluster: SimCluster, down: readonly SimNode[]): SimNode[] {
   const active = activeNodes(cluster);
   if (countZones(active.filter((node) => !down.includes(node))) >= factorOf(cluster)) return [];

@@ -18,7 +18,7 @@ export function falseStatus(cluster: SimCluster, down: readonly SimNode[]): stri
   return status && `the balancer says "${status.line}", but ${status.problem}`;
 }
 
-/** A balancer that can do no more must name a node that it waits for. */
+/** Finds a status that fails to name a node that is down, as a blocked balancer must. */
 export function vagueStatus(cluster: SimCluster, down: readonly SimNode[]): string | undefined {
   const status = statusesWithProblems(cluster, down).find(
     ({ line }) => !down.some(({ id }) => line.split(/\W/).includes(id)),

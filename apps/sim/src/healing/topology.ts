@@ -68,7 +68,8 @@ export function haveMajority(nodes: readonly SimNode[], config: ConfigState | un
 }
 
 /**
- * No host may have the majority of a group, if the other hosts have nodes enough to avoid it.
+ * Reports each host that has a group's majority, although the other hosts have enough nodes to
+ * avoid that.
  * @param candidates the nodes that can take replicas
  */
 export function* hostProblems(
@@ -87,7 +88,10 @@ export function* hostProblems(
   }
 }
 
-/** How a cluster whose nodes all answer must spread its groups. */
+/**
+ * Reports the groups that are not spread over hosts and zones as they must be when all nodes are
+ * up.
+ */
 export function* spreadProblems(cluster: SimCluster): Generator<string, void> {
   const { nodes, replicas } = cluster;
   for (const group of groupsOf(cluster)) yield* hostProblems(cluster, nodes, group);

@@ -18,7 +18,10 @@ export function isolate(context: FaultContext): Promise<void> {
 export const QUORUM_FAULTS = {
   isolation: isolate,
 
-  /** Hints wait behind one broken link, while the nodes that collect tombstones reach everyone. */
+  /**
+   * Breaks one link, so that hints cannot be delivered, while the nodes that collect tombstones
+   * still reach everyone.
+   */
   async "stranded hints"(context: FaultContext) {
     const { nodes, replicas, world } = context.cluster;
     const first = replicas.map?.shards[0]?.replicas[0];
@@ -72,7 +75,10 @@ export const QUORUM_FAULTS = {
     });
   },
 
-  /** The writes that one holder takes meanwhile survive only as hints on fallbacks. */
+  /**
+   * Stops all holders but one, and then destroys that one. The writes that it accepted meanwhile
+   * survive only as hints on fallbacks.
+   */
   async "last holder lost"({ cluster, last, report }: FaultContext) {
     const numbers = cluster.replicas.map?.shards[0]?.replicas ?? [];
     const [lost, ...others] = cluster.nodes.filter(({ raft }) =>

@@ -20,7 +20,9 @@ export function createKeyspace(cluster: SimCluster, sloppy: boolean): Promise<vo
   );
 }
 
-/** No client reads meanwhile, so read repair cannot hide a failure of the background work. */
+/**
+ * Waits for background repair. No client reads meanwhile, so read repair cannot hide its failure.
+ */
 export async function awaitRepair(cluster: SimCluster): Promise<void> {
   await cluster.until(() => cluster.quorum.unrepaired() === undefined, REPAIR_WITHIN_MS);
   const problem = cluster.quorum.unrepaired();

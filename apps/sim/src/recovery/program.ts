@@ -12,7 +12,7 @@ interface MainOptions {
 
 const RESTART_MS = 1_000;
 const STOP_WITHIN_MS = 60_000;
-/** The errors that a fault, or a second copy of the program, explains. */
+/** The errors that a fault or a second copy of the program can cause. */
 const EXPLAINED =
   /^(CLIENT_(UNAVAILABLE|TIMEOUT|OVERLOADED|RESOURCE_EXHAUSTED|FAILED_PRECONDITION)|BACKUP_(IO|SHARD_UNAVAILABLE)):|another (follower|restorer|writer)/;
 

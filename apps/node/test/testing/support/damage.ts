@@ -1,8 +1,11 @@
-/** One bad byte on a disk. */
+/** Corrupts single bytes of files on disk. */
 import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Turns one bit over in each file below `directory` that holds `text`, within it. @returns how many did */
+/**
+ * Flips one bit of `text` in each file below `directory` that contains it. @returns the number of
+ * files damaged
+ */
 export async function damage(directory: string, text: string): Promise<number> {
   let damaged = 0;
   for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {

@@ -1,4 +1,4 @@
-/** Where a replica of a node that does not run keeps its data. */
+/** Returns the directory of a shard's store on a stopped node. */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
