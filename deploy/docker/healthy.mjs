@@ -1,12 +1,12 @@
 /**
- * Ends with 0 when the titan-node of this container serves, by grpc.health.v1 over plain HTTP/2: loading a gRPC client for
- * each check would cost a tenth of a CPU.
+ * The container's health check. It exits with 0 if titan-node is serving. It calls grpc.health.v1
+ * over plain HTTP/2, because loading a gRPC client for each check would cost a tenth of a CPU.
  */
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 
 const ANSWER_MS = 2500;
-/** A message without fields: the health of the whole server. */
+/** An empty request, which asks for the health of the whole server. */
 const EVERYTHING = Buffer.alloc(5);
 /** A frame whose message says `status: SERVING`. */
 const SERVING = Buffer.from([0, 0, 0, 0, 2, 0x08, 0x01]);
@@ -37,7 +37,10 @@ function addressInFile(path) {
   return [...text.matchAll(GRPC_ADDR_IN_FILE)].findLast((match) => match[1])?.[1];
 }
 
-/** Follows the precedence of titan-node, which takes too long to load for each check. */
+/**
+ * Finds the gRPC address by the same precedence as titan-node, whose own code takes too long to
+ * load for each check.
+ */
 function listenAddress() {
   const { TITAN_GRPC_ADDR, GRPC_ADDR, TITAN_CONFIG, TITAN_COMPAT } = process.env;
   const [ownFlag, ownVariable, preset = ":7420"] = MODES[flag("compat") ?? TITAN_COMPAT] ?? [];

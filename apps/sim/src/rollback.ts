@@ -128,7 +128,9 @@ async function reportedForks({ nodes }: SimCluster): Promise<SimNode[]> {
   return forked;
 }
 
-/** Even for a stale read, a node answers from the cluster's history or not at all. */
+/**
+ * Checks that a node serves the cluster's history or refuses the read, even if it is a stale read.
+ */
 async function checkReads(node: SimNode, served: readonly string[]): Promise<void> {
   const seen = await ask(node, (sdk) => keysOf(sdk, "stale").catch(() => served));
   const hasKeyspace = JSON.stringify(node.cluster.replicas.map).includes(`"${LOST_KEYSPACE}"`);
@@ -137,7 +139,9 @@ async function checkReads(node: SimNode, served: readonly string[]): Promise<voi
   node.cluster.world.fail("forks reported", `${node.id} serves another history: ${seen.join(" ")}`);
 }
 
-/** A node must remember its fork without meeting the others again. */
+/**
+ * Checks that a forked node still knows of its fork after a restart without contact to the others.
+ */
 async function restartAlone(node: SimNode, served: readonly string[]): Promise<void> {
   const { cluster } = node;
   const mend = isolate(cluster, [node]);

@@ -1,4 +1,4 @@
-/** What compiles with `@titan/collections`, and what does not. It is never run. */
+/** Type tests for `@titan/collections`. This file is compiled, but never run. */
 import type { Bitcask, TypedBitcask } from "@titan/bitcask";
 import type { SharedBitcask } from "@titan/bitcask/shared";
 import type { TitanClient } from "@titan/client";

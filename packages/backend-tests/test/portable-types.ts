@@ -76,7 +76,7 @@ export function countAll(db: TitanStore<User>): Promise<number> {
 
 type Released = KeyValueStore<User>;
 
-/** It has exactly the members that the interface had in release 0.3.0. */
+/** A user's own store, with exactly the members that the interface had in release 0.3.0. */
 export declare class OwnStore implements KeyValueStore<User>, OfStore<User>, OfFetch<User> {
   get: Released["get"];
   getEntry: Released["getEntry"];

@@ -1,4 +1,7 @@
-/** Compiled, never run: what the types must take, and what they must refuse. */
+/**
+ * Type tests of what the clients and stores must accept and reject. This file is compiled, but
+ * never run.
+ */
 import { Bitcask, REMOVE } from "@titan/bitcask";
 import {
   type JsonValue,

@@ -68,7 +68,7 @@ export class Standby {
     });
   }
 
-  /** Loses the primary under load, in the middle of a delta, and promotes the standby. */
+  /** Destroys the primary under load, in the middle of a delta, and promotes the standby. */
   async takeOver(): Promise<void> {
     const { site, restorer } = this;
     const { cluster, follower } = this.#backup;

@@ -123,7 +123,7 @@ export class WriteLog {
     if ([...held].some(isOverlaid)) this.#cluster.count("recovery: cuts with an overlay");
   }
 
-  /** Checks that `contents` is the result of whole writes. @returns those writes */
+  /** Checks that no write is only partly in `contents`. @returns the writes that it contains */
   checkTransactions(source: string, contents: Contents): ReadonlySet<Write> {
     const balanceOf = (account: string): number => Number(contents.get(account) ?? OPENING_BALANCE);
     const balances = this.accounts.map(balanceOf);

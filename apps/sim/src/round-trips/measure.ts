@@ -20,7 +20,10 @@ import {
 const ROUND_TRIP_MS = 20;
 const INSTANT_MS = 0.001;
 const BOOTSTRAP_MS = 10_000;
-/** The median leaves out the occasional call that renews a session or a cached definition. */
+/**
+ * The number of samples per call. Their median ignores the occasional call that renews a session or
+ * a cached definition.
+ */
 const SAMPLES = 3;
 
 /** Prints a table with the number of client-to-node and node-to-node round trips of each call. */

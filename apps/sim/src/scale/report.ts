@@ -18,7 +18,7 @@ export async function measureSizes(args: Arguments, bundle: string): Promise<boo
     console.log(`FAILED: ${size.nodes}x${size.shards}: ${violation.checker}: ${violation.message}`);
     hasPassed = false;
   }
-  // The other counts of a run begin in lower case.
+  // The table's rows are the counts with capitalized names. A run's other counts are left out.
   const names = new Set(columns.flatMap(Object.keys).filter((name) => /^[A-Z]/.test(name)));
   const rows = [
     ["Nodes × shards", ...sizes.map(({ nodes, shards }) => `${nodes} × ${shards}`)],

@@ -15,7 +15,10 @@ export interface Size {
   readonly shards: number;
 }
 
-/** Long enough for groups to fall asleep, and for the quick rounds of a start to end. */
+/**
+ * Long enough for idle Raft groups to stop their heartbeats, and for the frequent polling after a
+ * start to end.
+ */
 const CALM_MS = 15_000;
 const IDLE_MS = 30_000;
 const LOAD_SECONDS = 4;
@@ -23,7 +26,7 @@ const SETTLE_WITHIN_MS = 900_000;
 const FAIL_OVER_WITHIN_MS = 10_000;
 /** Longer than the balancer's polling interval, so that no further step can be pending. */
 const SETTLED_FOR_MS = 4_000;
-/** In real time. */
+/** The interval of progress messages, in real time. */
 const PROGRESS_MS = 20_000;
 
 export async function runScale(seed: number, size: Size, releases: Releases): Promise<SimCluster> {
@@ -97,7 +100,7 @@ async function idle(cluster: SimCluster, traffic: Traffic): Promise<void> {
   cluster.count("Idle: reports, KiB/s, busiest node", traffic.peak("report bytes") / 1_024);
 }
 
-/** Each node takes a put per second, which makes it watch the others' memory. */
+/** Sends each node one put per second, which makes it poll the other nodes' memory use. */
 async function write(cluster: SimCluster, traffic: Traffic): Promise<void> {
   const clients = cluster.nodes.map((node) => {
     const client = SimClient.at(node);
@@ -114,7 +117,10 @@ async function write(cluster: SimCluster, traffic: Traffic): Promise<void> {
   cluster.count("Writing: reports/s per node", traffic.mean("reports"));
 }
 
-/** A power cut closes no connection, so only keep-alives tell the sleeping groups of it. */
+/**
+ * Measures failover after a power cut. That closes no connections, so idle groups notice it only
+ * through missing keep-alives.
+ */
 async function failOver(cluster: SimCluster): Promise<void> {
   const { world, nodes, replicas } = cluster;
   await world.sleep(CALM_MS);

@@ -60,12 +60,12 @@ export class Traffic {
     return this.#byNode(measure).reduce((sum, count) => sum + count, 0);
   }
 
-  /** Per second, on the average node. */
+  /** The rate per second, averaged over the nodes. */
   mean(measure: Measure): number {
     return this.total(measure) / this.#cluster.nodes.length / this.seconds;
   }
 
-  /** Per second, on the node with the most. */
+  /** The rate per second on the busiest node. */
   peak(measure: Measure): number {
     return Math.max(0, ...this.#byNode(measure)) / this.seconds;
   }

@@ -78,7 +78,9 @@ async function retryAfterSplit(stage: Stage): Promise<void> {
   await runClient(client, async () => undefined);
 }
 
-/** The home commits, its answer is lost, and it has split when the coordinator asks again. */
+/**
+ * The home shard commits, but its answer is lost, and it splits before the coordinator asks again.
+ */
 async function decideAcrossSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
   const { replicas, releases, world } = cluster;
@@ -160,7 +162,10 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
   await done;
 }
 
-/** A quorum listing's requests arrive after a split, and are refused for their epoch. */
+/**
+ * A quorum listing's requests arrive after a split, and are refused because their map epoch is
+ * outdated.
+ */
 async function listAcrossSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
   const keys = await putKeys(stage, KEYSPACE);

@@ -20,7 +20,10 @@ const MAX_COPY_DELAY_MS = 2_000;
 // The system keys of docs/formats/shard.md.
 const PREPARED_PARTS = { prefix: Uint8Array.of(0, 0, 7) };
 const VERDICTS = { prefix: Uint8Array.of(0, 0, 8, 0, 0, 2) };
-/** The version, two watermarks, and the ticket and branch of the latest verdict. */
+/**
+ * How many numbers a record with one verdict holds: the version, two watermarks, and that verdict's
+ * ticket and branch.
+ */
 const NUMBERS_WITH_ONE_VERDICT = 5;
 
 export async function prepareTransactions(cluster: SimCluster): Promise<void> {
@@ -54,7 +57,10 @@ export function sendLateCopies(cluster: SimCluster, types: readonly string[], sh
   });
 }
 
-/** Describes a replica that has such a record. Damaged stores are left to the replica checks. */
+/**
+ * Names a replica that has a matching record in `range`. Damaged stores are left to the replica
+ * checks.
+ */
 function findRecord(
   { nodes }: SimCluster,
   range: object,
@@ -73,7 +79,10 @@ function findRecord(
   return undefined;
 }
 
-/** No client calls meanwhile, so recovery has to work by itself. */
+/**
+ * Waits until no prepared part is left. No client makes calls meanwhile, so recovery must do that
+ * unaided.
+ */
 export async function awaitUnlocked(cluster: SimCluster): Promise<void> {
   cluster.stallRate = 0;
   cluster.replicas.listeners.clear();

@@ -81,7 +81,7 @@ const simulated =
     for (const { atMs } of turns.filter((turn) => turn.workload === name)) {
       for (const client of cluster.clients) client.run(() => burst(client, atMs));
     }
-    // Two workloads at a time keep a run short.
+    // Only the workloads of the first turns also run at splits, which keeps a run short.
     const isWoken = turns.slice(0, 4).some((turn) => turn.workload === name);
     for (const client of isWoken ? cluster.clients : []) client.onWoken(() => burst(client, 0));
     return async (checker) => {

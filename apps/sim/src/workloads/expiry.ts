@@ -39,7 +39,7 @@ async function checkExpired(client: SimClient, key: string, ttlMs: number): Prom
   }
 }
 
-/** Whether the client has had the chance to learn that what it holds is lost. */
+/** Whether the client has been awake long enough to notice that its lock or lease is lost. */
 function isAlert({ process, nowMs, cluster }: SimClient): boolean {
   // Only the wall clock tells a client how long it has slept.
   const isMisled = cluster.time.wasSet(process.machine) && process.runningSinceMs > cluster.beganMs;
@@ -60,7 +60,7 @@ async function oversleep(client: SimClient, ttlMs: number): Promise<void> {
 }
 
 export const timesToLive: Workload = ({ clients, time }) => {
-  /** The true time until which each key has to be there. */
+  /** For each key, the true time until which it must exist. */
   const promised = new Map<string, number>();
   const checkAbsent = (client: SimClient, key: string): void => {
     const earlyMs = (promised.get(key) ?? 0) - client.nowMs;
@@ -133,7 +133,8 @@ export const locks: Workload = (cluster) => {
   };
   const hold = (client: SimClient, ttlMs: number): Promise<void> => {
     const { random, process } = client;
-    // A shorter lock is renewed so soon after waking that this alone would tell its holder.
+    // A shorter lock is renewed so soon after waking that the failed renewal alone would reveal the
+    // loss.
     const sleeps = ttlMs > 3 * WAKING_MS && random.chance(0.2);
     if (!sleeps) return process.sleep(random.pick([10, 10, 1_500, 6_000]));
     rival.run(async () => {
@@ -167,7 +168,7 @@ export const leases: Workload = ({ clients, time }) => {
         client.fail("leases hold", `${key} is missing, but its lease was not reported lost`);
       }
     }
-    // The keys of a lease that was lost have to go by themselves.
+    // A lost lease is not revoked: its keys must expire by themselves.
     if (!lease.signal.aborted) await client.call(`revoke ${key}`, () => lease.revoke());
   };
   for (const client of clients) {

@@ -8,12 +8,12 @@ import { checkOutcomes, incrementsOf } from "./exactly-once.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const CALLS_AT_ONCE = 14;
-/** Longer than a node works on a call, and than it keeps the connection of a dead client. */
+/** Longer than a node works on any call, and longer than it keeps a dead client's connection. */
 const DRAIN_WITHIN_MS = 90_000;
 
 export const overload: Workload = (cluster) => {
   const outcomes = new Ledger();
-  // The quarter on top is the reserve for clients that are below their share.
+  // The extra quarter is the node's reserve for clients that use less than their share.
   const bound = 1.25 * Number(cluster.scenario.settings.maxConcurrentRequests);
   const inFlight = new Map<string, number>();
   const askNodes = (): void => {

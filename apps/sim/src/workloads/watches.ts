@@ -136,7 +136,7 @@ export const watches: Workload = (cluster) => {
       latest.set(lane, reader);
       if (!(await reader.follow())) return;
       cluster.count("watches compacted");
-      // The history is far from full, and survives everything but crashes and disk errors.
+      // The history is far from full, so only crashes and disk errors can explain a compaction.
       const hadErrors = cluster.victim || cluster.nodes.some((node) => node.hadDiskErrors);
       if (cluster.counts["crashes"] === undefined && !hadErrors) {
         watcher.fail("watches complete", "the history was lost although no node crashed");

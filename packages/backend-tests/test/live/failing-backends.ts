@@ -24,12 +24,13 @@ const OWNER = `
   process.stdin.on("end", () => process.exit()).resume();
   console.log("open");`;
 
-// The runs with planted bugs use only the store, and save the time to load the servers.
+// The servers are imported lazily, because runs with planted bugs use only the embedded store.
 export const FAILING_BACKENDS: Readonly<Record<string, () => Promise<FailingBackend>>> = {
   async "embedded store"() {
     const db = await Bitcask.open(":memory:");
     onTestFinished(() => db.close());
-    // It cannot fail without its program, so it has only the failures that the history injects.
+    // An embedded store cannot fail apart from its process, so its only failures are those that
+    // `history.ts` injects.
     return { db: db.view(TEXT), kill: async () => {} };
   },
 

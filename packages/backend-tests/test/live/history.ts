@@ -21,12 +21,12 @@ type Random = (bound: number) => number;
 const RECORDS = 8;
 const ROUNDS = 12;
 const LIMIT = 3;
-/** A planted bug leaves a page outdated forever. */
+/** The timeout is short with a planted bug, which leaves a page outdated forever. */
 const LONG_TIMEOUT_MS = process.env["TITAN_PLANT"] ? 3000 : 120_000;
 
 interface ModelQuery {
   readonly open: (orders: Orders) => LiveView<Order>;
-  /** Gives all matches, from the records in the order of their IDs. */
+  /** Returns all of the query's matches, given the records in ID order. */
   readonly select: (records: Stored[]) => Stored[];
 }
 
@@ -101,7 +101,10 @@ function seededRandom(seed: number): Random {
   };
 }
 
-/** Each record that it writes has `step` as its total, so it tells one state from another. */
+/**
+ * Changes a few random records. Each gets `step` as its total, which makes the states
+ * distinguishable.
+ */
 function nextState(state: State, step: number, random: Random): State {
   const next = [...state];
   for (let count = 1 + random(3); count > 0; count--) {
@@ -140,7 +143,7 @@ async function commit(db: Db, orders: Orders, states: readonly State[]): Promise
 }
 
 export async function playHistory({ db, kill }: FailingBackend, seed: number): Promise<void> {
-  // Delays have their own numbers, so that the writes of a seed do not depend on timing.
+  // Delays use a separate random generator, so that a seed's writes do not depend on timing.
   const [random, timing] = [seededRandom(seed), seededRandom(~seed)];
   const name = seed % 2 === 0 ? "{shop}orders" : "orders";
   const unreliable = new ObservedStore(db, true);

@@ -54,13 +54,13 @@ const BACKOFF = { baseMs: 100, maxMs: 2_000 };
  * notices within that time and stops, before it has removed any of the other's files.
  */
 const ROUNDS_BEFORE_PRUNING = 5;
-/** How often in a row another follower may write a cut first before this one gives up. */
+/** How many times in a row another follower may write a cut first before this one gives up. */
 const MAX_CONFLICTS = 8;
 const CHECK_TARGET_MS = 10_000;
 const USUAL_INTERVAL_MS = 1_000;
 /** A target that is behind for a shorter time, without failing, causes no warning. */
 const WARN_AFTER_MS = 5_000;
-/** The longest interval that a slow target causes. */
+/** The longest interval between cuts when a slow target stretches it. */
 const MAX_PACE_MS = 10_000;
 /** How many base backups a stopping follower attempts, if its last cut needs one. */
 const MAX_BASES_AT_STOP = 3;
@@ -118,9 +118,10 @@ export class BackupFollower {
   }
 
   /**
-   * Resolves when the signal has stopped it.
+   * Runs the follower until the caller's signal stops it.
    * @param deadline ends the attempt to save a last cut
-   * @param replacedId the backup that the target had at the last run, if it was another
+   * @param replacedId the ID of the backup that the target held at the last run, if that was a
+   *   different one
    */
   async run(deadline: AbortSignal, replacedId: string | undefined): Promise<FollowProgress> {
     const { signal } = this.#options;
@@ -161,7 +162,8 @@ export class BackupFollower {
       this.#background.abort(signal?.reason);
       this.#cutRequest?.reject(this.#background.signal.reason);
       await Promise.allSettled([reporting, ...this.#tasks.values()]);
-      // The report of a follower that has lost to another one would replace the winner's.
+      // A follower that lost to another one does not report, since that would replace the winner's
+      // report.
       if (failure && this.#cuts.hasWritten && !hasCode(failure.error, "BACKUP_NOT_EMPTY"))
         await reportFailure(this.#calls, this.#progress(), failure.error);
     }

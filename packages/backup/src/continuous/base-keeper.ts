@@ -64,7 +64,7 @@ interface UnfinishedBase {
 }
 
 export class BaseKeeper {
-  /** The newest base that leads to a cut. */
+  /** The newest base from which any cut can be restored. */
   newest: BaseEntry | undefined;
   /** The base that is being taken, or that was interrupted. */
   unfinished: UnfinishedBase | undefined;
@@ -85,7 +85,7 @@ export class BaseKeeper {
   #lastCheck: CheckResult | undefined;
   /** The base from which the latest moment is restored. */
   #usableBase: FeedBase | undefined;
-  /** Why that base has to be replaced. */
+  /** The damage that requires `#usableBase` to be replaced, if there is any. */
   #damage: string | undefined;
   #failures = 0;
   /** The earliest time of the next attempt after a failure, by the monotonic clock. */
@@ -303,7 +303,10 @@ export class BaseKeeper {
       await removeBase(store, name);
   }
 
-  /** The full backup to build on; undefined if a new one is due. */
+  /**
+   * Returns the full backup that an incremental base can build on, or undefined if a new full one
+   * is due.
+   */
   async #parentFor(
     { cut, lineage }: CutRecord,
     keyspaces: BackupOptions["keyspaces"],
@@ -328,7 +331,7 @@ export class BaseKeeper {
     // keyspaces have no snapshots, and a keyspace that was dropped meanwhile is missing.
     const ids = new Set(manifest.keyspaces.map(({ id }) => id));
     const isFromSnapshots =
-      // A pin that is replaced after a split does not have the revision of the new shard.
+      // A snapshot that was replaced after a split lacks the revision of the new shard.
       manifest.shards.length === end.cut.revisions.length &&
       manifest.keyspaces.every(({ quorum }) => quorum === undefined) &&
       (await store.catalogOf(start)).keyspaces.every(({ id }) => ids.has(id));
@@ -341,7 +344,10 @@ export class BaseKeeper {
   }
 }
 
-/** A base that is damaged or mismatched cannot be continued, and one on a full disk would keep it full. */
+/**
+ * Whether a failed base should be resumed. A damaged or mismatched one cannot be continued, and one
+ * on a full disk would keep the disk full.
+ */
 function isWorthResuming({ stalls }: UnfinishedBase, error: unknown): boolean {
   return stalls < MAX_STALLS && (!isBackupError(error) || error.code === "BACKUP_IO");
 }

@@ -35,7 +35,10 @@ import type { FeedCatalog } from "./types.js";
 const BUSY_CHANGES = 100;
 /** After a pause of this length, another follower may have gone far ahead. */
 const STALE_MS = 30_000;
-/** A clock that goes back further causes a gap. After a smaller step, cut times keep rising. */
+/**
+ * If the clock goes back by more than this, the feed gets a gap. After a smaller step, cut times
+ * are adjusted to keep rising.
+ */
 const MAX_CLOCK_STEP_MS = 60_000;
 const MAX_SKEW_MS = 5_000;
 const RELEASE_MS = 2_000;
@@ -65,7 +68,7 @@ interface StoredHead {
 
 interface Round {
   readonly purpose: CutPurpose;
-  /** By the monotonic clock. */
+  /** When the round started, by the monotonic clock. */
   readonly startedMs: number;
   /** The id of the next cut. */
   readonly id: string;
@@ -86,7 +89,7 @@ export class CutWriter {
   stored: StoredHead = { head: 0, last: undefined, throughMs: 0 };
   /** Resolves with whether `last` has reached the target. */
   outcome: Promise<boolean> = Promise.resolve(true);
-  /** When the stored state was last known to be the cluster's, by the monotonic clock. */
+  /** When the target was last known to be up to date with the cluster, by the monotonic clock. */
   savedMs: number;
   /** Why the last round may have missed writes to quorum keyspaces. */
   quorumProblem: string | undefined;
@@ -107,7 +110,9 @@ export class CutWriter {
   #headCheckedMs = -Infinity;
   /** The catalog of `last`, if this process wrote that. */
   #cachedCatalog: { readonly epoch: number; readonly catalog: FeedCatalog } | undefined;
-  /** The spool's count of drops when the head was read. Undefined if it must be read again. */
+  /**
+   * The spool's drop count when the head was last read. Undefined if the head must be read again.
+   */
   #drops: number | undefined;
   /** When changes were last found, by the monotonic clock. */
   #changedMs: number;
@@ -290,7 +295,10 @@ export class CutWriter {
     });
   }
 
-  /** Stops the later of two followers, unless its cluster is taking the feed back from a copy. */
+  /**
+   * Stops this follower if an older one keeps writing, unless this follower's cluster is taking the
+   * feed back from a copy of itself.
+   */
   #checkWriter(other: Writer): void {
     const own = this.#writer;
     if (own === undefined || this.#guard.isReturning) return;
@@ -346,7 +354,7 @@ export class CutWriter {
     const lostFromMs = this.throughMs;
     this.#add(record, taken.startedMs);
     this.#guard.own = record;
-    // After a rollback, the same epoch may stand for another catalog.
+    // After a rollback, the same epoch may identify a different catalog.
     this.#cachedCatalog = gap === ROLLED_BACK ? undefined : { epoch: answer.epoch, catalog };
     if (sequence === 1 || (gap === undefined && !endsPause(record))) return true;
     const from = lostFromMs === 0 ? "" : ` from ${isoOf(lostFromMs)}`;
