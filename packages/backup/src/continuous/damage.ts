@@ -23,7 +23,7 @@ export async function loadFindings(store: FeedStore): Promise<Findings> {
   return new Map(findings.map(({ of, code, message }) => [of, new BackupError(code, message)]));
 }
 
-/** Writes only if something has changed. @returns false if the storage refuses that */
+/** Saves the findings if they have changed. @returns false if the storage refuses the write */
 export async function saveFindings(store: FeedStore, found: Findings): Promise<boolean> {
   const saved = await loadFindings(store);
   if (saved.size === found.size && [...found.keys()].every((of) => saved.has(of))) return true;

@@ -1,5 +1,6 @@
 /**
- * Copies the changes between two cuts from the cluster into the objects of one delta.
+ * Copies the changes between two cuts (consistent moments of the cluster) into the objects of one
+ * delta.
  *
  * For example, 20 MiB have changed since cut 41. The first 16 MiB are written as two *parts* while
  * they arrive. `close` then creates the object of cut 42, with its record and the last 4 MiB.
@@ -34,7 +35,9 @@ export class DeltaWriter {
   readonly eras: number[] = [];
   /** Whether a shard's history lacks the previous cut, as after a rollback. */
   hasDiverged = false;
-  /** Whether the cut may exist, so that its parts must stay. */
+  /**
+   * Whether the cut's object may have been written, in which case its parts must not be deleted.
+   */
   isClosed = false;
   readonly #store: FeedStore;
   readonly #spool: Spool;
@@ -51,7 +54,8 @@ export class DeltaWriter {
   }
 
   /**
-   * @param eras those of the previous cut
+   * Copies the changes of all shards.
+   * @param eras the eras of the previous cut
    * @returns false if the cluster's history does not reach back to that cut
    */
   async copy(
@@ -104,7 +108,8 @@ export class DeltaWriter {
   }
 
   /**
-   * @param isDirect whether the target is known to have all that the cut builds on
+   * Writes the cut's object, with its record and the remaining changes.
+   * @param isDirect whether the target is known to have everything that the cut builds on
    * @returns false if the feed already has a cut of that number
    */
   async close(record: CutRecord, isDirect: () => boolean): Promise<boolean> {
@@ -156,8 +161,9 @@ export class DeltaWriter {
 }
 
 /**
- * Separates joined pages, so that the memory that a restore needs does not depend on distance.
- * Each field of the message has the changes of one keyspace in one page, and is a message by itself.
+ * Splits a response of several joined pages, which a distant node sends to save round trips.
+ * Otherwise a restore's memory use would depend on that distance. Each field of the message has the
+ * changes of one keyspace in one page, and is a valid message by itself.
  */
 function* fieldsOf(changes: Uint8Array): Generator<Uint8Array> {
   const reader = new ByteReader(changes);

@@ -56,7 +56,7 @@ export class FeedChecker {
     this.#nextCheckMs = nowMs + CHECK_MS;
     const planner = await this.#feed.planner();
     if (!shouldRead) return this.assess(planner);
-    // The next base builds on this one, even if it leads to no cut.
+    // The next base builds on the newest full one, even if no cut can be restored from that one.
     const entry = planner.entries.findLast(({ isFull }) => isFull);
     const full = entry && (await unlessDamaged(planner.base(entry)));
     this.#nextFullCheckMs = nowMs + (full?.manifest.bytes ?? 0) / BYTES_PER_MS;

@@ -32,10 +32,10 @@ export interface Writer {
   readonly since: number;
 }
 
-/** Where the cluster was before it moved, or before a copy took its place. */
+/** The addresses that the cluster had before it moved, or before a copy took its place. */
 export interface FormerSite {
   readonly addresses: readonly string[];
-  /** When the first cut came from elsewhere. */
+  /** When the first cut was taken at another site. */
   readonly leftMs: number;
   /** Set if the addresses include the follower's endpoints, as in releases up to 0.3.0. */
   readonly isMixed?: true | undefined;
@@ -44,7 +44,7 @@ export interface FormerSite {
 /** The record of a cut. Its object also holds the last data of the cut's delta. */
 export interface CutRecord {
   readonly cut: FeedCut;
-  /** Random. The next record repeats it as `previous.id`. */
+  /** A random ID. The next record repeats it as `previous.id`. */
   readonly id: string;
   /** The cut before, and until when it was current. Absent if there is none or it was unreadable. */
   readonly previous?: { readonly id: string; readonly throughMs: number } | undefined;
@@ -60,10 +60,10 @@ export interface CutRecord {
   readonly lineage: number;
   /** The number of gaps so far, and when the last one ended. */
   readonly gaps: { readonly count: number; readonly lastMs?: number | undefined };
-  /** The last earlier cut that may end a period without cuts. */
+  /** The most recent earlier cut that may have ended a pause, which is a period without cuts. */
   readonly resumedAt?: number | undefined;
   readonly asOfMs: number;
-  /** The number of further objects with data. */
+  /** The number of parts: additional objects that hold the delta's data. */
   readonly parts: number;
   /** The sequence number of the record that has this cut's catalog. */
   readonly catalogAt: number;
@@ -76,9 +76,14 @@ export interface CutRecord {
   readonly keyspaces?: string | undefined;
   /** Set if `keyspaces` differs from that of the previous cut. */
   readonly hasOtherKeyspaces?: true | undefined;
-  /** Oldest first. A cluster at one of these may take the feed back from any later site. */
+  /**
+   * The cluster's former sites, oldest first. A cluster at one of them may take the feed back from
+   * any later site.
+   */
   readonly formerSites?: readonly FormerSite[] | undefined;
-  /** How late this cut may be without ending a pause, if that is not the usual time. */
+  /**
+   * How late this cut may be without counting as the end of a pause, if that is not the default.
+   */
   readonly maxLagMs?: number | undefined;
 }
 
@@ -137,7 +142,7 @@ export class FeedStore {
     }
   }
 
-  /** Does nothing if another process was faster. */
+  /** Creates the feed's header, unless another process has already done so. */
   static async create(storage: BackupStorage, secret: Secret, identity: FeedIdentity) {
     const frames = (await Frames.create(secret)).withVersion(FORMAT_VERSION.feed);
     await storage.create(FEED_FILE, await new FeedStore(storage, frames, identity).header());
@@ -167,7 +172,7 @@ export class FeedStore {
     return this.#frames.isEncrypted;
   }
 
-  /** Reads this feed's objects from another place. */
+  /** Returns a store that reads this feed's objects from another storage. */
   withStorage(storage: BackupStorage): FeedStore {
     return new FeedStore(storage, this.#frames, this.identity);
   }
@@ -273,8 +278,9 @@ export class FeedStore {
   }
 
   /**
-   * A binary search among the cuts after `first` up to `last`. An unreadable one counts as false.
-   * @param holds is true of `first`, and is never true again once it was false
+   * Finds the last cut from `first` to `last` for which `holds` is true, by binary search. An
+   * unreadable cut counts as false.
+   * @param holds must be true for `first`, and false for every cut after the first false one
    */
   async lastWhere(
     first: CutRecord,
@@ -309,7 +315,9 @@ export function unlessDamaged<Result>(work: Promise<Result>): Promise<Result | u
   });
 }
 
-/** Objects appear whole, so one that ends early is damaged and not unfinished. */
+/**
+ * Decodes a frame. Objects are written atomically, so a truncated one is damaged, not unfinished.
+ */
 function decode(frames: Frames, read: ReadBytes, location: string): Promise<Buffer> {
   return frames.decode(read, location).catch((error: unknown) => {
     throw hasCode(error, "BACKUP_INCOMPLETE") ? corrupt(location, "it is truncated") : error;

@@ -1,4 +1,7 @@
-/** Reads a continuous backup. A follower may be adding to it meanwhile. */
+/**
+ * Reads a continuous backup (a *feed*), to which a follower may be adding meanwhile. `types.ts`
+ * defines its cuts, deltas and bases.
+ */
 
 import { checkOptions, throwIfAborted } from "@titan/platform";
 import { ChangeSet, QuorumChangeSet } from "@titan/proto";
@@ -44,7 +47,7 @@ export async function openFeed(
   return new Feed(await openStore(location, options, "openFeed()"), options);
 }
 
-/** @param caller the function whose options these are */
+/** @param caller the name of the public function, for errors about its options */
 export async function openStore(
   location: string | BackupStorage,
   options: VerifyOptions,

@@ -93,7 +93,7 @@ export async function followBackup(
   } finally {
     stopListening?.();
     cancel?.();
-    // A request to the target may still hang.
+    // Aborts any request to the target that is still hanging.
     end.abort();
   }
 }

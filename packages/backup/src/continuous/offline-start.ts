@@ -1,4 +1,7 @@
-/** Lets a follower that is restarted during an outage continue its spool until the target answers. */
+/**
+ * Lets a follower that is restarted during an outage keep saving cuts to its spool, a local
+ * directory, until the target answers.
+ */
 
 import { reasonOf, waitFor } from "@titan/platform";
 import type { ClusterCalls } from "../model/cluster-calls.js";
@@ -12,7 +15,7 @@ import { Spool, type SpoolDeps } from "./spool.js";
 const ROUND_MS = 1_000;
 
 /**
- * Retries `open` only if the spool has cuts.
+ * Calls `open`. If the spool has cuts, it retries during an outage and spools new cuts meanwhile.
  * @param deps its `target` is the local copy of the feed's header
  */
 export async function openWhileSpooling(

@@ -45,7 +45,9 @@ export class Outage {
     return (isBackupError(error) || isClientError(error)) && FATAL.has(error.code);
   }
 
-  /** @returns the warning that is due: at first, and whenever the reason changes */
+  /**
+   * @returns a warning if one is due, which is at the first failure and whenever the reason changes
+   */
   warningFor(error: unknown): string | undefined {
     const [reason, nowMs] = [reasonOf(error), this.#clock.monotonicMs()];
     if (this.reason !== undefined && kindOf(reason) === kindOf(this.reason)) return undefined;

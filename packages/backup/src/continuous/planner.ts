@@ -27,7 +27,7 @@ import { type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
 import { endsPause, isoOf, notCovered, pausesIn, withLastMoment } from "./timeline.js";
 import type { Delta, FeedBase, FeedPlan } from "./types.js";
 
-/** Both methods check every byte. */
+/** Reads bases and deltas. Both methods verify every byte. */
 interface Reader {
   openBase(base: FeedBase): Promise<Chain>;
   deltas(after: number, through: number): AsyncIterable<Delta>;
@@ -45,13 +45,13 @@ interface Span {
   readonly last: CutRecord;
   /** Until when `last` is known to have been the cluster's state. */
   readonly throughMs: number;
-  /** The last time that restores `last`. */
+  /** The latest requested time for which `last` is the cut that gets restored. */
   readonly toMs: number;
   /** Set if the delta after `last` is missing or damaged. */
   readonly damage: BackupError | undefined;
 }
 
-/** It sees the feed as it was when the planner was opened. */
+/** Plans restores from the feed as it was when the planner was opened. */
 export class Planner {
   /** The finished bases, oldest first. */
   readonly entries: readonly BaseEntry[];
@@ -63,7 +63,7 @@ export class Planner {
   readonly #completeBases = new Set<string>();
   #idleMs: number | undefined;
 
-  /** @param seen its `head` was read after its `entries` */
+  /** @param seen the feed's state, whose `head` must have been read after its `entries` */
   constructor(
     store: FeedStore,
     reader: Reader,
@@ -76,7 +76,10 @@ export class Planner {
     this.#head = seen.head;
   }
 
-  /** The periods that can be restored, oldest first, the pauses among the gaps, and the damage that is known. */
+  /**
+   * Lists the periods that can be restored, oldest first, the gaps that are pauses, and the known
+   * damage.
+   */
   async survey(): Promise<
     Record<"intervals" | "pauses", FeedInterval[]> & { damage: BackupError[] }
   > {
@@ -245,7 +248,10 @@ export class Planner {
     this.#completeBases.add(name);
   }
 
-  /** The span of a base, up to the cut of `atMs`. @throws BackupError if it leads to no cut */
+  /**
+   * The span of a base, up to the cut of `atMs`. @throws BackupError if no cut can be restored from
+   * it
+   */
   async #span(entry: BaseEntry, atMs = Infinity): Promise<Span> {
     const store = this.#store;
     const base = await this.base(entry);

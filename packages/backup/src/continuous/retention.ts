@@ -28,7 +28,7 @@ import type { FeedBase } from "./types.js";
 
 export interface Retention extends VerifyOptions {
   readonly keep: number | undefined;
-  /** Bases that are newer than this time replace no others yet, so that readers can catch up. */
+  /** A base newer than this time does not replace older ones yet, so that readers can catch up. */
   readonly settledMs: number;
   /** Whether this process is writing that base. */
   readonly isInUse: (name: string) => boolean;
@@ -94,7 +94,7 @@ async function dropEntries(store: FeedStore, retention: Retention): Promise<read
   } finally {
     await saveFindings(store, planner.findings);
   }
-  // An incremental backup goes before the one that it builds on.
+  // An incremental backup is deleted before the one that it builds on.
   for (const entry of obsolete.reverse()) await store.storage.delete(entryName(entry));
   return entries.filter(({ name }) => needed.has(name));
 }

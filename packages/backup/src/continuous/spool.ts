@@ -72,7 +72,7 @@ export class Spool {
     return this.#attempt !== undefined;
   }
 
-  /** Takes over what an earlier follower has left. @returns its last cut */
+  /** Loads the objects that an earlier follower left in the spool. @returns its last cut */
   async load(): Promise<CutRecord | undefined> {
     const found: (StoredObject & { sequence: number; isPart: boolean })[] = [];
     for await (const object of this.#deps.local.list({ prefix: DELTAS })) {
@@ -116,8 +116,8 @@ export class Spool {
   }
 
   /**
-   * Stores or spools a cut or a part. Without room in the spool, it waits for the target.
-   * @param isDirect whether the target is known to end with the cut before
+   * Stores or spools a cut or a part. If the spool is full, it waits for the target.
+   * @param isDirect whether the target's last cut is known to be the one before this one
    * @returns false if the target has another cut of that number
    */
   async put(name: string, bytes: Uint8Array, isDirect: boolean): Promise<boolean> {
@@ -145,7 +145,7 @@ export class Spool {
     return (await unlessAborted(this.#upload(name, bytes), signal)) !== undefined;
   }
 
-  /** Waits until the spool is empty. @throws what the target has failed with */
+  /** Waits until the spool is empty. @throws the target's error */
   async flush(): Promise<void> {
     if (this.#attempt !== undefined) await unlessAborted(this.#attempt, this.#deps.signal);
   }

@@ -56,7 +56,7 @@ export async function pausesIn(
   return pauses;
 }
 
-/** Adds the last time that works to an error about damage. */
+/** Adds the last restorable time to an error about damage. */
 export function withLastMoment(cause: BackupError, goodMs: number): BackupError {
   const message = `${cause.message}. The last moment before the damage is ${isoOf(goodMs)}`;
   return new BackupError(cause.code, message, { cause });

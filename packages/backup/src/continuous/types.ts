@@ -17,12 +17,12 @@ import type { QuorumState } from "../format/quorum-state.js";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "../model/manifest.js";
 
-/** What never changes in a feed. */
+/** The properties of a feed that never change. */
 export interface FeedIdentity {
   readonly id: string;
   readonly clusterId: string;
   readonly selection: BackupPlan["selection"];
-  /** Whether it has users and roles. */
+  /** Whether the feed includes users and roles. */
   readonly access: boolean;
 }
 
@@ -80,8 +80,9 @@ export interface Delta {
 }
 
 /**
- * An ordinary backup that was taken beside the deltas. It is not itself at a cut: its keys, overwritten
- * by the deltas after `from`, give the state at every cut from `ready` on.
+ * An ordinary backup that was taken while deltas were being saved. It does not correspond to a
+ * single cut, but applying the deltas after `from` to it gives the state at any cut from `ready`
+ * on.
  */
 export interface FeedBase extends BaseEntry {
   readonly manifest: BackupManifest;

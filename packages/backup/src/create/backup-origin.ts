@@ -38,7 +38,10 @@ interface Rival {
   readonly mayBeGone?: true;
 }
 
-/** The finished backups of a series, if the new backup is being written into it. */
+/**
+ * Reads the manifests of a series (a directory of dated backups), if the new backup is being
+ * written into it.
+ */
 export async function readSeries(
   series: string | undefined,
   destination: unknown,
@@ -62,8 +65,9 @@ export async function readSeries(
 }
 
 /**
- * @returns what the new backup records about its origin
- * @throws BackupError `BACKUP_MISMATCH` if its base or its whole series is another copy's
+ * @returns the fields that the new backup records about its origin
+ * @throws BackupError `BACKUP_MISMATCH` if its base or its whole series came from another copy of
+ *   the cluster
  */
 export async function checkOrigin(
   calls: ClusterCalls,

@@ -286,8 +286,8 @@ function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceI
   if (base === undefined || !base.keyspaces.some(({ id }) => id === keyspaceId)) return 0;
   // The base has writes that were only prepared at its revision, in place of the older values.
   if (base.rescue?.completedParts) return 0;
-  // A base that was taken at a cut may have such prepared writes too, and a stale replica may not
-  // have applied them yet.
+  // A base that was taken at a cut (one instant across all shards) may have such prepared writes
+  // too, and a stale replica may not have applied them yet.
   const mayLackThem = pin.stale === true && pin.hasPrepared !== false;
   if (base.ordered === true && base.shards.length > 1 && mayLackThem) return 0;
   // A stale node may not know of a split. Its shard then has keys that the base has in another

@@ -1,4 +1,7 @@
-/** Reads the pages of pinned shards, several at a time from a distant node. */
+/**
+ * Reads the pages of pinned shards, whose snapshots the nodes hold for a backup. From a distant
+ * node, it requests several pages at once to save round trips.
+ */
 
 import type { PageGrowth } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse } from "@titan/proto";
@@ -10,7 +13,7 @@ const PAGE = { keys: 4096, bytes: 1024 * 1024 };
 
 export class PinReader {
   readonly #calls: ClusterCalls;
-  /** By the node that holds the pin. */
+  /** The state that sizes the requests to each node, by node number. */
   readonly #growths = new Map<number | undefined, PageGrowth>();
 
   constructor(calls: ClusterCalls) {
@@ -34,7 +37,10 @@ export class PinReader {
   }
 }
 
-/** Separates joined pages, so that the memory that a restore needs does not depend on distance. */
+/**
+ * Splits joined pages again, so that a restore's memory use does not depend on how distant the node
+ * was.
+ */
 export function* inPages(entries: readonly KeyValue[]): Generator<KeyValue[]> {
   let page: KeyValue[] = [];
   let bytes = 0;

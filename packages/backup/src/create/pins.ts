@@ -1,4 +1,7 @@
-/** The snapshots that the nodes hold for one backup. */
+/**
+ * Manages the *pins* of one backup: the shard snapshots that the nodes hold for it. A *cut* is a
+ * set of pins of all shards at one instant.
+ */
 
 import type { PinShardsRequest, ShardPin } from "@titan/proto";
 import type { Tally } from "../format/records.js";
@@ -12,8 +15,8 @@ import { selectKeyspaces } from "../model/options.js";
 const RENEW_MS = 10_000;
 const RELEASE_MS = 2_000;
 /**
- * A shard number above all real ones. A failed call may have pinned shards that this client does
- * not know of.
+ * A shard number above all real ones, used to release every pin. A failed call may have pinned
+ * shards that this client does not know of.
  */
 const PAST_ALL_SHARDS = 2 ** 32 - 1;
 const ORDERED = { ordered: true };
@@ -90,8 +93,8 @@ export class Pins {
 
   /**
    * Finds the pins that the nodes still hold, and replaces the others.
-   * @param copied the shards so far, of which the last is the current one
-   * @param lost its pin, if that has failed. Otherwise that pin is preferred.
+   * @param copied the shards begun so far, of which the last is the current one
+   * @param lost the current shard's pin, if reading it has failed. Otherwise that pin is preferred.
    */
   async recover(plan: BackupPlan, copied: Tally["shards"], lost?: ShardPin): Promise<void> {
     const last = copied.at(-1)?.pin;
@@ -129,7 +132,10 @@ export class Pins {
     return this.#unpinned().length === 0;
   }
 
-  /** For stale backups, and for those that the nodes have pinned with gates. */
+  /**
+   * Recovers pins that belong to no cut: those of stale backups, and those that the nodes took with
+   * gates.
+   */
   async #recoverWithoutCut(lost: ShardPin | undefined, begun: ShardPin | undefined): Promise<void> {
     if ((lost ?? begun)?.unrecorded === true) {
       const message =
@@ -154,7 +160,7 @@ export class Pins {
     this.#cancelRenewal();
   }
 
-  /** Never rejects, since pins also expire by themselves. */
+  /** Releases all pins. It never rejects, since pins also expire by themselves. */
   async release(): Promise<void> {
     const request = { backupId: this.#init.backupId, fromShard: PAST_ALL_SHARDS };
     await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
@@ -174,7 +180,10 @@ export class Pins {
   }
 }
 
-/** Whether a pin cannot be replaced without making the backup inconsistent. */
+/**
+ * Whether the error says that a pin was lost, and that replacing it would make the backup
+ * inconsistent.
+ */
 export function isSnapshotLost(error: unknown): error is ClientError {
   return isClientError(error) && error.metadata["snapshot"] === "lost";
 }

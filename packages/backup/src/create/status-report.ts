@@ -22,11 +22,14 @@ export type FeedState = Pick<
   FollowProgress,
   "id" | "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs"
 > & {
-  /** The last restorable time, which counts while the saved state is not restorable. */
+  /** The last restorable time. It is used while the latest saved state is not restorable. */
   readonly protectedMs: number | undefined;
   /** How much older the quorum keyspaces are than the saved state. */
   readonly quorumLagMs: number;
-  /** Why nothing restorable is being saved, or else that a former site is running. */
+  /**
+   * Why nothing restorable is being saved, or else a warning that an earlier copy of the cluster is
+   * running.
+   */
   readonly problem: string | undefined;
 };
 
@@ -84,8 +87,10 @@ export async function reportFailure(
 }
 
 /**
- * Says why a follower is exiting before its first cut. A mistyped target leaves no record.
- * @param hasRun whether this machine has used the target, which a rebuilt cluster does not know
+ * Reports why a follower is exiting before its first cut. It reports nothing for a target that was
+ * never used, which may be a typo.
+ * @param hasRun whether this machine has used the target before, which a rebuilt cluster would not
+ *   know
  */
 export async function reportFailedStart(
   calls: ClusterCalls,

@@ -1,14 +1,17 @@
-/** The names of a feed's objects. Numbers are padded, so that a listing is in their order. */
+/**
+ * The names of the objects of a feed (a continuous backup). Numbers are padded, so that listings
+ * are in numeric order.
+ */
 
 export const FEED_FILE = "feed.titan";
 export const IDLE_FILE = "idle";
-/** How many addresses of its cluster a catalog has at most. */
+/** The most cluster addresses that a catalog records. */
 export const MAX_ENDPOINTS = 8;
 export const DELTAS = "deltas/";
 export const BASES = "bases/";
 export const INDEX = "index/";
 
-/** What the name of its index entry says about a base. */
+/** The facts about a base backup that are encoded in the name of its index entry. */
 export interface BaseEntry {
   /** Its directory in `bases/`. */
   readonly name: string;
@@ -16,7 +19,10 @@ export interface BaseEntry {
   readonly ready: number;
   /** The time of the cut `ready`. */
   readonly readyMs: number;
-  /** The run of those cuts. 0 if a gap interrupted the backup, so that it leads to no cut. */
+  /**
+   * The first cut of the gapless series that contains `from` and `ready`. It is 0 if a gap
+   * interrupted the backup, so that no cut can be restored from it.
+   */
   readonly run: number;
   readonly isFull: boolean;
 }
@@ -50,7 +56,10 @@ export function baseName(from: number, id: string, isFull: boolean): string {
   return `${padded(from)}-${id}-${isFull ? "full" : "incremental"}`;
 }
 
-/** Exists while a base is written, since no listing shows an unfinished upload to S3. */
+/**
+ * The name of a marker that exists while a base is being written, since S3 listings omit unfinished
+ * uploads.
+ */
 export function pendingName(base: string): string {
   return `${BASES}${base}.pending`;
 }

@@ -47,10 +47,10 @@ const DECOMPRESSION = { chunkSize: CHUNK_BYTES, maxOutputLength: MAX_FRAME_BYTES
 /** For less than this, the thread pool and a large output buffer cost more than the work. */
 const SMALL_BYTES = 64 * 1024;
 
-/** A position in the chain of frames. One that has read some frames can write the next. */
+/** A position in the chain of frames. After reading some frames, it can write the next one. */
 export class Frames {
   readonly header: Buffer;
-  /** The offset behind the last good frame. */
+  /** The offset just after the last valid frame. */
   offset = HEADER_BYTES;
   checksum: Buffer;
   readonly #key: Buffer | undefined;

@@ -1,4 +1,7 @@
-/** What a cut records about quorum keyspaces. See docs/formats/backup-feed.md. */
+/**
+ * The state that each cut of a continuous backup records about quorum keyspaces, whose changes come
+ * from a journal on each node. See docs/formats/backup-feed.md.
+ */
 
 /** Absent if the follower did not read the nodes' journals, as with an older release. */
 export interface QuorumState {
@@ -8,7 +11,9 @@ export interface QuorumState {
   readonly positions: readonly (readonly [number, string])[];
   /** When the journals were read, which is before the cut was taken. */
   readonly readMs: number;
-  /** Set if they were not read to their ends. Writes after this time may be in later deltas. */
+  /**
+   * Set if the journals were not read to their ends. Writes after this time may be in later deltas.
+   */
   readonly behindSinceMs?: number | undefined;
 }
 
@@ -18,7 +23,7 @@ interface Moment {
   readonly throughMs: number;
 }
 
-/** Journals that were read this shortly before a cut count as read at the cut. */
+/** Journals that were read at most this long before a cut count as read at the cut. */
 const MAX_LEAD_MS = 2_000;
 
 /**

@@ -95,7 +95,7 @@ interface ShardTally {
   last?: { readonly keyspaceId: number; readonly key: Uint8Array };
 }
 
-/** What the records so far contain. Writing, resuming and verifying all count with it. */
+/** Summarizes the records seen so far. Writing, resuming and verifying all use it. */
 export class Tally {
   start: StartRecord | undefined;
   manifest: BackupManifest | undefined;

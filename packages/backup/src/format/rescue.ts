@@ -1,4 +1,7 @@
-/** Checks the pins of a stale backup for partial transactions, and keeps the verdict. */
+/**
+ * Checks the shard snapshots (*pins*) of a stale backup, which is read without a majority, for
+ * partly applied transactions. The verdict is stored in the backup.
+ */
 
 import { type RescueReport, type ShardPin, WriteState } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
@@ -123,7 +126,7 @@ export function verdictOf(
 const NO_PIN: ShardPin = { shard: -1, node: 0, revision: 0, pinnedAtMs: 0, keys: 0 };
 
 /**
- * @returns the warning about the doubts that concern this restore, if there are any
+ * @returns a warning about the in-doubt transactions that affect this restore, if there are any
  * @throws BackupError `BACKUP_MISMATCH` unless the options accept them
  */
 export function acceptDoubts(

@@ -8,14 +8,14 @@ import type { ReadBytes } from "./frames.js";
 import { bytesOf, DATA_FILE, MANIFEST_FILE } from "./sources.js";
 
 export interface Sink {
-  /** What an interrupted run wrote. `keep` drops all but the first bytes of it. */
+  /** The data that an interrupted run wrote. `keep` truncates it to the given length. */
   readonly earlier?:
     | { readonly name: string; readonly read: ReadBytes; keep(bytes: number): Promise<void> }
     | undefined;
   write(bytes: Uint8Array): Promise<void>;
   /** Makes the backup durable and marks it as complete. A directory also gets `files`, by name. */
   finish(manifest: BackupManifest, files?: Readonly<Record<string, string>>): Promise<void>;
-  /** Deletes the unfinished backup. A stream cannot. */
+  /** Deletes the unfinished backup. A stream's sink lacks this method. */
   discard?(): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,8 +1,8 @@
 /**
- * Reads a full backup and the incremental ones that build on it, as one.
+ * Reads a full backup and the incremental ones that build on it as a single backup.
  *
  * Every backup lists all keys that existed, ordered by shard, keyspace and key. So the newest one
- * decides which keys there are, and a merge with its base supplies the values that it left out.
+ * determines the keys, and a merge with its base supplies the values that it omits.
  */
 
 import { checkOptions, throwIfAborted } from "@titan/platform";

@@ -36,7 +36,9 @@ export class ClusterCalls {
     this.options = { timeoutMs, signal };
   }
 
-  /** Sizes the reads of a transfer whose pages a node can join. */
+  /**
+   * Creates a `PageGrowth`, which decides how many pages each read of a transfer requests at once.
+   */
   createGrowth(pageBytes: number): PageGrowth {
     const { maxMessageBytes = 0 } = this.connection;
     const maxPages = Math.min(MAX_JOINED_PAGES, (MESSAGE_SHARE * maxMessageBytes) / pageBytes);
@@ -94,10 +96,10 @@ export function hasReason(error: unknown, reason: string): boolean {
 
 type Quota = Readonly<Pick<KeyspaceQuota, "keyspace" | "maxBytes" | "maxKeys" | "maxRate">>;
 
-/** What a backup holds beside keys and keyspaces: quotas, users and roles. */
+/** The settings that a backup holds besides keys and keyspaces: quotas, users and roles. */
 export interface ClusterSettings {
   readonly quotas: readonly Quota[];
-  /** What `ExportAccess` gave, in base64. Empty if there is nothing to restore. */
+  /** The result of `ExportAccess`, in base64. Empty if there is nothing to restore. */
   readonly access: string;
   /** Absent in backups of earlier releases. */
   readonly protection?: Protection;

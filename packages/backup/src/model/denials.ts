@@ -3,7 +3,10 @@
 import type { Timers } from "@titan/platform";
 import { isDenial, isPermanent } from "./errors.js";
 
-/** Long enough for a change of a policy to spread. Afterwards, a restart may bring new credentials. */
+/**
+ * Long enough for a policy change to propagate. After that the follower gives up, since a restart
+ * may bring new credentials.
+ */
 const RETRY_MS = 300_000;
 
 /** Tracks the failures of one kind of request. */

@@ -16,7 +16,7 @@ export function hasValues({ revision, versions }: KeyValue, sinceRevision: numbe
 /** The entry to restore `ageMs` after the backup; undefined if all its values have expired. */
 export function aged(entry: KeyValue, ageMs: number): KeyValue | undefined {
   const { key, value, ttlMs, versions } = entry;
-  // A value that had expired but was not yet removed is saved with one millisecond.
+  // A value that had expired but was not yet removed is saved with a TTL of one millisecond.
   const isLive = (leftMs: number | undefined) =>
     leftMs === undefined || leftMs > Math.max(1, ageMs);
   if (!isLive(ttlMs)) return undefined;

@@ -89,7 +89,7 @@ export function isWaiting(error: unknown): boolean {
   return isBackupError(error) && "isWaiting" in error;
 }
 
-/** The storage or its settings cannot work as they are. */
+/** Creates the permanent error for a storage or settings that cannot work. */
 export function unusable(message: string): BackupError {
   return permanent(new BackupError("BACKUP_IO", message));
 }
@@ -117,7 +117,10 @@ export function partlyRestored(connection: ClusterConnection, cause: unknown): u
 
 const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 
-/** Gives the failures of a file or stream their codes. @param action such as "read /backups/a" */
+/**
+ * Runs `work`, and converts file and stream errors to `BackupError`s. @param action such as "read
+ * /backups/a"
+ */
 export async function io<Result>(action: string, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
@@ -133,7 +136,10 @@ export async function io<Result>(action: string, work: () => Promise<Result>): P
   }
 }
 
-/** Leaves out the numbers and random names that differ from one attempt to the next. */
+/**
+ * Strips the numbers and random names from a reason, so that the failures of repeated attempts
+ * compare equal.
+ */
 export function kindOf(reason: string): string {
   return reason.replaceAll(/[\w-]*\d[\w-]*/g, "");
 }

@@ -1,6 +1,6 @@
 /**
- * A sloppy quorum can acknowledge a write that exists only as hints, which a backup cannot list. So
- * a backup first waits for their delivery.
+ * Waits for the delivery of hints, the writes that a node keeps for an unreachable replica. A
+ * sloppy quorum can acknowledge a write that exists only as hints, which a backup cannot list.
  */
 
 import { sleep } from "@titan/platform";

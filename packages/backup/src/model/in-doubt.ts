@@ -1,4 +1,7 @@
-/** What a stale backup says about partial transactions, and the form in which it stores that. */
+/**
+ * Describes the transactions that may be only partly in a stale backup (one read without a
+ * majority), and how the backup stores that list.
+ */
 
 import { isUtf8 } from "node:buffer";
 import { counted } from "@titan/platform";
@@ -65,7 +68,7 @@ export function fromStored(doubt: StoredDoubt): InDoubt {
   return { ...doubt, keys: doubt.keys.map(({ key, state }) => ({ key: toBytes(key), state })) };
 }
 
-/** The doubts that concern some Raft keyspaces and a prefix in hex. */
+/** Selects the doubts that affect these Raft keyspaces and this prefix, which is in hex. */
 export function within(
   doubts: readonly StoredDoubt[],
   keyspaces: readonly string[],
@@ -106,7 +109,7 @@ export function describeDoubts(doubts: readonly StoredDoubt[]): string {
   return `${listed} (${named.join(", ")})${ranges === 0 ? "" : `, as are ${inRanges}`}`;
 }
 
-/** The message may reach a terminal, so no control character stays. */
+/** Quotes a key and escapes its control characters, since the message may reach a terminal. */
 function quote(key: StoredKey): string {
   const text = typeof key === "string" ? key : `base64:${key.base64}`;
   const short = text.length > NAMED_KEY_LENGTH ? `${text.slice(0, NAMED_KEY_LENGTH)}...` : text;

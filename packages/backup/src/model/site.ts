@@ -16,12 +16,14 @@ export interface CurrentSite {
   readonly epoch: number;
   /** What a backup records. */
   readonly record: BackupSite;
-  /** The complete lists of addresses and runs, which `record` truncates. */
+  /**
+   * The complete lists of addresses and of runs (IDs of node processes), which `record` truncates.
+   */
   readonly addresses: readonly string[];
   readonly runs: readonly string[];
   /** The uptime of the responding node; 0 for releases up to 0.3.0. */
   readonly uptimeMs: number;
-  /** It changes whenever a keyspace is created or dropped. */
+  /** A value that changes whenever a keyspace is created or dropped. */
   readonly keyspaces: string;
 }
 

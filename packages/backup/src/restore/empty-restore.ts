@@ -129,7 +129,10 @@ async function prepare(job: Job, collections: RestoredCollections) {
   return { access, scope, planned: { keys: expected.keys, expired: expected.expired, accessMode } };
 }
 
-/** @returns undefined for a cluster that has no fences */
+/**
+ * @returns undefined if the cluster does not support fences, which reject the writes of superseded
+ *   restores
+ */
 async function openWriter({ pipeline, target, cluster, resumed }: Job, scope: Scope) {
   // Another restore may have begun during the checks, and could write until the takeover.
   if (resumed === undefined) await target.check(false, cluster);
@@ -227,7 +230,10 @@ async function* checkpointed(job: Job, progress: Checkpoint) {
   }
 }
 
-/** The writes that are left. At each yield, `progress` covers that batch and those before it. */
+/**
+ * Yields the remaining writes in batches. At each yield, `progress` covers that batch and those
+ * before it.
+ */
 async function* batches({ calls, source, plan, cluster }: Job, progress: Checkpoint) {
   const [{ limits }, { aheadMs }] = [cluster.status, cluster];
   const maxBytes = Math.min(BATCH.batchBytes, limits?.batchBytes ?? Infinity);

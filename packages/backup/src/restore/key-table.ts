@@ -69,7 +69,10 @@ export class KeyTable<Value> {
   }
 }
 
-/** One character for the keyspace's id, then one for each byte of the key. */
+/**
+ * Encodes a key as a string: one character for the keyspace's id, then one for each byte of the
+ * key.
+ */
 export function nameOf(keyspaceId: number, key: Uint8Array): string {
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
   return String.fromCharCode(keyspaceId) + bytes.toString("latin1");
