@@ -84,8 +84,8 @@ export class OwnerChecker {
 
   #check({ by, shard, index, key }: Write): void {
     const { releases, world } = this.#cluster;
-    // Find the layout that applied at this write: the latest one in which this shard had not yet
-    // been split by a later seal.
+    // Use the layout as of this write. Of this shard's splits, only those sealed before the write
+    // count.
     const last = this.#shards.findLastIndex(
       ({ origin }, at) =>
         !origin || at === shard || (origin.parent === shard && origin.index < index),

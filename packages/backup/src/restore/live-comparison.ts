@@ -11,7 +11,7 @@ import { KeyTable, nameOf, parseName } from "./key-table.js";
 import { toRestoredKey } from "./restore-changes.js";
 import { hasPrefix, type RestoreSource } from "./restore-source.js";
 
-/** A keyspace of the backup, and where its keys go. */
+/** A keyspace of the backup, and the cluster's keyspace into which it is restored. */
 export interface LiveTarget {
   readonly saved: BackupKeyspace;
   readonly name: string;
@@ -27,7 +27,7 @@ export interface Comparison {
   readonly prefix: Buffer;
   readonly replaces: boolean;
   readonly ttl: "deadline" | "remaining";
-  /** For a standby, which copies locks and overdue keys like any others. */
+  /** Set for a standby, which copies locks and expired keys like any others. */
   readonly isExact?: boolean;
   readonly maxTableBytes?: number;
 }
@@ -40,9 +40,12 @@ export interface Difference {
   readonly entry?: KeyValue;
   /** The size of the cluster's key with its values. */
   readonly liveBytes: number;
-  /** Whether the change may remove or bring back a lock of an earlier SDK release. */
+  /** Whether the change may delete or restore a lock that an earlier SDK release created. */
   readonly mayBeLock?: boolean;
-  /** When a key that is left as a possible lock expires, unless its holder renews it. */
+  /**
+   * For a key that is left alone because it may be a lock: when it expires, unless its holder
+   * renews it.
+   */
   readonly expiresAtMs?: number;
 }
 
@@ -76,7 +79,10 @@ const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
 const KEYS_AT_ONCE = 2048;
 const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0 };
 
-/** Yields each key of the backup once, and with `replaces` each key that only the cluster has. */
+/**
+ * Compares each key of the backup with the cluster, and yields the result. With `replaces`, it also
+ * yields the keys that only the cluster has.
+ */
 export async function* differences(comparison: Comparison): AsyncGenerator<Differences> {
   const { calls, source, targets, prefix, ttl } = comparison;
   const names = new Map(targets.map(({ saved, name }) => [saved.id, name]));
@@ -119,7 +125,8 @@ function verdictOn(
   { replaces, isExact }: Comparison,
 ): Verdict {
   if (live !== undefined && !replaces) return { action: "kept" };
-  // A lock that came back could be renewed by a holder whose token is older than the last one.
+  // Locks are left alone, because a restored lock could be renewed by a holder with an outdated
+  // fencing token.
   if (!isExact && [live?.lock, saved?.lock].includes("marked")) return { action: "locks" };
   const mayBeLock = (live?.lock ?? saved?.lock) !== undefined;
   if (live === undefined) return { action: "created", mayBeLock };
@@ -157,7 +164,7 @@ async function* liveKeys(
   { name: keyspace, saved, isDegraded }: LiveTarget,
 ): AsyncGenerator<readonly [Uint8Array, LiveKey]> {
   const { connection } = calls;
-  // At the keyspace's own R, a listing could miss keys.
+  // A listing at the keyspace's own read quorum (R) could miss keys.
   const level = saved.quorum && ({ consistency: isDegraded ? "quorum" : "all" } as const);
   const whole = { ...calls.options, ...level, prefix };
   const deadline = (ttlMs?: number) => (ttlMs === undefined ? 0 : calls.wallMs() + ttlMs);

@@ -1,6 +1,7 @@
 /**
- * Restores into a cluster that is in use. It writes only what differs from the backup, so it keeps
- * no progress: running it again continues it. It changes no users and no existing keyspace's settings.
+ * Restores into a cluster that is in use. It writes only the differences from the backup, so it
+ * needs no saved progress: running it again continues it. It changes no users and no settings of
+ * existing keyspaces.
  */
 
 import { waitFor } from "@titan/platform";
@@ -49,7 +50,7 @@ type Counts = Record<Action, number>;
 
 /** By how much the puts and the deletes change a keyspace's usage. */
 interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: number }> {
-  /** Whether the backup has a key for it that has not expired. */
+  /** Whether the backup has an unexpired key in this keyspace. */
   isBackedUp: boolean;
 }
 
@@ -116,7 +117,8 @@ export async function restoreLive(
     // In the cluster that the backup came from, revisions are already higher than the backup's.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined)
       await pipeline.raiseRevisions();
-    // A replace of whole collections leaves no stale entries, and would delete the marks again.
+    // Marks collections for an index rebuild. Replacing whole collections needs no marks: it leaves
+    // no stale entries, and would delete the marks again.
     if (!replaces || chosen.prefix.subarray(0, -1).includes("#")) await collections.mark();
     const counts = await write(needed, writer, planned, deletesFirst);
     if (counts.locks > planned.locks) await pipeline.warn(locksWarning(counts));
@@ -197,7 +199,10 @@ function locksWarning({ locks }: Counts): string {
   return `locks are neither removed nor brought back (${locks})`;
 }
 
-/** A prefix alone does not bring back a dropped keyspace that had no keys under it. */
+/**
+ * Whether a keyspace takes part in the restore. A restore by prefix alone does not recreate a
+ * dropped keyspace that had no keys under that prefix.
+ */
 function isNeeded(job: Job, { name, exists }: LiveTarget, growths: ReadonlyMap<string, Growth>) {
   if (exists || job.prefix.length === 0 || isNamed(job)) return true;
   return growths.get(name)?.isBackedUp === true;
@@ -236,7 +241,8 @@ async function targetsOf(
     targets.push({ saved, name, exists: present !== undefined, isDegraded: down !== undefined });
     if (present === undefined) checkCreatable({ ...saved, name }, support);
     else checkKind({ ...saved, name }, present);
-    // A key that a listing misses must not outlive a replace, or be taken for absent in a new keyspace.
+    // A listing without all replicas could miss a key. That key must not survive a replace, or make
+    // a keyspace look empty.
     const needsAll = existing === "replace" || (existing === undefined && !resume);
     if (present?.quorum && down !== undefined && needsAll) throw holderDown(down, name);
     if (present === undefined || existing !== undefined || resume) continue;
@@ -262,7 +268,7 @@ function noCounts(): Counts {
   return { created: 0, overwritten: 0, deleted: 0, unchanged: 0, kept: 0, locks: 0, expired: 0 };
 }
 
-/** Compares everything once, and yields what would be written. */
+/** Compares all keys once, and yields the writes that the restore would make. */
 async function* plan(
   job: Job,
   counts: Counts,
@@ -345,14 +351,15 @@ function savedQuota({ source }: Job, { saved }: LiveTarget) {
   return quotas.find((one) => one.maxBytes + one.maxKeys + one.maxRate > 0);
 }
 
-/** Whether the whole of a dropped keyspace comes back. */
+/** Whether the restore recreates a dropped keyspace in full. */
 function isRecreated({ prefix }: Job, { saved, name, exists }: LiveTarget): boolean {
   return !exists && name === saved.name && prefix.length === 0;
 }
 
 async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFirst: boolean) {
   const { calls, targets, replaces, options } = job;
-  // The plan may be outdated, since an earlier restore could write until the takeover.
+  // The plan may be outdated, since an earlier restore could keep writing until this one fenced it
+  // off.
   const present = new Set((await currentKeyspaces(calls, targets)).map(({ name }) => name));
   const now = {
     ...job,
@@ -367,7 +374,7 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   let expiredAtMs = 0;
   async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
     for await (const { keyspace, keys: all } of differences(now)) {
-      // Such a key may have appeared since the plan.
+      // A key that looks like a lock may have appeared since the plan was made.
       checkLocks(job, addDoubts({ count: 0, first: "" }, { keyspace, keys: all }));
       for (const { action } of all) counts[action] += 1;
       for (const { expiresAtMs = 0 } of all) expiredAtMs = Math.max(expiredAtMs, expiresAtMs);

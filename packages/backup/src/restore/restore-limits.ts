@@ -11,11 +11,14 @@ import type {
 import { sizeOf } from "../model/entries.js";
 import { mismatch } from "../model/errors.js";
 
-/** A key takes a slot in a node's index. One that does not fit into it is stored separately. */
+/**
+ * Each key takes a slot in a node's index. A key longer than `inlineBytes` is stored outside its
+ * slot.
+ */
 const INDEX = { slotBytes: 64, inlineBytes: 14 };
 /** A key with a time to live or in a quorum keyspace has a second, longer entry in the index. */
 const SECOND_KEY_BYTES = 11;
-/** What a key takes on disk beside its bytes and those of its value. */
+/** The disk overhead of a record, in addition to its key and value. */
 const RECORD_BYTES = 32;
 /** How much of a batch's largest value is compressed, to estimate the rest. */
 const SAMPLE_BYTES = 32 * 1024;
@@ -47,9 +50,10 @@ interface Capacity {
 }
 
 /**
- * @param batches all that remains to be written
+ * Checks the planned writes against the cluster's size limits, quotas, memory and disk space.
+ * @param batches all writes that remain
  * @param mayExist how many of the first batches an interrupted run may have written already
- * @returns warnings about what could not be checked, or is tight
+ * @returns warnings about limits that could not be checked, or that are nearly reached
  * @throws BackupError `BACKUP_MISMATCH`, which names every limit that is too low
  */
 export async function checkLimits(
@@ -189,7 +193,10 @@ function* quotaProblems(demand: Demand, quotas: readonly KeyspaceQuota[]): Gener
   }
 }
 
-/** Each shard's width, where a founding shard begins with 1. A split halves its parent's. */
+/**
+ * The relative width of each shard's token range. Initial shards start at 1, and a split halves the
+ * parent's width.
+ */
 function widthsOf(shards: readonly ShardStatus[]): number[] {
   const widths: number[] = [];
   for (const { shard, origin } of shards) {

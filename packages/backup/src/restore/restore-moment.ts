@@ -31,7 +31,10 @@ const DELETED = -1;
 const ATTEMPTS = 3;
 const OVERTAKEN = "the follower's retention removed files that this restore was reading";
 
-/** If retention removes the base before `restore` has written anything, it plans again. */
+/**
+ * Runs `restore` on the state at `atMs`. If retention removes the base before anything has been
+ * written, it plans again.
+ */
 export async function restoreMoment(
   calls: ClusterCalls,
   feed: Feed,
@@ -77,11 +80,13 @@ async function momentSource(
   const { plan, chain } = await feed.open(atMs ?? "latest", planner);
   const { manifest } = plan.base;
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
-  // Before level 8, quorum writes cause no cuts, so the cut's time would understate a copy's age.
+  // Below feature level 8, quorum writes cause no cuts, so the cut's time would understate the age
+  // of the quorum keyspaces.
   const askedMs = atMs ?? plan.throughMs;
   const lags = lagWarnings(plan, askedMs, MAX_LAG_MS);
   const quorumMs = quorumThroughMs(plan);
-  // If the deltas have all quorum writes since the base, they have all of a newer keyspace.
+  // If the deltas have all quorum writes since the base, they also have every key of a keyspace
+  // that was created later.
   const hasChanges = cut.quorum !== undefined && !needsQuorumBase(cut, plan.base);
   const uncopied = hasChanges
     ? []

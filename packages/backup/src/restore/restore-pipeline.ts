@@ -24,7 +24,7 @@ import type { RestoreSource } from "./restore-source.js";
 import { currentKeyspaces, type Support } from "./restore-target.js";
 import { type Position, type Scope, SteppedWriter } from "./stepped-writer.js";
 
-/** A smaller difference between two clocks may be only the delay of an answer. */
+/** A smaller difference between two clocks is ignored, since it may be only network delay. */
 const MIN_SKEW_MS = 250;
 
 type Outcome = Pick<RestoreResult, "keys" | "expired"> & Partial<RestoreResult>;
@@ -64,7 +64,10 @@ export class RestorePipeline {
     for (const warning of warnings) await this.options.onWarning?.(warning);
   }
 
-  /** A restore that promises exact contents does not begin while an earlier one may add values. */
+  /**
+   * Opens the fenced writer. While an unreachable node may still deliver quorum values of an
+   * earlier restore, this fails, or only warns if existing keys are kept.
+   */
   async openWriter(scope: Scope, resumed?: Position): Promise<SteppedWriter> {
     const writer = await SteppedWriter.open(this.calls, scope, this.cluster.nodes, resumed);
     if (writer.unfencedNode === undefined) return writer;
@@ -103,7 +106,10 @@ export class RestorePipeline {
   }
 }
 
-/** Changes nothing. @param needsFences refuses a cluster that cannot order restores */
+/**
+ * Reads the target cluster's capabilities, limits and clocks, without changing anything.
+ * @param needsFences whether to refuse a cluster that cannot fence off earlier restores
+ */
 export async function inspectTarget(
   calls: ClusterCalls,
   needsFences: boolean,

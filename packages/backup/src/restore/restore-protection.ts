@@ -15,7 +15,7 @@ export interface AccessPlan {
 }
 
 interface AccessChoice {
-  /** The option `access`. */
+  /** The caller's `access` option. */
   readonly access: boolean | undefined;
   readonly isWholeCluster: boolean;
   /** Whether an earlier run may have stopped before every node had confirmed the mode. */
@@ -25,7 +25,10 @@ interface AccessChoice {
 const NOTHING = new Uint8Array(0);
 const EXPOSED = "anybody can read and change the restored keys until you run titan access enable";
 
-/** Changes nothing. @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed */
+/**
+ * Decides which users and access mode to restore, without changing anything.
+ * @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed
+ */
 export async function planAccess(
   calls: ClusterCalls,
   settings: ClusterSettings,
@@ -70,7 +73,10 @@ function userWarnings({ access, protection }: ClusterSettings, rules: Uint8Array
   return hadUsers ? ["the backup contains no users or roles"] : [];
 }
 
-/** @throws ClientError if the rules cannot be imported at all */
+/**
+ * Returns the reason why access control cannot be enabled, if there is one.
+ * @throws ClientError if the rules cannot be imported at all
+ */
 async function obstacleToEnabling(
   calls: ClusterCalls,
   checkRules: Uint8Array,
@@ -83,7 +89,10 @@ async function obstacleToEnabling(
   return down && `node ${down.node?.nodeId} is not responding and would remain unprotected`;
 }
 
-/** May be repeated. @returns the users and roles that the cluster has with another definition */
+/**
+ * Imports the users and roles, and sets the access mode. It is safe to repeat.
+ * @returns the users and roles that the cluster already has with another definition
+ */
 export async function restoreAccess(
   calls: ClusterCalls,
   { rules, mode }: AccessPlan,
@@ -102,8 +111,8 @@ interface Rules {
 type Grant = Record<"permission" | "keyspace" | "prefix", string>;
 
 /**
- * Dropping a keyspace removes its grants. A restore only names them, because it cannot tell them
- * from grants that were revoked on purpose.
+ * Returns warnings about missing grants, which are removed when a keyspace is dropped. A restore
+ * does not add them, because it cannot tell them from grants that were revoked on purpose.
  * @param names the name of each restored keyspace in the cluster, by its name in the backup
  * @param importsRoles whether the roles that the cluster lacks are restored
  */

@@ -1,7 +1,8 @@
 /**
- * Keeps revisions, and so fencing tokens, from going back. A backup cannot know the tokens that were
- * issued after it, by its cluster or by another one restored from it. But no shard sustains a
- * million writes per second, so all of them are below the current time in microseconds.
+ * Keeps revisions, and so fencing tokens, from decreasing after a restore. A backup cannot know the
+ * tokens that were issued after it, by its cluster or by another one restored from it. But no shard
+ * sustains a million writes per second, so every such token is below the current time in
+ * microseconds.
  */
 
 import type { GetStatusResponse } from "@titan/proto";
@@ -9,7 +10,10 @@ import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { RestoreSource } from "./restore-source.js";
 
 const REVISIONS_PER_MS = 1_000;
-/** The allowance for writes after the backup, where the clock is of no use. */
+/**
+ * The margin for writes after the backup, used when the clock is not ahead of the backup's
+ * revisions.
+ */
 const FALLBACK_GAP = 2 ** 40;
 const ADVICE = "reset the highest token that each fenced resource remembers";
 /** The clocks of the old cluster may be this far ahead without a warning. */
@@ -28,7 +32,10 @@ export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): numbe
   return ownMs + Math.max(0, ...offsets);
 }
 
-/** May be repeated. @returns a warning if tokens can still go back */
+/**
+ * Raises the cluster's revisions. It is safe to repeat. @returns a warning if tokens can still
+ * decrease
+ */
 export async function raiseRevisions(
   calls: ClusterCalls,
   { manifest: { shards, startedAt }, revision: reached }: RestoreSource,
@@ -44,7 +51,10 @@ export async function raiseRevisions(
   return `fencing tokens may be lower than before, because the cluster is below feature level 4: ${ADVICE}`;
 }
 
-/** @param saved the highest revision that the original cluster had at a time */
+/**
+ * Computes the revision from which a restored cluster continues.
+ * @param saved the original cluster's highest revision, and when it was recorded
+ */
 export function revisionFloorOf(
   { highest, savedAtMs }: { readonly highest: number; readonly savedAtMs: number },
   nowMs: number,

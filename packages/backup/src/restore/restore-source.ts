@@ -22,7 +22,7 @@ export interface SourcePage {
 }
 
 export interface RestoreSource {
-  /** For a continuous backup, that of the base. */
+  /** The backup's manifest. For a continuous backup, it is the manifest of the base. */
   readonly manifest: BackupManifest;
   /** All keyspaces of the restored state. */
   readonly keyspaces: readonly BackupKeyspace[];
@@ -30,9 +30,9 @@ export interface RestoreSource {
   /** The highest revision of the restored state. */
   readonly revision: number;
   readonly warnings: readonly string[];
-  /** The warnings that say that keys are older than the moment that was asked for. */
+  /** The warnings about keys that are older than the requested moment. */
   readonly outdated?: readonly string[];
-  /** The chosen quorum keyspaces that the backup had not copied by then. */
+  /** The chosen quorum keyspaces that the backup had not yet copied at that moment. */
   readonly uncopied?: readonly BackupKeyspace[];
   /** Set for a continuous backup. */
   readonly moment?: Pick<RestoreResult, "restoredAt" | "quorumCopiedAt">;
@@ -69,7 +69,10 @@ export function backupSource(chain: Chain, options: RestoreOptions): RestoreSour
   };
 }
 
-/** What both the backup and the options cover. @throws BackupError `BACKUP_MISMATCH` */
+/**
+ * Returns the keyspaces and the prefix that both the backup and the options cover.
+ * @throws BackupError `BACKUP_MISMATCH`
+ */
 export function choose(
   { manifest, keyspaces }: Pick<RestoreSource, "manifest" | "keyspaces">,
   options: RestoreOptions,
@@ -87,7 +90,7 @@ export function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
   return prefix.length === 0 || prefix.equals(key.subarray(0, prefix.length));
 }
 
-/** What may be missing from the chosen part of the backup. */
+/** Returns warnings about data that may be missing from the chosen part of the backup. */
 export function sourceWarnings(source: RestoreSource, chosen: Chosen): string[] {
   return [...incompleteWarnings(source, chosen), ...source.warnings];
 }

@@ -29,7 +29,10 @@ export interface Checkpoint {
   baseId?: string | undefined;
   /** See {@link newestKeyspace}. Absent with earlier releases. */
   newestKeyspace?: number | undefined;
-  /** The run, and the last step that an attempt may have used. Absent without a fenced writer. */
+  /**
+   * The writer's run number, and the last step that an attempt may have used; see
+   * `stepped-writer.ts`. Absent without a fenced writer.
+   */
   fence?: { run: number; step: number; onlyAbsent: boolean } | undefined;
 }
 
@@ -53,7 +56,7 @@ const NOT_EMPTY_ADVICE =
  * cluster in which it began.
  */
 export class RestoreTarget {
-  /** The keyspace settings that stay different from the backup, as `check` found them. */
+  /** The warnings from `check` about keyspace settings that will stay different from the backup. */
   readonly warnings: string[] = [];
   readonly #calls: ClusterCalls;
   readonly #plan: RestorePlan;
@@ -67,8 +70,8 @@ export class RestoreTarget {
   }
 
   /**
-   * Changes nothing.
-   * @returns where an interrupted run has stopped, if there was one
+   * Checks that the restore may begin or resume, without changing anything.
+   * @returns the checkpoint of an interrupted run, if there was one
    * @throws BackupError `BACKUP_NOT_EMPTY`, `BACKUP_MISMATCH`
    */
   async check(resume: boolean, support: Support = {}): Promise<Checkpoint | undefined> {
@@ -83,7 +86,8 @@ export class RestoreTarget {
             `drop the keyspace ${unfinished} to abandon it, which leaves the keys that it wrote`;
       throw new BackupError("BACKUP_NOT_EMPTY", message);
     }
-    // At the keyspace's own R, a listing could miss keys that the restore would then replace.
+    // A listing at the keyspace's own read quorum (R) could miss keys that the restore would then
+    // replace.
     const down = unreachableHolder(support.status);
     const level = down === undefined ? "all" : "quorum";
     for (const { name, defaultTtlMs, quorum } of keyspaces) {
@@ -193,7 +197,7 @@ export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Pro
 
 type Named = readonly { readonly name: string }[];
 
-/** Those of the keyspaces that exist. An earlier release reports none. */
+/** Returns those of `keyspaces` that exist in the cluster. An earlier release reports none. */
 export async function currentKeyspaces(
   calls: ClusterCalls,
   keyspaces: Named,
@@ -204,7 +208,10 @@ export async function currentKeyspaces(
   return current?.keyspaces.filter(({ name }) => names.has(name)) ?? [];
 }
 
-/** The highest id of the keyspaces. One that is dropped and created again gets a higher one. */
+/**
+ * Returns the highest id among the keyspaces. A keyspace that is dropped and recreated gets a
+ * higher id, which reveals the drop.
+ */
 export async function newestKeyspace(
   calls: ClusterCalls,
   keyspaces: Named,

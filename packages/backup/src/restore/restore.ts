@@ -62,7 +62,7 @@ export async function restore(
     }
   };
   if (feed === undefined) return run(await openBackup(sources, options));
-  // Verifying may take hours, so a wrong endpoint or token must show before it.
+  // Verifying may take hours, so this empty call first checks the endpoint and the token.
   await calls.read("restoreEntries", { keyspace: "", entries: [] });
   const { ttl = "deadline" } = options;
   const progressKeyspace = progressKeyspaceOf([feed.identity.id, toSelection(options), ttl]);

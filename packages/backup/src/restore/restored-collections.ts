@@ -1,4 +1,4 @@
-/** The collections into which a restore writes, so that their indexes need a rebuild. */
+/** Tracks the collections that a restore writes into, because their indexes then need a rebuild. */
 
 import { LiveCollections } from "@titan/kv-common/import";
 import type { ClusterCalls } from "../model/cluster-calls.js";

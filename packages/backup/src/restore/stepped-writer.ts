@@ -4,7 +4,8 @@
  *
  * For example, step 4 puts a key, and step 5 deletes it. If a duplicate of the put arrives
  * afterwards, the shard refuses it, because it has seen a higher step. A *fence* raises that
- * position without writing keys.
+ * position without writing keys. Steps belong to a *run*, whose number is above those of all
+ * earlier restores of the same keyspaces.
  */
 
 import { PageGrowth } from "@titan/platform";
@@ -14,7 +15,7 @@ import { isClientError } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import { checksumOf } from "../model/manifest.js";
 
-/** Keys of one keyspace, in any number. A key without values is deleted. */
+/** Any number of keys of one keyspace. A key without values is deleted. */
 export interface KeyChanges {
   readonly keyspace: string;
   readonly keys: readonly RestoredKey[];
@@ -31,12 +32,18 @@ export const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 204
 /** A distant cluster is sent more batches at a time. */
 export const BATCHES_IN_FLIGHT = { near: 4, most: 16 };
 const FENCES_IN_FLIGHT = 16;
-/** A fence at this position only reads. */
+/** A fence at this position changes nothing, and only reads the highest run. */
 const UNSTARTED = { run: 0, step: 0 };
-/** The low part of a run is random, which orders writers that open at the same time. */
+/**
+ * The low bits of a run number are random, so that writers that open at the same time get different
+ * runs.
+ */
 const RUN_SPACING = 2 ** 24;
 
-/** The keyspaces of a restore. Each has its own ID, so restores that share one are ordered. */
+/**
+ * The keyspaces of a restore. Each has its own restore ID, so restores that share a keyspace are
+ * ordered.
+ */
 export type Scope = readonly { readonly name: string; readonly quorum?: object | undefined }[];
 type Fenced = readonly { readonly restoreId: string; readonly isQuorum: boolean }[];
 type Nodes = readonly Pick<NodeCapacity, "status">[];
@@ -48,7 +55,7 @@ export class SteppedWriter {
   readonly #calls: ClusterCalls;
   readonly #limits: BatchLimits;
   readonly #fenced: Fenced;
-  /** Without a `restoreId`, each keyspace has its own. */
+  /** The current position. If it has no `restoreId`, each keyspace uses its own. */
   #at: Position;
 
   private constructor(calls: ClusterCalls, limits: BatchLimits, at: Position, fenced: Fenced) {
@@ -149,7 +156,10 @@ export interface Write {
   readonly onWritten: KeyChanges["onWritten"] | undefined;
 }
 
-/** Sends a few writes at a time, and reports them in order. None is in flight when it settles. */
+/**
+ * Sends a few writes at a time, and reports them in order. No write is in flight when the promise
+ * settles.
+ */
 export async function sendAll(
   { clock, isNear }: ClusterCalls,
   writes: AsyncIterable<Write>,

@@ -1,4 +1,7 @@
-/** Storage in a directory. An object is written under a hidden name, synced, and then named. */
+/**
+ * Stores objects in a directory. Each is written under a hidden name, synced, and then given its
+ * real name.
+ */
 
 import { randomUUID } from "node:crypto";
 import {
@@ -104,7 +107,7 @@ export class DirectoryStorage implements BackupStorage {
         const stats = await statOf(name);
         if (stats !== undefined) yield { name, size: stats.size };
       } else if (shallow) yield { name, size: 0 };
-      // Only root may read it.
+      // lost+found is skipped, because only root may read it.
       else if (name !== "lost+found/") yield* this.#walk(name, options);
     }
   }
@@ -233,7 +236,7 @@ async function nameWithoutLink(temporary: string, path: string): Promise<boolean
         continue;
       }
       await complete(own);
-      // If it is gone, this writer or another has given it the name.
+      // If this writer's file has left the claim directory, some writer has given it the name.
       return (await ifPresent(unlink(join(claim, own)).then(() => false))) ?? true;
     }
     return false;
@@ -249,7 +252,7 @@ class FileWriter implements ObjectWriter {
   /** Opened by the first write, so that a backup that cannot start leaves no file. */
   #file: FileHandle | undefined;
   #size = 0;
-  /** The directories that were made for it, innermost first. */
+  /** The directories that were created for the file, innermost first. */
   readonly #made: readonly string[];
   readonly #onOpen: () => Promise<void>;
 

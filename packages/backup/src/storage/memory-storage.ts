@@ -15,7 +15,7 @@ import {
 export interface MemoryStorageOptions {
   /** The objects by their full names. Storages may share them, and tests may damage them. */
   readonly objects?: Map<string, Uint8Array> | undefined;
-  /** Surrounds each operation, to delay it or to fail before or after `run`. */
+  /** Wraps each operation, so that a test can delay it, or fail it before or after `run`. */
   readonly intercept?:
     | (<Result>(
         operation: "list" | "open" | "write" | "create" | "delete" | "append",
@@ -36,7 +36,7 @@ class MemoryStorage implements BackupStorage {
   readonly location: string;
   readonly #objects: Map<string, Uint8Array>;
   readonly #intercept: Intercept;
-  /** Empty, or ends in `/`. */
+  /** The prefix of all names. It is empty or ends in `/`. */
   readonly #root: string;
 
   constructor(objects: Map<string, Uint8Array>, intercept: Intercept, root: string) {

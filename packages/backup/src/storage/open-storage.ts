@@ -20,15 +20,19 @@ export interface StorageOptions {
 
 const OPTIONS = { signal: true, env: true, idleTimeoutMs: true } as const;
 
-/** A scheme has two letters or more, unlike a drive of Windows. `s3:bucket` is a mistyped URL. */
+/**
+ * Whether a location is a URL. A scheme needs two or more characters, which rules out Windows
+ * drives. `s3:bucket` counts as a mistyped URL.
+ */
 export function isUrl(location: string): boolean {
   return /^(s3:|[a-z][a-z\d+]+:\/\/)/i.test(location);
 }
 
 /**
- * It sends no request and creates nothing.
+ * Opens the storage at a location, without sending a request or creating anything.
  * @param location a directory, or `s3://bucket/path`
- * @throws BackupError `BACKUP_IO` if the URL or the variables are invalid, or credentials are missing
+ * @throws BackupError `BACKUP_IO` if the URL or the variables are invalid, or credentials are
+ *   missing
  */
 export function openStorage(location: string, options: StorageOptions = {}): BackupStorage {
   checkOptions(options, OPTIONS, "openStorage()");

@@ -20,7 +20,7 @@ import { bucketUrl, type Credentials, REGION, type S3Settings } from "./s3-setti
 
 const BACKOFF = { baseMs: 200, maxMs: 10_000 };
 const MAX_RETRY_AFTER_MS = 30_000;
-/** An endpoint that has never answered is probably wrong, which should be reported soon. */
+/** An endpoint that has never answered is probably wrong, so it gets fewer attempts. */
 const ATTEMPTS_AT_FIRST_CONTACT = 3;
 /** A request may correct the region, the clock and the credentials without using an attempt. */
 const MAX_CORRECTIONS = 3;
@@ -52,10 +52,10 @@ export interface S3Ports {
 }
 
 export interface S3Request {
-  /** For messages, such as "read". */
+  /** The verb for error messages, such as "read". */
   readonly action: string;
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** The object, or with `isOnBucket` the prefix that messages name. */
+  /** The object's key. With `isOnBucket`, it is the prefix that error messages name. */
   readonly key: string;
   readonly isOnBucket?: boolean;
   readonly query?: Readonly<Record<string, string | undefined>>;
@@ -139,7 +139,7 @@ export class S3Client {
     let corrections = 0;
     for (let failures = 0; ; ) {
       throwIfAborted(signal);
-      // Another request may correct these while this one is on its way.
+      // Another request may correct these values while this one is in flight.
       const used = { region: this.#region, skewMs: this.#skewMs };
       try {
         return await attempt();
@@ -209,7 +209,10 @@ export class S3Client {
     return this.#ports.clock.wallMs() + this.#skewMs;
   }
 
-  /** A provider takes no signal, and a profile's `credential_process` has no timeout. */
+  /**
+   * Gets credentials with a timeout and a signal, since providers take no signal and a profile's
+   * `credential_process` has no timeout.
+   */
   async #credentialsFor(signal: AbortSignal | undefined): Promise<Credentials> {
     const silence = new RequestFailure("no credentials arrived in time", "NoCredentials");
     let cleanUp: (() => void) | undefined;
@@ -226,7 +229,10 @@ export class S3Client {
     }
   }
 
-  /** Learns from a refusal. A redirect's own address is never used, only the region that it names. */
+  /**
+   * Corrects the region, the clock or the credentials after a refusal, and returns whether it did.
+   * Only the region that a redirect names is used, never its address.
+   */
   #correct(
     { status, code, headers, xml }: RequestFailure,
     used: { region: string; skewMs: number },

@@ -1,4 +1,4 @@
-/** Reads objects. */
+/** Reads objects from S3. */
 
 import type { IncomingMessage } from "node:http";
 import { BackupError } from "../model/errors.js";
@@ -6,7 +6,9 @@ import type { ObjectReader } from "../model/storage.js";
 import { isAnswer, type S3Client, type S3Request } from "./s3-client.js";
 import { connectionFailure, RequestFailure } from "./s3-http.js";
 
-/** Names the call that wrote an object, so that a repeated request recognizes its own result. */
+/**
+ * Identifies the call that wrote an object, so that a retried request can recognize its own result.
+ */
 export const WRITER_HEADER = "x-amz-meta-titan-writer";
 
 export interface ObjectFacts {
@@ -83,7 +85,10 @@ export async function openDownload(
   };
 }
 
-/** A download that breaks or stalls continues where it was, unless the object has changed. */
+/**
+ * Downloads an object. After a broken or stalled connection it resumes, unless the object has
+ * changed.
+ */
 class Download {
   /** The version of the object, once it is known. */
   facts: ObjectFacts | undefined;

@@ -164,7 +164,7 @@ function parse(text: string): Xml {
   }
 }
 
-/** The outermost elements of a name inside `xml`. */
+/** Returns the outermost elements with this name inside `xml`. */
 export function elementsOf(xml: Xml, name: string): XmlElement[] {
   const children = xml?.children.filter((child) => child instanceof XmlElement) ?? [];
   return children.flatMap((child) => (child.name === name ? child : elementsOf(child, name)));

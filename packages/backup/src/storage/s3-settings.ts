@@ -24,7 +24,7 @@ type Identity =
 export interface S3Settings {
   readonly identity: Identity;
   readonly region: string;
-  /** Absent for AWS. */
+  /** A custom endpoint. It is undefined for AWS itself. */
   readonly endpoint: URL | undefined;
   readonly isPathStyle: boolean;
   readonly caFile: string | undefined;
@@ -130,7 +130,7 @@ function identityOf(get: Get, region: string): Identity {
   };
   const keys = pair("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY");
   if (keys !== undefined) {
-    // These go into headers, whose own error would quote them.
+    // These values go into HTTP headers, whose own validation error would quote them.
     for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN"]) {
       if (/[^!-~]/.test(get(name) ?? "")) throw unusable(`${name} contains an invalid character`);
     }

@@ -18,7 +18,7 @@ import { openUpload } from "./s3-upload.js";
 export class S3Storage implements BackupStorage {
   readonly location: string;
   readonly #client: S3Client;
-  /** Empty, or ends in `/`. */
+  /** The prefix of all keys. It is empty or ends in `/`. */
   readonly #root: string;
 
   constructor(client: S3Client, path: string) {

@@ -24,9 +24,9 @@ const CLEANUP_MS = 10_000;
 const COMPLETION_TIMEOUT_FACTOR = 20;
 
 /**
- * Some stores require parts of equal size, so they grow only after 62.5 GiB. They then double every
- * 1,000 parts, up to 1 GiB, and 10,000 of them hold 2 TiB.
- * @param index from 0
+ * Returns the size of a part. Some stores require parts of equal size, so they grow only after 62.5
+ * GiB. They then double every 1,000 parts, up to 1 GiB, and 10,000 of them hold 2 TiB.
+ * @param index the part's index, from 0
  */
 export function partBytes(index: number): number {
   return 16 * MIB * 2 ** Math.max(0, Math.floor(index / 1000) - 3);
@@ -44,7 +44,7 @@ class Upload implements ObjectWriter {
   readonly #writer = randomUUID();
   /** The object that this one replaces. */
   #found: ObjectFacts | undefined;
-  /** The uploads of killed processes. */
+  /** The IDs of unfinished uploads that killed processes have left. */
   readonly #leftovers: string[];
   /** Bytes of the found object that have yet to be copied. */
   #toCopy = 0;
@@ -72,7 +72,7 @@ class Upload implements ObjectWriter {
       const { etags, size } = await listParts(this.#client, this.#key, uploadId);
       if (size <= (this.#found?.size ?? 0)) await this.#abort(uploadId);
       else {
-        // What counts is the object that is there afterwards.
+        // The upload may be gone by now, so the object is looked up again afterwards.
         await this.#client.xml(this.#completion(uploadId, etags), COMPLETED).catch(ifNoUpload);
         this.#found = await describeObject(this.#client, this.#key);
       }
@@ -111,7 +111,8 @@ class Upload implements ObjectWriter {
     this.#isOver = true;
     const soon = () => AbortSignal.timeout(CLEANUP_MS);
     await this.#sending.catch(() => {});
-    // Bytes that fill no part are dropped if there are parts: the next writer produces them again.
+    // If there are parts, the bytes of an incomplete one are dropped. The next writer produces them
+    // again.
     const hasProgress = this.#parts === 0 ? this.#buffered > 0 : this.#etags.length > 0;
     const signal = soon();
     try {
@@ -187,7 +188,7 @@ class Upload implements ObjectWriter {
     }
   }
 
-  /** Makes the object appear, unless another writer was faster. */
+  /** Writes or completes the object, unless another writer has changed it first. */
   async #publish(signal?: AbortSignal): Promise<void> {
     const uploadId = this.#uploadId;
     const headers = { [WRITER_HEADER]: this.#writer };
@@ -247,7 +248,7 @@ function ifNoUpload(error: unknown): void {
   if (!isAnswer(error, "NoSuchUpload")) throw error;
 }
 
-/** Up to 1,000 unfinished uploads of the key; none if they may not be listed. */
+/** Lists up to 1,000 unfinished uploads of the key, or none if listing them is not allowed. */
 async function listUploads(client: S3Client, key: string, signal?: AbortSignal): Promise<string[]> {
   const query = { uploads: "", prefix: key };
   const request = { action: "list the uploads of", key, isOnBucket: true, query, signal };

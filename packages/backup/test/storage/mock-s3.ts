@@ -48,11 +48,14 @@ export class MockS3 {
   readonly objects = new Map<string, Stored>();
   readonly uploads = new Map<string, { key: string; writer: string; parts: Buffer[] }>();
   readonly calls: Call[] = [];
-  /** The delays between attempts, which take no time. */
+  /** The delays requested between attempts. The mock clock skips them. */
   readonly delays: number[] = [];
   nowMs = Date.UTC(2030, 0, 1);
   endpoint = "";
-  /** `serve` does the call. `"drop"` breaks the connection. */
+  /**
+   * The hook for faults. It calls `serve` to handle the call normally, or returns `"drop"` to break
+   * the connection.
+   */
   fault: (call: Call, serve: () => Reply) => Reply | "drop" = (_, serve) => serve();
 
   static async start(): Promise<MockS3> {
