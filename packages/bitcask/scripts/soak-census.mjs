@@ -1,15 +1,20 @@
-/** Disk and memory of a soak, against what the documentation promises. */
+/** Records the peak disk and memory use of a soak test, and checks the documented bounds. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { DATA_FILE_BYTES, KEYS, VALUE_CACHE_BYTES } from "./soak-load.mjs";
 
 const MIB = 1024 * 1024;
-/** Node itself with the package loaded, its heap under load, and what the allocator keeps back. */
+/**
+ * Allowance for Node with the package loaded, its heap under load, and memory the allocator
+ * retains.
+ */
 const PROCESS_BYTES = 160 * MIB;
-/** Segments of waiting writes, a merge's window and chunk, a hint: a few files' worth at most. */
+/**
+ * Allowance for the buffers of queued writes, a merge and a hint file: at most a few data files.
+ */
 const BUFFER_BYTES = 8 * DATA_FILE_BYTES;
 
-/** The image of the index, and its replacement during a save. */
+/** Allowance for the saved copy of the index (its image), and for its replacement during a save. */
 const IMAGE_BYTES = 2 * 80 * KEYS;
 
 export class Census {
@@ -23,7 +28,7 @@ export class Census {
     this.samples = 0;
   }
 
-  /** Figures that the child has noted. */
+  /** Adds the samples that the child process has logged. */
   add(samples) {
     for (const { rss, live, files } of samples) {
       this.rss = Math.max(this.rss, rss);
@@ -36,13 +41,16 @@ export class Census {
   sampleDisk() {
     let bytes = 0;
     for (const name of readdirSync(this.directory)) {
-      // A merge may remove it this moment.
+      // A merge may have removed the file since the listing.
       bytes += statSync(join(this.directory, name), { throwIfNoEntry: false })?.size ?? 0;
     }
     this.disk = Math.max(this.disk, bytes);
   }
 
-  /** docs/operate/sizing.md; records here have some 800 bytes, packed hint entries 16 at most. */
+  /**
+   * The bound from docs/operate/sizing.md. Records here are about 800 bytes, and packed hint
+   * entries are at most 16.
+   */
   get diskBound() {
     return (2 * this.live + 4 * DATA_FILE_BYTES) * 1.03 + IMAGE_BYTES;
   }

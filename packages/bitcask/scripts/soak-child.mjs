@@ -1,4 +1,7 @@
-/** The process that a soak kills. Notes each write in the log before it is called and after its answer. */
+/**
+ * The child process that the soak test kills. It logs each write before calling it, and again once
+ * it is acknowledged. A *life* is one run of this process.
+ */
 import { openSync, writeSync } from "node:fs";
 import { Bitcask } from "../dist/index.js";
 import { KEYS, keyOf, optionsOf, Rolls, valueOf, versionOf } from "./soak-load.mjs";
@@ -10,9 +13,9 @@ const db = await Bitcask.open(directory, optionsOf(Number(life)));
 let version = Number(firstVersion);
 let batches = 0;
 const ending = new AbortController();
-/** What reads must show: key to `{ version, expiresAt }`; of keys that this life has written. */
+/** The expected `{ version, expiresAt }` of each key that this process has written. */
 const written = new Map();
-/** Highest version whose call, and all before it, have been answered; and answers out of order. */
+/** Versions acknowledged out of order. All versions up to `acknowledged` have been acknowledged. */
 const answered = new Set();
 let acknowledged = version - 1;
 
@@ -27,7 +30,7 @@ while (!ending.signal.aborted) {
 clearInterval(sampling);
 await db.close();
 
-/** Some writes at once. */
+/** Runs 1 to 64 random writes concurrently. */
 async function turn() {
   const count = 1 + rolls.below(64);
   const calls = [];
@@ -80,7 +83,7 @@ function batchCall() {
   return { lines, run: () => db.batch(operations, { sync: "never" }), versions };
 }
 
-/** Reads what was written a moment ago. */
+/** Reads random keys, and compares them with the values that this process has written. */
 async function check() {
   const keys = Array.from({ length: 32 }, () => rolls.below(KEYS));
   const values = await db.getMany(keys.map(keyOf));

@@ -1,12 +1,15 @@
 /**
- * Checks what a killed store holds. Versions count all writes in the order in which they were called, so
- * what is found must be the state after some version: at least the last one that was acknowledged.
+ * Checks the contents of a store after its process was killed. Each write has a *version*, which
+ * numbers the writes in call order. The store must hold the state after some version that is no
+ * older than the last acknowledged one.
  */
 import { keyOf, versionOf } from "./soak-load.mjs";
 
 /**
- * The child's log, of which the last line may be cut. `I version kind key expiry batch`: a write is about
- * to be called; `A version`: it has been answered; `S …`: figures.
+ * Parses the child's log, whose last line may be incomplete. There are three kinds of line:
+ * - `I version kind key expiry batch`: a write is about to be called.
+ * - `A version`: all writes up to this version have been acknowledged.
+ * - `S …`: a sample of statistics.
  */
 export function readLog(text) {
   const intents = [];
@@ -31,15 +34,16 @@ export function readLog(text) {
 
 export class Ledger {
   constructor() {
-    /** Key to the last write that is there: `{ version, isPut, expiresAt }`. */
+    /** Maps each key to its last surviving write: `{ version, isPut, expiresAt }`. */
     this.state = new Map();
     this.nextVersion = 1;
     this.counts = { called: 0, acknowledged: 0, survived: 0 };
   }
 
   /**
-   * @param found key to value, of all keys that are there
-   * @throws Error when no prefix of what was called explains it
+   * Checks the store's contents against the logged writes, and updates the expected state.
+   * @param found the value of every key in the store
+   * @throws Error if no prefix of the called writes would produce these contents
    */
   settle(found, intents, acknowledged) {
     const versions = new Map();
@@ -49,7 +53,7 @@ export class Ledger {
       throw new Error(`version ${newest} was never called`);
     }
     let reached = Math.max(acknowledged, newest);
-    // A batch counts as called whole.
+    // A batch is atomic, so if one of its writes was applied, all of them were.
     const last = intents.find(({ version }) => version === reached);
     if (last !== undefined && last.batch > 0) {
       const members = intents.filter(({ batch }) => batch === last.batch);
@@ -73,8 +77,10 @@ export class Ledger {
     return `${called} writes called, ${acknowledged} acknowledged, ${survived} there`;
   }
 
-  /** Writes after `reached` that may have happened without a value to show for it: deletes, and puts
-   *  that have expired. The first other one has not happened, nor anything after it. */
+  /**
+   * Returns the writes after `reached` that may have been applied without leaving a value: deletes
+   * and expired puts. The first write of any other kind was not applied, and so no later one was.
+   */
   invisible(intents, reached) {
     const unseen = new Map();
     for (const intent of intents) {
@@ -96,14 +102,14 @@ export class Ledger {
     if (!mayBeGone && unseen === undefined) {
       throw new Error(`${keyOf(key)} is gone, not ${describe(expected)}`);
     }
-    // Nothing older may ever come back.
+    // Record the key as deleted, so that a later check fails if an older value reappears.
     const gone = unseen ?? expected;
     if (gone !== undefined) this.state.set(key, { ...gone, isPut: false });
   }
 }
 
 function hasExpired({ expiresAt }) {
-  // A little early, for the time between the store's clock reading and ours.
+  // The 50 ms allow for the time between the store's clock reading and this one.
   return expiresAt > 0 && expiresAt <= Date.now() + 50;
 }
 

@@ -1,7 +1,12 @@
-/** What the soak writes, so that writer and checker know it from the same numbers. */
+/**
+ * Generates the soak test's data deterministically, so that the writer and the checker agree on it.
+ */
 import { brotliCodec, deflateCodec } from "../dist/index.js";
 
-/** Twice what makes a store have an image of its index: deletes and expiries leave some two thirds. */
+/**
+ * Twice the number of keys at which a store saves an image of its index, because deletes and
+ * expiries leave only about two thirds of them.
+ */
 export const KEYS = 32_000;
 
 /** A seeded random number generator (mulberry32). */
@@ -23,7 +28,10 @@ export function keyOf(index) {
   return `user:${String(index).padStart(6, "0")}`;
 }
 
-/** The value that version `version` of a key has: it names both, and its size follows from them. */
+/**
+ * Builds the value for one version of a key. It contains the key's index and the version, and the
+ * version determines its size.
+ */
 export function valueOf(index, version) {
   const rolls = new Rolls(version);
   const size = rolls.below(200) === 0 ? 40_000 + rolls.below(60_000) : 20 + rolls.below(1500);
@@ -31,7 +39,10 @@ export function valueOf(index, version) {
   return Buffer.from(head.padEnd(size, `the value of ${index} is ${version}; `));
 }
 
-/** The version that a value names. @throws Error unless it is, byte for byte, the value of that version */
+/**
+ * Returns the version that a value contains.
+ * @throws Error if the bytes differ from those that `valueOf` builds for that version
+ */
 export function versionOf(index, value) {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const [, version] = bytes.toString("latin1", 0, 40).split(" ");
@@ -43,7 +54,10 @@ export function versionOf(index, value) {
 
 const KEY_OF_ID = { 1: Buffer.alloc(32, 1), 2: Buffer.alloc(32, 2) };
 
-/** Options of a life: plain, compressed, and encrypted with either of two keys, in turn. */
+/**
+ * Returns the store options for the child's run number `life`. The runs cycle through two
+ * encryption keys, each with and without compression.
+ */
 export function optionsOf(life) {
   const key = (keyId) => KEY_OF_ID[keyId];
   const kinds = [
@@ -55,7 +69,7 @@ export function optionsOf(life) {
   return {
     dataFileMaxBytes: DATA_FILE_BYTES,
     valueCacheBytes: VALUE_CACHE_BYTES,
-    // Also in a short soak, or on a slow disk, which does not get far.
+    // A low threshold, so that a short run or a slow disk still produces an image of the index.
     minImagedKeys: 1000,
     ...kinds[Math.floor(life / 4) % kinds.length],
   };

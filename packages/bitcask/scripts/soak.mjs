@@ -1,10 +1,14 @@
 /**
- * Mixed load with merges in a child process that is killed every few seconds, for as long as you like:
+ * Soak test: runs a mixed load with merges in a child process, and kills it every few seconds. Each
+ * run of the child is called a *life*. The package must have been built into `dist`.
  *
- *   node scripts/soak.mjs [--seconds 1800] [--seed N] [--keep]
+ * `node scripts/soak.mjs [--seconds 1800] [--seed N] [--keep]`
  *
- * After each kill everything that was acknowledged must be there, what was not is there as a prefix of
- * what was called, batches are whole, disk and memory have stayed within their bounds. Needs `dist`.
+ * It checks that:
+ * - every acknowledged write survives a kill;
+ * - the unacknowledged writes that survive are a prefix of the call order;
+ * - batches are atomic;
+ * - disk and memory use stay within their bounds.
  */
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -49,7 +53,7 @@ try {
   throw error;
 }
 
-/** One life of the child and what it leaves. */
+/** Runs the child once, stops it after a random time, and checks the store that it leaves. */
 async function live() {
   counts.lives += 1;
   const life = counts.lives;
@@ -76,7 +80,7 @@ async function live() {
   await examine(life, intents, acknowledged, signal !== null);
 }
 
-/** Opens what is left and holds it against everything that was called. */
+/** Opens the store and compares its contents with all writes called so far. */
 async function examine(life, intents, acknowledged, wasKilled) {
   const options = optionsOf(life);
   if (life % 8 === 0) {
@@ -97,7 +101,7 @@ async function examine(life, intents, acknowledged, wasKilled) {
   if (scanned > found.size) throw new Error(`a scan sees ${scanned} keys, reads ${found.size}`);
   ledger.settle(found, intents, acknowledged);
   await db.close();
-  // The next life opens by it.
+  // The next run of the child will load its index from this image.
   if (existsSync(join(directory, "keydir.image"))) counts.images += 1;
 }
 

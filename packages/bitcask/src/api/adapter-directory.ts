@@ -1,10 +1,15 @@
-/** Adapters open their store later than they are made, when the working directory may have changed. */
+/**
+ * Resolves an adapter's relative path when the adapter is created. The adapter opens its store
+ * later, and the working directory may have changed by then.
+ */
 import { existsSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import { isInMemory } from "../engine/open/directory.js";
 import type { BitcaskOptions } from "../model/options.js";
 
-/** @returns a function that gives the directory which `path` names now, at each opening */
+/**
+ * @returns a function to call at each opening. It returns the directory that `path` refers to now.
+ */
 export function pinDirectory(
   path: string,
   options: Pick<BitcaskOptions, "ports"> | undefined,

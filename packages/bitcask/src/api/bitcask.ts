@@ -52,7 +52,10 @@ import type { CreateView, OpenBitcask } from "./signatures.js";
 import { StoreApi } from "./store-api.js";
 import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
 
-/** For adapters. `undefined` for a shared store, or one from another copy of this package. */
+/**
+ * Returns a store's write queue, for adapters. It returns `undefined` for a shared store, and for a
+ * store from another copy of this package.
+ */
 export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
 
 /** @internal For the owner of a shared store. */
@@ -72,7 +75,7 @@ export let changesOf: (db: Bitcask) => Changes;
  * (`slice()`) first.
  */
 export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | string> {
-  /** Gives these functions access without a public member. */
+  /** Gives `queueOf` and `changesOf` access to private fields without adding a public member. */
   static {
     queueOf = (db) => (#store in db ? db.#store.queue : undefined);
     changesOf = (db) => db.#changes;

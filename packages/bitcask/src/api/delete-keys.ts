@@ -1,10 +1,12 @@
-/** Clears a range for the adapters, which choose the keys by a scan of their own. */
+/** Implements `clear()` for the adapters, which select the keys to delete with their own scan. */
 import { deleteInBatches } from "../engine/write/range-deletion.js";
 import type { BatchOperation, WriteOptions } from "../model/options.js";
 import { type Bitcask, queueOf } from "./bitcask.js";
 
 interface DeleteKeysOptions extends WriteOptions {
-  /** Most bytes of one batch; the store's `maxBatchBytes`, when that is set. @default 1 MiB */
+  /**
+   * The maximum size of a batch. Pass the store's `maxBatchBytes` if that is set. @default 1 MiB
+   */
   readonly maxBatchBytes?: number | undefined;
 }
 
@@ -43,7 +45,7 @@ export async function deleteKeys(
   });
 }
 
-/** Keeps an adapter's later writes behind its `clear()`. */
+/** Makes the writes that follow an adapter's `clear()` wait until it has finished. */
 export class Clears {
   /** Set until the last `clear()` has ended. Writes await it, and so continue in their order. */
   pending: Promise<void> | undefined;

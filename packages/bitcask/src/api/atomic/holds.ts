@@ -15,7 +15,7 @@ import { type LatestState, toKeyText, type Version, type WriteObserver } from ".
 export class Holds implements WriteObserver {
   readonly #state: LatestState;
   readonly #index = new HoldIndex();
-  /** The holds as they were before each unanswered commit group, in case it is refused. */
+  /** The previous holds of the keys that each pending commit group changed, kept for a rollback. */
   readonly #undo = new Map<CommitGroup, Map<string, number | undefined>>();
   #claimMs = 0;
   /** Called for a key whose hold has ended without a write. */
@@ -30,7 +30,9 @@ export class Holds implements WriteObserver {
     return this.#index.size > 0 || this.#index.hasRuns;
   }
 
-  /** The index as of now. Its times are those of the monotonic clock. */
+  /**
+   * Expires the holds whose time is up, and returns the index. Its times use the monotonic clock.
+   */
   current(): HoldIndex {
     const { options, time } = this.#state.store;
     for (const key of this.#index.expire(options.clock.monotonicMs())) this.onFree?.(key);
@@ -69,7 +71,7 @@ export class Holds implements WriteObserver {
   onLeft(group: CommitGroup, isApplied: boolean): void {
     if (isApplied) this.#undo.delete(group);
     else this.#rollBack(group);
-    // Without holds the runs are of little use, and plain writes would pay for keeping them.
+    // Cached runs help little without holds, and maintaining them would slow down plain writes.
     if (this.isActive && this.current().size === 0) this.#index.dropRuns();
   }
 
@@ -83,7 +85,7 @@ export class Holds implements WriteObserver {
     this.#index.dropRuns();
     if (!this.#undo.has(refused)) return;
     for (const [group, before] of [...this.#undo].reverse()) {
-      // A hold that never began is ended like one whose time is over.
+      // If the key had no hold before, a time of -Infinity makes the new hold expire at once.
       for (const [key, untilMs] of before) this.#index.hold(key, untilMs ?? -Infinity);
       this.#undo.delete(group);
       if (group === refused) return;

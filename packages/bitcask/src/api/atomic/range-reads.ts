@@ -10,9 +10,12 @@ import type { Store } from "../../engine/store.js";
 import { createLocation, type IndexCursor } from "../../index/key-index.js";
 import { fromKeyText, type LatestState } from "./latest-state.js";
 
-/** Each range holds a snapshot, and too many of those would end the application's scans. */
+/**
+ * The most ranges that are prefetched at once. Each holds a snapshot, and too many snapshots would
+ * end the application's own scans.
+ */
 const MAX_RANGES = 256;
-/** Later writes wait for the reads, so a range cannot be extended forever. */
+/** Limits how far concurrent calls can extend one prefetch, because later writes wait for it. */
 const MAX_ROWS = 4096;
 
 /** How much of a range a step will read. */

@@ -174,7 +174,10 @@ export async function deleteRange(
   });
 }
 
-/** Where a batch has to end, if it would otherwise pass too many tombstones of a disk index. */
+/**
+ * Returns the key at which a batch must end so that it does not scan too many tombstones of a disk
+ * index, or `undefined` if it need not end early.
+ */
 function endOfStep(state: LatestState, range: BoundedRange): string | undefined {
   if (state.store.keydir.persistent === undefined || range.from >= range.to) return undefined;
   const cursor = openCursor(state, range, false);

@@ -1,4 +1,7 @@
-/** Arguments and results of atomic changes: those of all backends, with what only a store has. */
+/**
+ * Argument and result types of atomic changes. They add the embedded store's options to the common
+ * types.
+ */
 import type * as kv from "@titan/kv-common";
 import type { BitcaskError } from "../../model/errors.js";
 import type { PutOptions, WriteOptions } from "../../model/options.js";

@@ -61,7 +61,7 @@ export class Takes {
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
   }
 
-  /** Restores a hold, before any write is queued. */
+  /** Restores a hold on `key`. It must be called before any write is queued. */
   hold(key: Uint8Array, holdMs: number): void {
     const version = this.#state.find(key);
     if (version !== undefined) this.#holds.add([version], holdMs);

@@ -39,7 +39,7 @@ function textCoding<V, K extends Key, W>(
   coding: Coding<V, K, W>,
   { maxKeyBytes, maxValueBytes }: ResolvedOptions,
 ): TextCoding<V, K, W> {
-  // The only text codec of this kind is that of plain strings.
+  // The plain string codec is the only text codec whose `kind` is "bytes".
   const storesStrings = coding.codec.kind === "bytes";
   return {
     isAsciiKey: (key): key is string =>

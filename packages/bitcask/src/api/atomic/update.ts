@@ -103,7 +103,8 @@ export class Update<V, W> {
       if (changed.next !== REMOVE) value = changed.next as Uint8Array;
     } catch (error) {
       deadline.check();
-      // The error may be about a queued value, so it stands only if that value is stored.
+      // The error may be caused by a value that is still queued, so it is thrown only once that
+      // value is stored.
       const answer = (): never => {
         throw error;
       };
@@ -149,7 +150,7 @@ export function updateCoding<V, W>(
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
 export class UpdateDeadline extends Deadline {
-  /** If it is closing at the timeout, the message says so. */
+  /** Used only to add advice to the timeout message if the store is closing. */
   store: Closable | undefined;
   #failure: BitcaskError | undefined;
   #isLifted = false;
@@ -174,7 +175,10 @@ export class UpdateDeadline extends Deadline {
     if (this.isAborted || this.remainingMs() === 0 || this.#failure) throw this.#fail();
   }
 
-  /** Called once the write is queued: from then on, "not-applied" would be untrue. */
+  /**
+   * Disables the deadline once the write is queued, because a "not-applied" error would then be
+   * wrong.
+   */
   lift(): void {
     this.#isLifted = true;
   }

@@ -75,7 +75,7 @@ export class WaitingTakes implements WriteObserver {
     this.#watchHolds();
   }
 
-  /** While takes wait, one timer ends the earliest hold. */
+  /** While any take is waiting, keeps one timer set for the end of the earliest hold. */
   #watchHolds(): void {
     const endMs = this.isActive ? this.#holds.current().earliestEndMs : Number.POSITIVE_INFINITY;
     if (endMs === this.#holdEndMs) return;

@@ -63,7 +63,7 @@ export interface BackupEnd {
   readonly extras: BackupExtras | undefined;
 }
 
-/** @param hasExtras whether the end will have them */
+/** @param hasExtras whether the end frame will contain {@link BackupExtras} */
 export function encodeBackupHeader(header: BackupHeader, hasExtras: boolean): Buffer {
   const { storeId, createdAtMs, storeTimeMs } = header;
   const bytes = Buffer.alloc(BACKUP_HEADER_BYTES);
@@ -104,7 +104,7 @@ export function encodeFrame(type: number, payload: Uint8Array, crc: number): Buf
   return frame;
 }
 
-/** The CRC that a frame should bear. */
+/** Computes a frame's CRC, continuing from the previous CRC, `before`. */
 export function frameCrc(frame: Buffer, before: number): number {
   return crc32(frame.subarray(FRAME_HEADER_BYTES), crc32(frame.subarray(0, 4), before));
 }
@@ -118,7 +118,7 @@ export function encodeBackupFile(file: BackupFile): Buffer {
   return bytes;
 }
 
-/** @returns `undefined` for a payload that cannot be one */
+/** @returns `undefined` if the payload is malformed */
 export function decodeBackupFile(bytes: Buffer): BackupFile | undefined {
   if (bytes.length !== 24 || bytes.readUInt32LE(4) > 1) return undefined;
   return {
@@ -137,7 +137,7 @@ export function encodeBackupEnd(end: BackupEnd): Buffer {
   return Buffer.concat([bytes, Buffer.from(JSON.stringify(end.extras))]);
 }
 
-/** @returns `undefined` for a payload that cannot be one */
+/** @returns `undefined` if the payload is malformed */
 export function decodeBackupEnd(bytes: Buffer): BackupEnd | undefined {
   if (bytes.length < END_BYTES) return undefined;
   let extras: BackupExtras | undefined;

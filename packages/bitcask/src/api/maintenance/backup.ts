@@ -1,4 +1,4 @@
-/** Streams a store, every record checked on the way. */
+/** Streams a backup of a store, and verifies each record as it is read. */
 
 import type { Store } from "../../engine/store.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
@@ -70,13 +70,17 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
 }
 
 function headerOf({ storeId, time }: Manifest, now: StoreTime): BackupHeader {
-  // Without a record of time, the restored store corrects its expiries as this one did.
+  // If the manifest records no time, the backup omits it too, so that the restored store corrects
+  // its expiries as this one did.
   if (time === undefined) return { storeId, createdAtMs: now.toWall(now.now()), storeTimeMs: 0 };
   const storeTimeMs = time.storeMs + Math.max(0, time.claimMs);
   return { storeId, createdAtMs: time.wallMs, storeTimeMs };
 }
 
-/** The header has no room for an unconfirmed time, expiry corrections or the index mode. */
+/**
+ * Returns the manifest fields that do not fit in the header, if there are any: an unconfirmed clock
+ * jump, expiry corrections and the index mode.
+ */
 function extrasOf({ time, expiryCorrections = [], index }: Manifest): BackupExtras | undefined {
   const isAll = (time?.claimMs ?? 0) === 0 && expiryCorrections.length === 0 && index === undefined;
   return isAll ? undefined : { ...(time && { time }), expiryCorrections, index };
@@ -90,7 +94,8 @@ async function* checkedBytes(
   store: Store,
   { file, bytes }: FrozenFile,
 ): AsyncGenerator<Buffer, void, undefined> {
-  // Each chunk is a read of its own, or closing would wait for a consumer that has gone away.
+  // Each chunk is read separately. Keeping the file open for the whole stream would make `close`
+  // wait for a consumer that has gone away.
   const handle = store.files.readerOf(file);
   const chunk = Buffer.allocUnsafe(MAX_PAYLOAD_BYTES);
   let used = await handle.read(chunk.subarray(0, DATA_HEADER_BYTES), 0);

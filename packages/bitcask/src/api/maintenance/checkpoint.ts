@@ -1,7 +1,7 @@
 /**
- * A copy of a running store by hard links: sealed files never change, so a second name is a copy.
- * Where no link can be made, they are copied. The end of the file that takes writes is copied, or
- * sealed when there is much of it.
+ * Copies a running store with hard links. Sealed files never change, so a link is as good as a
+ * copy. Files are copied where links are not possible. The active file is copied if it is small,
+ * and otherwise sealed and linked.
  */
 
 import type { CallOptions } from "@titan/kv-common";
@@ -25,14 +25,15 @@ import { writeFailure } from "../../model/system/io-errors.js";
 import { CopyTarget } from "./copy-target.js";
 import { type FrozenFile, type FrozenFiles, freezeFiles } from "./frozen-files.js";
 
-/** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
+/** An active file up to this size is copied. A larger one is sealed and linked. */
 const MAX_COPIED_BYTES = 1024 * 1024;
-/** A copy with an image is about to be opened, which the hint of the sealed file would slow down. */
+/**
+ * How long to delay writing hint files. A copy with an index image is usually opened at once, and
+ * writing the hint of the newly sealed file would slow that down.
+ */
 const HINT_DELAY_MS = 2_000;
 
-/**
- * A copy that has begun continues, as a queued write does, whatever `timeoutMs` and `signal` say.
- */
+/** Once the copy has begun, `timeoutMs` and `signal` no longer stop it, as with a queued write. */
 export interface CheckpointOptions extends CallOptions {
   /** The index of the copy. If it differs, the first opening builds it. @default the store's */
   readonly index?: BitcaskOptions["index"];
@@ -91,7 +92,10 @@ export async function makeCheckpoint(
   }
 }
 
-/** The tail is copied unchecked, so it must be durable: a failed sync can drop unsynced pages. */
+/**
+ * Syncs the active file, or seals it if it is large. It is copied without verification, so it must
+ * be durable first: a failed sync can drop unsynced pages.
+ */
 async function syncTail({ parts: { health, log } }: Store): Promise<void> {
   health.assertSound();
   if (log.file.size - DATA_HEADER_BYTES > MAX_COPIED_BYTES) await log.rotate();
@@ -127,7 +131,10 @@ async function fill(
   return { files: files.length, bytes, copiedBytes };
 }
 
-/** An image is only a shortcut, so it is not synced. @returns its checksum, unless it failed */
+/**
+ * Writes the index image. It only speeds up opening, so it is not synced.
+ * @returns its checksum, or `undefined` if the write failed
+ */
 async function copyImage(image: ImageCopy, target: CopyTarget): Promise<number | undefined> {
   const { fileSystem } = target;
   const path = target.claim(IMAGE_NAME);

@@ -1,6 +1,7 @@
 /**
- * The directory that a checkpoint or a restore fills. Marked as incomplete before the first file
- * comes and until the manifest is durable: after a crash it is whole, or refused, or not there.
+ * The target directory of a checkpoint or a restore. A marker file flags it as incomplete from
+ * before the first file is written until the manifest is durable. After a crash, the copy is
+ * therefore complete, absent, or refused when opened.
  */
 
 import { createSyncedFile, type FileSystem, posixCode, syncNames } from "@titan/platform";
@@ -27,8 +28,8 @@ export class CopyTarget {
   }
 
   /**
-   * Marks the directory and runs `fill`, which has to call `complete`. A failure removes what was
-   * made.
+   * Creates the marker and runs `fill`, which must call `complete`. On failure, the created files
+   * are removed.
    * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`
    */
   static async fill<T>(
@@ -56,7 +57,7 @@ export class CopyTarget {
     }
   }
 
-  /** The path of a file that is about to be made. */
+  /** Returns the path for a new file, and records its name for cleanup after a failure. */
   claim(name: string): string {
     this.#names.push(name);
     return this.fileSystem.join(this.directory, name);
@@ -75,10 +76,10 @@ export class CopyTarget {
     await syncNames(fileSystem, directory);
   }
 
-  /** Removes what was made; what cannot be removed stays marked. */
+  /** Removes the created files. */
   async #abandon(): Promise<void> {
     const { fileSystem, directory } = this;
-    // The mark goes last, and only when nothing that it warns of is left.
+    // The marker is removed last, and only if all other files could be removed.
     let isClean = true;
     for (const name of [...this.#names].reverse()) {
       if (name === INCOMPLETE_NAME && !isClean) return;

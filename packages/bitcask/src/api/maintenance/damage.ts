@@ -31,7 +31,7 @@ export interface Damage {
   readonly lost: readonly LostRecord[];
 }
 
-/** Damages listed per report; more are counted. */
+/** The most damages that a report lists. Further ones are only counted. */
 export const MAX_DAMAGES = 10_000;
 
 /** Collects damages in bounded memory. */
