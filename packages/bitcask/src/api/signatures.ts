@@ -6,7 +6,10 @@ import type { BitcaskOptions } from "../model/options.js";
 import type { Bitcask } from "./bitcask.js";
 import type { TypedBitcask } from "./typed-bitcask.js";
 
-/** Stands for a generic class: `store` is its instance for the `types` that `StoreOf` supplies. */
+/**
+ * Emulates a higher-kinded type. `StoreOf` supplies `types`, and `store` is then the store class
+ * with those type arguments.
+ */
 export interface StoreFamily {
   readonly store: unknown;
 }

@@ -10,7 +10,10 @@ import type { WriteOperation } from "./atomic/requests.js";
 import type { Bitcask } from "./bitcask.js";
 import { StoreApi } from "./store-api.js";
 
-/** The plain calls of a store of bytes. They bypass `ByteBackend`, which costs objects per call. */
+/**
+ * The non-atomic calls of the underlying byte store. They bypass `ByteBackend`, which allocates
+ * objects per call.
+ */
 export type ByteStore = Pick<Bitcask, "put" | "delete" | "batch" | "sync" | "merge" | "close">;
 
 type ReadName = "get" | "getMany" | "has" | "entries" | "keys" | "values" | "count";
@@ -20,7 +23,10 @@ type Reads<V, K extends Key, Read extends CallOptions, Scan extends CallOptions>
   ReadName
 >;
 
-/** What typed embedded stores and shared stores have in common. `Read` and `Scan` are options. */
+/**
+ * The base class of typed embedded stores and shared stores. `Read` and `Scan` are the option types
+ * of reads and scans.
+ */
 export abstract class TypedApi<
     V,
     K extends Key,

@@ -1,4 +1,7 @@
-/** Runs one command line. Commands that only read work beside a process that has the store open. */
+/**
+ * Runs one `bitcask` command line. Read-only commands also work while another process has the store
+ * open.
+ */
 
 import { EntryReader, formatEntryLine, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
 import { reasonOf, SystemClock } from "@titan/platform";
@@ -43,7 +46,7 @@ export async function runCli(argv: readonly string[], ports: CliPorts): Promise<
   }
 }
 
-/** Names the flag to type instead of the library's option. */
+/** Rewrites a "not found" error so that it suggests `--create` instead of the library's option. */
 function withAdvice(error: unknown): unknown {
   if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") return error;
   const message = `there is no store in ${error.file}; use --create to create one`;
@@ -68,7 +71,7 @@ const OUTPUT_CHARACTERS = 64 * 1024;
 
 type Command = (line: CommandLine, ports: CliPorts) => Promise<ExitCode>;
 
-/** The largest limits there are, since the command does not know those of the store's owner. */
+/** The maximum limits, since the command does not know which limits the application uses. */
 const LIMITS: BitcaskOptions = { maxKeyBytes: MAX_KEY_BYTES, maxValueBytes: 1024 * 1024 * 1024 };
 
 const COMMANDS: Readonly<Record<string, Command>> = {
@@ -156,7 +159,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       db.checkpoint(target, { index: line.index }),
     ).catch(async (error: unknown) => {
       if (!isShared(error, line, ports)) throw error;
-      // The owner must not write to a path of another process's choice, so the files are copied.
+      // The process that serves the store must not write to a path that another process chooses, so
+      // this process copies the files itself.
       const { index, indexMemoryBytes } = line;
       const options = { index, indexMemoryBytes, encryption: await readKeys(line.keyFiles, ports) };
       const { files, bytes } = await withStore(source, ports, "read", (db) =>
@@ -240,7 +244,10 @@ function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
   return isHeldByOther(error) && isOnDisk && findEndpoints(directoryOf(line)).length > 0;
 }
 
-/** Runs `work` as a guest, so that an application can share the store before or meanwhile. */
+/**
+ * Runs `work` with the store opened as a *guest*, a mode that lets an application share the store
+ * before or during the command.
+ */
 async function withWriter<T>(
   line: CommandLine,
   ports: CliPorts,

@@ -6,7 +6,7 @@ import type { RepairReport } from "../api/maintenance/repair.js";
 import type { VerifyReport } from "../api/maintenance/verify.js";
 import type { BitcaskStats } from "../model/stats.js";
 
-/** Most damages that are printed; `--json` lists all. */
+/** The maximum number of damages that are printed as text. `--json` lists all of them. */
 const MAX_LISTED = 20;
 
 export function describeStats(stats: BitcaskStats): string {
@@ -95,7 +95,7 @@ function describeDoubts({ keysInDoubt, moreKeysInDoubt = 0 }: RepairReport): str
   if (keysInDoubt === undefined) return [];
   const count = keysInDoubt.length + moreKeysInDoubt;
   if (count === 0) return ["no key has an older or deleted value again"];
-  // All are printed, because a second repair finds nothing.
+  // Print every listed key, because running repair again would not report them.
   return [
     `${count} key(s) in doubt; rewrite or delete them:`,
     ...keysInDoubt.map(

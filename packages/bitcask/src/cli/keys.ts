@@ -1,6 +1,6 @@
 /**
- * Encryption keys for the command: from files and the environment, never from the command line,
- * which other users of the machine can read. Messages never show a key.
+ * Reads the command's encryption keys from files and the environment. They are never given on the
+ * command line, which other users of the machine can read, and messages never show them.
  */
 import { reasonOf } from "@titan/platform";
 import { looksLikeSecret } from "@titan/platform/secrets";

@@ -14,7 +14,7 @@ import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
 import { BitcaskError, isBitcaskError } from "../model/errors.js";
 import type { BatchOperation } from "../model/options.js";
 
-/** Bytes of keys and values at which a batch is written before it has all its entries. */
+/** A batch is written early once its keys and values reach this size. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 const PROGRESS_INTERVAL_MS = 200;
 const CONCURRENT_LOOKUPS = 256;
@@ -113,7 +113,10 @@ async function countStored(db: LoadTarget, keys: readonly Uint8Array[]): Promise
   return count;
 }
 
-/** The store checks this too, but for a whole batch, and not in a dry run. */
+/**
+ * Validates one key. The store does too, but it rejects the whole batch, and a dry run never
+ * reaches it.
+ */
 function checkKey(entry: ImportEntry): void {
   const { length } = entry.key;
   if (length > 0 && length <= MAX_KEY_BYTES) return;

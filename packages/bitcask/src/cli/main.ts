@@ -4,7 +4,8 @@ import { runCli } from "./cli.js";
 import { writeNewFile } from "./new-file.js";
 import { OutputClosed } from "./ports.js";
 
-// A failed write reports through its callback, and a broken standard error cannot be reported.
+// Ignore error events. `write` gets errors through its callback, and an error on stderr cannot be
+// reported anywhere.
 process.stdout.on("error", () => undefined);
 process.stderr.on("error", () => undefined);
 

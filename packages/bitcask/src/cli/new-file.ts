@@ -29,13 +29,17 @@ function create(path: string): Promise<FileHandle> {
   return open(path, "wx", 0o600);
 }
 
-/** @throws Error with `EEXIST` when the name is taken */
+/**
+ * Gives the file `aside` the name `path`, without replacing an existing file.
+ * @throws Error with `EEXIST` if the name is taken
+ */
 async function nameAnew(aside: string, path: string): Promise<void> {
   try {
     await link(aside, path);
   } catch (error) {
     if (!isUnableToLink(error)) throw error;
-    // Without hard links an empty file claims the name first, since a rename would replace a file.
+    // Without hard links, reserve the name with an empty file first, since `rename` would replace
+    // an existing file.
     await (await create(path)).close();
     await rename(aside, path);
   }

@@ -249,7 +249,7 @@ function count(option: string, text: string, lowest: number, highest: number): n
 
 function indexMemory(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  // Unlike the server, this tool has always taken `64m` and `64MB` for `64MiB`.
+  // Unlike the server, this tool also accepts `64m` and `64MB` for `64MiB`.
   const size = text.toUpperCase().replace(/([KMG])I?B?$/, "$1iB");
   const bytes = Math.floor(parseQuantity(size, SIZE_UNITS));
   if (bytes >= MIN_INDEX_MEMORY_BYTES) return bytes;
@@ -265,7 +265,7 @@ export const EXIT = Object.freeze({
   failed: 1,
   /** The command line is wrong; nothing was done. */
   usage: 2,
-  /** `verify` found damage, or `repair` had to leave something behind. */
+  /** `verify` found damage, or `repair` could not recover everything. */
   damaged: 3,
   /** Another process has the store open. */
   locked: 4,

@@ -82,7 +82,7 @@ export function toExpiry(
     throw new RangeError(`expiry must be an integer of at least 1 ms: ${given}`);
   }
   if (expiresAtMs === undefined) return given;
-  // As seconds, these are the years 2001 to 2286.
+  // The value is probably in seconds: read that way, this range covers the years 2001 to 2286.
   if (given >= 1e9 && given < 1e10 && time.now() > 1e12) {
     const message = `expiresAtMs ${given} is in 1970, so the key has expired; multiply seconds by 1000`;
     warnOnce(message, "TitanOptionWarning", "expiresAtMs");
@@ -125,7 +125,10 @@ export function batchRecords(
   return records;
 }
 
-/** Comparing with constants spares bulk loads the lookups of `checkOptions`. */
+/**
+ * Whether the operation has fields besides `type`, `key` and `value`. This quick test lets bulk
+ * loads skip `checkOptions`.
+ */
 function hasRareFields(operation: BatchOperation): boolean {
   for (const name in operation) {
     if (name !== "type" && name !== "key" && name !== "value") return true;
@@ -189,9 +192,9 @@ export function checkCall(options: CallOptions | undefined, known: object, call:
 }
 
 /**
- * For calls that were released without options and ignored any further argument, such as the index
- * that `Array.map` passes. They keep an overload without options, so that such programs compile.
- * A wrong option is left out and causes a warning, once for each kind of call.
+ * Validates the options of calls that older releases offered without options. Programs may pass
+ * such a call an extra argument, as `Array.map` does with the index, so these calls also keep an
+ * overload without options. An invalid option is ignored, with one warning for each kind of call.
  */
 export function lenientOptions(options: CallOptions | undefined, call: string): CallOptions {
   if (typeof options !== "object" || options === null) return {};

@@ -1,7 +1,8 @@
 /**
- * The `timeoutMs` and `signal` of a call. Both end a read, and a write that still waits for room in
- * the queue, which is then "not-applied". A queued write cannot be withdrawn: the signal no longer
- * ends it, so that the caller learns the result, and a timeout has the outcome "unknown".
+ * Applies the `timeoutMs` and `signal` of a call. Either one ends a read. Either also ends a write
+ * that is still waiting for room in the queue, with the outcome "not-applied". A queued write
+ * cannot be withdrawn, so the signal is then ignored and the caller learns the result, while a
+ * timeout has the outcome "unknown".
  */
 import { type CallOptions, isThenable } from "@titan/kv-common";
 import { type Clock, onAbort } from "@titan/platform";
@@ -26,13 +27,16 @@ export function limitWait<T>(
   return hasLimits(options) ? limitCall(clock, options)(start) : Promise.resolve(start());
 }
 
-/** Bounds a write. Just before it takes effect, it calls `begin`, which throws if it is too late. */
+/**
+ * Runs a write under a call's limits. The write must call `begin` just before it takes effect, and
+ * `begin` throws if the call has already ended.
+ */
 export type WriteLimit = <T>(start: (begin: () => void) => Promise<T>) => Promise<T>;
 
 const ignore = (): void => undefined;
 const UNLIMITED: WriteLimit = (start) => start(ignore);
 
-/** Successive writes through the result share one deadline. */
+/** Returns a `WriteLimit`. All writes that run through it share one deadline. */
 export function limitWrites(clock: Clock, options: CallOptions | undefined): WriteLimit {
   return hasLimits(options) ? limitCall(clock, options, "not-applied") : UNLIMITED;
 }

@@ -1,6 +1,6 @@
 /**
- * Checks one data file from end to end in bounded memory: every checksum, the rules of batches, and
- * that its hint agrees with its records.
+ * Checks one data file from start to end in bounded memory. It verifies every checksum, that
+ * batches are complete, and that the *hint* (a file that lists the keys) agrees with the records.
  */
 
 import type { FileHandle } from "@titan/platform";
@@ -39,7 +39,7 @@ import { type BatchState, HintComparison, type HintedLoss } from "./hint-compari
 
 export interface ExaminationSubject extends ScanSource {
   readonly handle: FileHandle;
-  /** Where records lie. */
+  /** The part of the file that may contain records. */
   readonly range: ByteRange;
   /** The file's entry in the manifest, if there is one. */
   readonly listed: ManifestFile | undefined;
@@ -51,15 +51,18 @@ export class FileExamination {
   firstSequence: number = Infinity;
   highestSequence = 0;
   timeFloorMs = 0;
-  /** Ranges of which repair keeps nothing. They may overlap. */
+  /** The ranges that repair discards. They may overlap. */
   readonly badRanges: ByteRange[] = [];
-  /** Damaged deletions that the hint knows, so that repair can write them again. */
+  /** Damaged deletions that the hint lists, so that repair can write them again. */
   readonly knownDeletions: LostRecord[] = [];
-  /** A torn end that was never acknowledged as durable: no damage, the next open cuts it. */
+  /**
+   * An incomplete last write that was never acknowledged as durable. It is not damage, and the next
+   * opening truncates it.
+   */
   tornTail: TornTail | undefined;
-  /** Whether the file ends with zeros that were kept for further records. */
+  /** Whether the file ends with zeros that were preallocated for further records. */
   hasReserve = false;
-  /** In words, what is wrong with the hint; `undefined` when it is sound or missing. */
+  /** Describes what is wrong with the hint. It is `undefined` if the hint is intact or missing. */
   hintFault: string | undefined;
 
   readonly #subject: ExaminationSubject;
@@ -67,7 +70,7 @@ export class FileExamination {
   readonly #hint: HintComparison;
   readonly #batches: BatchCheck;
   #provenDurable = 0;
-  /** Where the last sound record begins. */
+  /** The position of the last intact record. */
   #position = 0;
 
   constructor(subject: ExaminationSubject, damages: DamageList, hint: HintCursor | undefined) {
@@ -192,8 +195,8 @@ export class FileExamination {
 }
 
 /**
- * The record that lay in `range`, when its sizes still fill the range exactly: then the damage hit
- * its value, its key or its checksum, and the key is probably right.
+ * Reads the key of the damaged record in `range`, if the sizes in its header match the range
+ * exactly. The damage is then in the value, the key or the checksum, so the key is probably right.
  */
 function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | undefined {
   const bytes = range.to - range.from;
@@ -209,10 +212,12 @@ function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | unde
   return { key, sequence: header.sequence, isDeletion, source: "record" };
 }
 
-/** Checks batches during a scan that may skip damage. A batch is whole, or all of it is damage. */
+/**
+ * Checks batches during a scan that may skip damage. An incomplete batch counts entirely as damage.
+ */
 class BatchCheck {
   readonly #onBroken: (range: ByteRange, what: string) => void;
-  /** Where the batch begins that is still open. */
+  /** The start position of the batch whose end has not been seen yet. */
   openBatch: number | undefined;
   #lastSequence = 0;
   #state: BatchState = "between batches";
@@ -243,7 +248,8 @@ class BatchCheck {
       }
       return;
     }
-    // The beginning of this batch may have been damaged: without proof that it is whole, it is not.
+    // The start of this batch may have been damaged. A batch is rejected unless it is known to be
+    // complete.
     const what =
       this.#state === "unknown"
         ? "a batch whose beginning may be in the preceding damaged range"

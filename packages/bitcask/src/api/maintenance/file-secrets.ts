@@ -1,7 +1,7 @@
 /**
- * What a data file must be read with: the salt of its checksums and, when it is encrypted, its
- * cipher. A damaged header has neither; its hint, its records, and the keys at hand may still prove
- * them.
+ * Finds the two things needed to read a data file: the *salt* (the initial value of its checksums)
+ * and, if it is encrypted, its cipher. Both normally come from the header. If that is damaged, they
+ * are recovered from the hint file, the records and the available keys.
  */
 
 import { crc32 } from "node:zlib";
@@ -25,7 +25,10 @@ import { readHead } from "../../files/unreadable-blocks.js";
 import type { MemberFile } from "./store-survey.js";
 
 export interface FileSecrets {
-  /** `undefined` if the header is damaged and no salt can be proved; nothing can then be read. */
+  /**
+   * `undefined` if the header is damaged and the salt cannot be recovered. The file is then
+   * unreadable.
+   */
   readonly salt: number | undefined;
   /** `undefined`: the file is not encrypted, or nothing can be read. */
   readonly cipher: FileCipher | undefined;
@@ -77,9 +80,10 @@ async function readHintHead(
 }
 
 /**
- * Finds the salt of a file whose header is damaged. A CRC is linear in its initial value, so the
- * first record gives the one salt under which it is sound; the second record must confirm it.
- * @returns `undefined` when nothing proves a salt
+ * Recovers the salt of a file whose header is damaged. A CRC is linear in its initial value, so the
+ * first record determines the only salt that makes its checksum valid. The second record must
+ * confirm that salt.
+ * @returns `undefined` if no salt can be confirmed
  */
 async function recoverSalt(handle: FileHandle, fileBytes: number): Promise<number | undefined> {
   const recordAt = (at: number) =>
@@ -117,11 +121,14 @@ function isSound(record: Buffer, salt: number): boolean {
   return header.recordSize === record.length && hasValidCrc(record, 0, header, salt);
 }
 
-/** The initial value that gives `record` the CRC it bears: 32 linear equations over GF(2). */
+/**
+ * Finds the initial value that yields the CRC stored in `record`, by solving 32 linear equations
+ * over GF(2).
+ */
 function solveSalt(record: Buffer): number | undefined {
   const body = record.subarray(4);
   const plain = crc32(body, 0);
-  // Each row has an effect on the CRC, and the bits of the salt that together cause it.
+  // In each row, flipping the `bits` of the salt flips the `effect` bits of the CRC.
   const rows = Array.from({ length: 32 }, (_, bit) => ({
     effect: (crc32(body, 2 ** bit) ^ plain) >>> 0,
     bits: 2 ** bit,

@@ -1,6 +1,7 @@
 /**
- * The files that make up a store at one moment, for copying: they stay on disk until released, and
- * the bytes within the sizes given never change.
+ * Captures the set of a store's files at one moment, so that they can be copied. These *frozen*
+ * files stay on disk until they are released, and their contents up to the recorded sizes never
+ * change.
  */
 import { yieldToEventLoop } from "@titan/platform";
 import type { Store } from "../../engine/store.js";
@@ -11,7 +12,7 @@ import { withProgress, withTime } from "../../files/manifest-store.js";
 
 export interface FrozenFile {
   readonly file: DataFile;
-  /** The size when it was frozen; the active file goes on growing behind it. */
+  /** The size when the file was frozen. The active file keeps growing beyond it. */
   readonly bytes: number;
   readonly isSealed: boolean;
 }
@@ -20,7 +21,7 @@ export interface FrozenFiles {
   /** The manifest of an exact copy. */
   readonly manifest: Manifest;
   readonly files: readonly FrozenFile[];
-  /** The names of the runs that the manifest lists. */
+  /** The names of the disk index's files (runs) that the manifest lists. */
   readonly runs: readonly string[];
   /** Lets merges remove the files. Idempotent. */
   release(): void;
@@ -31,23 +32,24 @@ interface FreezeOptions {
   readonly keepsRuns?: boolean;
   /** Runs first, while writes wait. Only a store that takes writes calls it and `onFrozen`. */
   readonly prepare?: () => Promise<void>;
-  /** Called at the very moment. */
+  /** Called synchronously at the moment of freezing. */
   readonly onFrozen?: () => void;
 }
 
-/** Freezes the store between two rounds of writes. */
+/** Freezes the store's files between two batches of writes. */
 export function freezeFiles(store: Store, options: FreezeOptions = {}): Promise<FrozenFiles> {
   const { files, manifest, log, time, keydir } = store.parts;
   if (store.isReadOnly) {
     const { current } = manifest;
-    // Without a record of time, the copy corrects its expiries as this store did.
+    // If the manifest records no time, the copy omits it too, so that it corrects its expiries as
+    // this store did.
     const known = current.time === undefined ? current : withTime(current, time);
     const nextSequence = log.upcomingSequence;
     return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
   }
   return store.queue.exclusively(async () => {
     await options.prepare?.();
-    // Reading the time notices a wall clock that was set, which may queue a new manifest.
+    // Reading the time detects a change of the wall clock, which may queue a manifest update.
     time.now();
     await manifest.settled();
     // The manifest lists new data files and runs some microtasks before they are in use.

@@ -1,4 +1,7 @@
-/** Compares a hint with the records of its data file while these are scanned in order. */
+/**
+ * Compares a *hint* (a file that lists the records of a data file) with those records while they
+ * are scanned in order.
+ */
 
 import {
   BATCH_END,
@@ -14,7 +17,7 @@ import type { LostRecord } from "./damage.js";
 /** Whether a scan resumes inside a batch after a damaged range. */
 export type BatchState = "inside a batch" | "between batches" | "unknown";
 
-/** What a hint knows of one damaged record. */
+/** The hint's information about one damaged record. */
 export interface HintedLoss {
   /** `undefined` for the engine's own control records. */
   readonly lost: LostRecord | undefined;
@@ -51,7 +54,10 @@ export class HintComparison {
     else this.#mismatch = `its entry for the record at ${position} does not match the data file`;
   }
 
-  /** What the hint knows of the damaged record at `position`, in a file that ends at `fileEnd`. */
+  /**
+   * Consumes the hint's entry for the damaged record at `position`. The data file ends at
+   * `fileEnd`.
+   */
   take(position: number, fileEnd: number): HintedLoss | undefined {
     const cursor = this.#usable(position);
     if (cursor === undefined) return undefined;
@@ -77,7 +83,7 @@ export class HintComparison {
     return { lost, end, sequence, isBatchMember, before };
   }
 
-  /** In words, why the hint is not to be used; `undefined` when it agrees with the data. */
+  /** Returns the reason why the hint is unusable, or `undefined` if it agrees with the data. */
   finish(): string | undefined {
     if (this.#cursor === undefined || this.#mismatch !== undefined) return this.#mismatch;
     return this.#cursor.isAtEnd

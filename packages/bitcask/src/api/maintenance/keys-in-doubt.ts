@@ -1,6 +1,7 @@
 /**
- * Works out which keys a repair may have set back: those whose newest surviving value is older than
- * a lost record that was, or could have been, theirs.
+ * Finds the keys that a repair may have reverted to an older value. A key is *in doubt* if its
+ * newest surviving value is older than a lost record that belonged, or may have belonged, to that
+ * key.
  */
 import { toLatin1 } from "@titan/kv-common";
 import type { FileHandle, FileSystem } from "@titan/platform";
@@ -31,7 +32,9 @@ export interface Doubts {
 }
 
 const MAX_LISTED = 10_000;
-/** Further lost records count as unknown. */
+/**
+ * The most lost keys that are remembered. Further lost records are treated as having unknown keys.
+ */
 const MAX_KNOWN = 100_000;
 
 type Loss = Pick<LostRecord, "sequence" | "isDeletion">;
@@ -41,10 +44,13 @@ export class Losses {
   readonly #known = new Map<string, Loss>();
   /** All lost records with an unknown key have a lower sequence number. */
   #unknownBefore = 0;
-  /** The same for records of which only the length of the key can be trusted. */
+  /**
+   * Like `#unknownBefore`, but per key length, for lost records of which only the key's length is
+   * reliable.
+   */
   readonly #unknownByLength = new Map<number, number>();
 
-  /** Reads the damaged files, so it comes before they are moved. */
+  /** Collects the losses. It reads the damaged files, so it must run before repair moves them. */
   static async of(fileSystem: FileSystem, examination: StoreExamination): Promise<Losses> {
     const { survey, files, damages } = examination;
     const losses = new Losses();
@@ -115,7 +121,7 @@ export class Losses {
     const end = offset + bytes;
     if (salt === undefined || end > range.to) return this.#addUnknown(fileBound);
     const source = { handle, salt, cipher, path: member.path };
-    // The parts of a broken batch are intact.
+    // The range may be a broken batch, whose remaining records can still be read.
     const visit: RecordVisitor = (header, buffer, at) => {
       const loss = { sequence: header.sequence, isDeletion: (header.flags & TOMBSTONE) !== 0 };
       if (!(header.flags & CONTROL)) this.#addKnown(keyOf(header, buffer, at), loss);
@@ -147,7 +153,10 @@ export class Losses {
   }
 }
 
-/** A sequence number above all in file `id`: the first in a file that took writes after it. */
+/**
+ * Returns a sequence number above all those in file `id`: the first one in a later file that a
+ * merge did not write.
+ */
 function sequenceAfter(id: number, files: readonly ExaminedFile[]): number {
   const later = files.filter(({ member }) => member.id > id && member.header?.isMerged === false);
   return later.reduce(

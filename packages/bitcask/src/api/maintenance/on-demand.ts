@@ -1,6 +1,6 @@
 /**
- * `verify` and `repair`, whose code is loaded by the first call. They resolve their path before
- * that, since the working directory may change meanwhile.
+ * Entry points of `verify` and `repair`, which load their implementation on first use. They resolve
+ * the path before loading, since the working directory may change meanwhile.
  */
 import { checkOptions } from "@titan/platform";
 import { absolutePath } from "../../engine/open/directory.js";
@@ -21,7 +21,8 @@ const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: 
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
 export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  // A port may be named beside `ports` too, but only there does it take effect.
+  // The name of a port is also accepted as a top-level option, but it takes effect only inside
+  // `ports`.
   checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
   const resolved = resolveOptions({ ports: options.ports, encryption: options.encryption });
   const directory = absolutePath(resolved.fileSystem, path);

@@ -58,7 +58,7 @@ export interface RepairReport extends Partial<Doubts> {
   readonly warnings: readonly string[];
 }
 
-/** The work of `repair`. @param directory absolute */
+/** Implements `repair`. @param directory an absolute path */
 export async function repairStore(
   directory: string,
   resolved: ResolvedOptions,
@@ -194,14 +194,14 @@ function warningsOf({ survey, damages }: StoreExamination): string[] {
   return warnings;
 }
 
-/** An id that no file has or had, whatever its name says. */
+/** Returns a file id above every id in the manifest, in file names and in file headers. */
 function lowestFreeId({ survey }: StoreExamination): number {
   const named = survey.names.map((name) => Number(/^(\d{10})\./.exec(name)?.[1] ?? 0));
   const ids = survey.members.map(({ id }) => id);
   return Math.max(survey.manifest?.nextFileId ?? 1, ...[...named, ...ids].map((id) => id + 1));
 }
 
-/** Names that do not stay in the store. */
+/** Returns the names of the files that the repair takes out of the store. */
 function replacedNames({ survey, files, damages }: StoreExamination): string[] {
   const names = new Set<string>(survey.intruders);
   for (const { member, mustBeSalvaged, hint } of files) {
@@ -262,15 +262,15 @@ interface SalvagedFile {
   /** The new file; `undefined` if there was nothing to keep. */
   readonly created: DataFile | undefined;
   readonly recordsKept: number;
-  /** Takes back what was written. */
+  /** Removes the new file. */
   abandon(): Promise<void>;
 }
 
 /**
- * Copies what is intact in a damaged file to a new one, sequence numbers and deletions included.
- * The new file has its final name and is synced; the name is durable after a sync of the directory.
- * Batches lose their marks: only whole ones are copied, and the new file counts as a whole or not
- * at all.
+ * Copies the intact records of a damaged file to a new file, including deletions and sequence
+ * numbers. The new file is synced under its final name, which becomes durable once the directory is
+ * synced. Batch flags are dropped, because only complete batches are copied and the new file is
+ * added atomically.
  */
 async function salvageFile(
   fileSystem: FileSystem,
@@ -312,7 +312,7 @@ async function salvageFile(
   }
 }
 
-/** What is left of `range` without the bad ones. */
+/** Returns the parts of `range` that are outside `badRanges`. */
 function goodRanges(range: ByteRange, badRanges: readonly ByteRange[]): ByteRange[] {
   const good: ByteRange[] = [];
   let { from } = range;
@@ -334,8 +334,8 @@ function changed(file: string, offset: number): BitcaskError {
 }
 
 /**
- * The folder where repair keeps what it takes out of a store. Files are linked there before their
- * original names are removed, so that no crash loses one.
+ * The folder in which repair keeps the files that it takes out of a store. They are linked there
+ * before their original names are removed, so that a crash cannot lose one.
  */
 class Quarantine {
   readonly directory: string;
@@ -349,7 +349,7 @@ class Quarantine {
     this.directory = directory;
   }
 
-  /** Makes `damaged-<n>` in `source`, the first that is free. */
+  /** Creates `damaged-<n>` in `source`, with the lowest unused number. */
   static async create(fileSystem: FileSystem, source: string): Promise<Quarantine> {
     for (let number = 1; ; number += 1) {
       const directory = fileSystem.join(source, `damaged-${number}`);
@@ -379,7 +379,7 @@ class Quarantine {
 
   /** Removes the original names, which the store no longer needs. */
   async removeOriginals(): Promise<void> {
-    // The manifest has been replaced, so its name stands for the new one.
+    // Skip the manifest, since that name now refers to the new one.
     for (const name of this.#names.filter((name) => name !== MANIFEST_NAME)) {
       await this.#fileSystem.unlink(this.#fileSystem.join(this.#source, name));
     }

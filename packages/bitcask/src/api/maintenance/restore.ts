@@ -1,4 +1,7 @@
-/** Restores a backup into a new or empty directory: all of it, or nothing that could be opened. */
+/**
+ * Restores a backup into a new or empty directory. An incomplete restore leaves nothing that can be
+ * opened.
+ */
 
 import { isBytes } from "@titan/platform";
 import { absolutePath } from "../../engine/open/directory.js";
@@ -157,7 +160,10 @@ interface Frame {
 /** Bytes in chunks of any size: an array, a generator, a Node `Readable` or a web stream. */
 export type ByteSource = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** Cuts a stream of bytes into the checked frames of a backup. Holds one frame and one chunk. */
+/**
+ * Splits a byte stream into backup frames and verifies them. It buffers only one frame and one
+ * chunk.
+ */
 class BackupReader {
   readonly #chunks: Iterator<Uint8Array> | AsyncIterator<Uint8Array>;
   #chunk: Uint8Array = new Uint8Array(0);
@@ -196,7 +202,7 @@ class BackupReader {
     return { type, payload };
   }
 
-  /** The error for damage that shows at the current offset. */
+  /** Creates the error for damage found at the current offset. */
   damaged(what: string): BitcaskError {
     return backupDamaged(what, this.offset);
   }

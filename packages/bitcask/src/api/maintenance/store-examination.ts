@@ -34,7 +34,10 @@ export interface ExaminedFile extends FileSecrets {
   readonly examination: FileExamination;
   readonly range: ByteRange;
   readonly hint: "sound" | "missing" | "damaged";
-  /** The file cannot stay in the store as it is and where it is. */
+  /**
+   * Whether repair must copy the intact records to a new file, because this one is damaged or
+   * misnamed.
+   */
   readonly mustBeSalvaged: boolean;
 }
 
@@ -51,7 +54,10 @@ export interface StoreExamination {
  */
 export type IndexVerdict = "sound" | "missing" | "damaged" | "unchecked";
 
-/** How often to start over because a writer's compaction removed a run before it was opened. */
+/**
+ * The most attempts. The check restarts if a concurrent compaction removes a run (a file of the
+ * disk index) before it is opened.
+ */
 const MAX_ATTEMPTS = 8;
 
 /** @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`, … */

@@ -35,23 +35,26 @@ export interface MemberFile {
   readonly size: number;
   /** `undefined` if the header is damaged. */
   readonly header: DataFileHeader | undefined;
-  /** `undefined`: the manifest does not list it, or cannot be read. */
+  /**
+   * The file's manifest entry. It is `undefined` if there is none, or if the manifest is
+   * unreadable.
+   */
   readonly listed: ManifestFile | undefined;
 }
 
 export interface StoreSurvey {
   readonly storeId: string;
   readonly manifest: Manifest | undefined;
-  /** In words, why there is no manifest. */
+  /** The reason why `manifest` is `undefined`. */
   readonly manifestFault: string | undefined;
-  /** What could still be read of a damaged manifest. */
+  /** The store's time, if it could be recovered from a damaged manifest. */
   readonly salvagedTime: ManifestTime | undefined;
   readonly names: readonly string[];
   /** The store's data files, by ascending id. */
   readonly members: readonly MemberFile[];
-  /** Listed by the manifest, and nowhere to be found. */
+  /** The files that the manifest lists but that were not found. */
   readonly missing: readonly ManifestFile[];
-  /** Names in the place of a listed file that hold something else. */
+  /** Files that have the name of a listed data file, but other contents. */
   readonly intruders: readonly string[];
 }
 
@@ -70,7 +73,8 @@ export async function surveyStore(context: DirectoryContext): Promise<StoreSurve
   const { manifest, fault: manifestFault, salvagedTime } = await readManifest(context);
   const seen: SeenFile[] = [];
   for (const name of names) {
-    // An NFS client keeps removed files under such names: their records are gone.
+    // Skip system files. An NFS client keeps deleted files under such names, and their records no
+    // longer count.
     if (isSystemName(name)) continue;
     const file = await readCandidate(context, name);
     if (file !== undefined) seen.push(file);
@@ -97,7 +101,7 @@ export async function readManifest(
   }
 }
 
-/** @returns `undefined` for what is no data file, or has gone meanwhile */
+/** @returns `undefined` if the file is not a data file, or has been removed meanwhile */
 async function readCandidate(
   context: DirectoryContext,
   name: string,
@@ -138,7 +142,7 @@ function assign(
   const listed = new Map(manifest?.files.map((file) => [file.id, file]));
   const isObsolete = (id: number) => manifest?.obsoleteFileIds.includes(id) === true;
   const found = new Map<number, SeenFile>();
-  // Well-named files first: a copy under another name does not count beside the original.
+  // Correctly named files go first, so that an original wins over a copy with another name.
   const isWellNamed = ({ nameId, header }: SeenFile) => nameId === (header?.fileId ?? nameId);
   const inOrder = [...seen].sort((a, b) => Number(isWellNamed(b)) - Number(isWellNamed(a)));
   for (const file of inOrder) {

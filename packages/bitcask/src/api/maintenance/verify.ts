@@ -52,7 +52,7 @@ export interface VerifyReport {
   readonly tornTail: TornTail | undefined;
 }
 
-/** The work of `verify`. @param directory absolute */
+/** Implements `verify`. @param directory an absolute path */
 export async function verifyStore(
   directory: string,
   { fileSystem, clock, random }: ResolvedOptions,

@@ -45,7 +45,8 @@ export class StoreWatch<V, K extends Key> extends BaseWatch<V, K> {
         stored?.return(undefined).catch(() => undefined);
       });
     try {
-      // Nothing is awaited between subscribing and the scan's snapshot.
+      // Nothing is awaited between subscribing and the scan's snapshot, so no change can fall
+      // between them.
       yield* this.deliver(settings, {
         subscription,
         revision: store.keydir.highestSequence,
@@ -80,7 +81,7 @@ export async function* storedEntries(
   const { from, to, keysOnly } = settings;
   const gte = fromKeyText(from);
   if (from !== "" && to === `${from}\0`) {
-    // A lookup also works with `ordered: false`.
+    // A single key is looked up instead of scanned, which also works with `ordered: false`.
     const location = createLocation();
     if (!store.keydir.get(gte, location) || store.time.hasExpired(location.expiresAt)) return;
     const { sequence, expiresAt, fileId } = location;

@@ -26,8 +26,8 @@ const HURRY_FACTOR = 50;
 /** Pauses are shorter by this factor while watches wait for `expire` events. */
 const WATCHED_FACTOR = 10;
 /**
- * The time is read this often, to notice sleep and to record a wall clock that was set. After a
- * crash, the next opening would take an unrecorded jump for time that passed.
+ * The interval at which the clock is read, to detect system sleep and to record changes of the wall
+ * clock. After a crash, the next opening would mistake an unrecorded change for elapsed time.
  */
 const CLOCK_POLL_MS = 5000;
 
@@ -36,7 +36,7 @@ export class ExpirySweep {
   readonly #clock: Clock;
   /** Called after a sweep that removed keys. */
   readonly #onSwept: () => void;
-  /** No key expires before that, as far as is known. */
+  /** The earliest known expiry of any key. */
   #earliest = Number.POSITIVE_INFINITY;
   #sweptAtMs = 0;
   #pauseMs = 0;

@@ -42,7 +42,8 @@ export class LookupQueue {
       return;
     }
     const record = buffer.subarray(at, at + header.recordSize);
-    // The scan pauses after a large record, so its buffer lasts until that is visited.
+    // A large record is not copied: the scan pauses after it, so its buffer stays valid until it is
+    // visited.
     const bytes = record.length >= MAX_BYTES ? record : Buffer.from(record);
     this.#queued.push({ header: { ...header }, bytes, position });
     this.#bytes += bytes.length;

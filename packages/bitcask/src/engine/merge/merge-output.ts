@@ -1,6 +1,7 @@
 /**
- * The file that a merge writes: records and hint under temporary names, synced, then renamed. It is
- * part of the store only once the manifest names it.
+ * Writes the output of a merge: a data file and its *hint* (a listing of its keys). Both are
+ * written under temporary names, synced and then renamed. They belong to the store only once the
+ * manifest lists the data file.
  */
 
 import type { FileHandle, FileSystem } from "@titan/platform";
@@ -38,7 +39,10 @@ export class MergeOutput {
   readonly #hintPath: string;
   #handle: FileHandle | undefined;
   readonly #chunk: RecordBuffer;
-  /** The file counts only once all of it is synced, so no record has unsynced bytes before it. */
+  /**
+   * The parameters for finalizing records. Its sizes are 0 because the file is used only after it
+   * is fully synced, so no record has unsynced bytes before it.
+   */
   readonly #sealedFor: SealedFor;
   readonly #header = createRecordHeader();
   /** Where the chunk begins in the file. */
@@ -49,7 +53,7 @@ export class MergeOutput {
   /** Lists the added records, for the hint file and for updating the keydir. */
   readonly hint: HintBuilder | undefined;
 
-  /** @param spare lends space when the disk is full */
+  /** @param spare provides reserved space if the disk is full */
   constructor(
     fileSystem: FileSystem,
     directory: string,
@@ -75,8 +79,8 @@ export class MergeOutput {
   }
 
   /**
-   * Adds a record that was written before as `sequence`. The content is copied.
-   * @param from flags of that record: a compressed value stays as it is stored
+   * Adds a copy of a record, keeping its original `sequence` number.
+   * @param from the original record's flags. A compressed value stays compressed.
    */
   add(content: RecordContent, sequence: number, from: number): void {
     const { key, value, expiresAt } = content;
@@ -91,7 +95,7 @@ export class MergeOutput {
     if (sequence < this.#minSequence) this.#minSequence = sequence;
   }
 
-  /** Writes out what has been collected once it is worth a write. */
+  /** Writes the buffered records once they reach `CHUNK_BYTES`. */
   async flushIfLarge(): Promise<void> {
     if (this.#chunk.length >= CHUNK_BYTES) await this.#flush();
   }
@@ -122,7 +126,7 @@ export class MergeOutput {
     return file;
   }
 
-  /** Removes whatever was written. The store does not know the file. */
+  /** Removes everything written so far. The manifest must not list the file. */
   async abandon(): Promise<void> {
     await this.closeHandle();
     const names = [this.#dataPath, this.#hintPath].flatMap((path) => [path, `${path}.tmp`]);
@@ -134,7 +138,10 @@ export class MergeOutput {
     this.#handle = undefined;
   }
 
-  /** Without a hint the next opening takes longer, which is better than no merge on a full disk. */
+  /**
+   * Writes the hint file, unless the disk is full. A missing hint only slows the next opening,
+   * which is better than a failed merge.
+   */
   async #writeHint(file: DataFile): Promise<void> {
     if (this.hint === undefined || this.hint.isTooLarge) return;
     try {

@@ -15,7 +15,10 @@ const LEAST_SLICE_BYTES = 16 * 1024;
 const MOST_SLICE_BYTES = 1024 * 1024;
 /** Bytes that may be read at once after a pause: the size of the token bucket. */
 const BURST_BYTES = 1024 * 1024;
-/** The shares of the rate and of a slice that are left while the store is written to. */
+/**
+ * The fractions of the normal rate and slice size that a merge uses while the store is being
+ * written.
+ */
 const BUSY_RATE_SHARE = 0.25;
 const BUSY_SLICE_SHARE = 0.5;
 /** A group counts as busy for this long after a write. A server's shards write once a second. */
@@ -25,7 +28,7 @@ class TokenBucket {
   #tokens = BURST_BYTES;
   #refilledAtMs = Number.NEGATIVE_INFINITY;
 
-  /** @returns the milliseconds until `bytes` are paid for */
+  /** Takes tokens for `bytes`. @returns the milliseconds until the bucket is out of debt */
   take(bytes: number, bytesPerSecond: number, nowMs: number): number {
     const earned = ((nowMs - this.#refilledAtMs) / 1000) * bytesPerSecond;
     this.#refilledAtMs = nowMs;
@@ -42,14 +45,14 @@ interface GroupPace {
 const groups = new WeakMap<object, GroupPace>();
 
 export interface MergeLoad {
-  /** Garbage relative to its allowance. From 1 on the rate is not limited. */
+  /** The amount of garbage relative to its allowance. At 1 or more, the rate is not limited. */
   pressure(): number;
-  /** Grows with every write that the store answers. */
+  /** A counter that increases whenever the store completes writes. */
   foregroundWrites(): number;
   waitingWrites(): number;
-  /** Bytes to be merged before writers that are held back may continue. */
+  /** The bytes that must be merged before throttled writers may continue. */
   owedBytes(): number;
-  /** On a crowded disk, a store does not wait for the others of its group. */
+  /** Whether the disk is short of space. The store then does not share its group's rate limit. */
   isCrowded?(): boolean;
 }
 
@@ -111,7 +114,7 @@ export class MergePace implements ScanPauses {
     this.#wake?.();
   }
 
-  /** Ends a sleep and allows no other, because the store is closing. */
+  /** Ends the current sleep and prevents further ones, because the store is closing. */
   hurry(): void {
     this.#isHurrying = true;
     this.#wake?.();

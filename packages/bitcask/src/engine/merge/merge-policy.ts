@@ -34,7 +34,9 @@ export function activeGarbageLimit(liveBytes: number, dataFileMaxBytes: number):
   return Math.min(dataFileMaxBytes, Math.max(MIN_GARBAGE_LIMIT, GARBAGE_PER_LIVE * liveBytes));
 }
 
-/** Files to merge now, none when nothing is due. Those in which damage was found are left alone. */
+/**
+ * Returns the files to merge now, or none if nothing is due. Files known to be damaged are skipped.
+ */
 export function filesToMerge(files: readonly DataFile[], thresholds: MergeThresholds): DataFile[] {
   const candidates = files.filter((file) => file.isSealed && !file.isUnmergeable);
   const isDue = (file: DataFile, part: number) => isDeadEnough(file, thresholds, part);
@@ -50,7 +52,7 @@ export function reclaimableBytes({ deadBytes, keptTombstoneBytes }: DataFile): n
   return Math.max(0, deadBytes - keptTombstoneBytes);
 }
 
-/** Whether a merge of the file pays on a full disk, where every byte counts. */
+/** Whether merging the file is worthwhile on a full disk, where even small gains matter. */
 export function isWorthMerging(file: DataFile): boolean {
   const dead = reclaimableBytes(file);
   return dead > 0 && !file.isUnmergeable && file.liveBytes <= Math.max(CHEAP_BYTES, 8 * dead);
@@ -61,7 +63,10 @@ export function roomFor(inputs: readonly DataFile[] = []): number {
   return inputs.reduce((sum, { liveBytes }) => sum + liveBytes + 16_384, 0);
 }
 
-/** One step per file, the fewest live bytes first: if one finds no room, no later one would. */
+/**
+ * Makes one step per file, ordered by live bytes, so that if one step does not fit on the disk, no
+ * later one would.
+ */
 export function oneByOne(files: readonly DataFile[]): DataFile[][] {
   return [...files]
     .sort((a, b) => a.liveBytes - b.liveBytes || a.minSequence - b.minSequence)
@@ -85,8 +90,8 @@ export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: numbe
 }
 
 /**
- * The steps to try after one has failed; `undefined` if the merge has to give up.
- * @param putOff the files already moved to the end of this merge, which happens once to each
+ * Returns the steps to try after a step has failed, or `undefined` if the merge must give up.
+ * @param putOff the files already postponed to the end of this merge. Each is postponed only once.
  */
 export function stepsAfter(
   inputs: readonly DataFile[],
@@ -101,10 +106,11 @@ export function stepsAfter(
     return others.length === 0 ? [...steps] : [others, ...steps];
   }
   if (!isOutOfSpace(error)) return undefined;
-  // There is no room for the whole step. Merged one by one, files make room for each other.
+  // The whole step does not fit. Merge the files one by one, so that each frees space for the next.
   const isSingle = inputs.length === 1 && steps.every(({ length }) => length === 1);
   if (!isSingle) return oneByOne([...inputs, ...steps.flat()]);
-  // Its dead bytes may be tombstones, which must be copied until the files they cover are merged.
+  // Postpone the file. Its dead bytes may be tombstones, which must be copied until the files with
+  // the deleted records have been merged.
   const file = inputs[0] as DataFile;
   if (steps.length === 0 || file.deadBytes <= file.liveBytes || putOff.has(file)) return undefined;
   putOff.add(file);

@@ -1,19 +1,19 @@
 /**
- * One step of a merge: reads some sealed files, writes what is still needed of them to one new
- * file, and swaps them in the manifest. Interrupted at any point, the store is as before or as
- * after.
+ * Runs one step of a merge: reads some sealed files, copies the records that are still needed to
+ * one new file, and swaps the files in the manifest. An interruption at any point leaves the store
+ * in either the old or the new state.
  *
- * What is needed:
- * - a value that the keydir points to here, unless it has expired;
- * - a tombstone, or in place of an expired value a tombstone, while a file outside of the step may
- *   hold an older record of that key. Without it that record would come back at the next open.
+ * The step keeps:
+ * - each unexpired value that the keydir (the key index) points to;
+ * - a tombstone for each deleted or expired key, if a file outside the step may hold an older
+ *   record of it. Otherwise that record would reappear at the next opening.
  *
- * Before the swap the log is synced: a record that was dropped because a newer one exists must not
- * go before that newer one is durable.
+ * The log is synced before the swap, because a superseded record must not be removed before the
+ * newer one is durable.
  *
- * A disk index outlives a crash, so it must never point to a file that the manifest lacks. The output
- * is listed first, then keys are moved and flushed, and only then are the inputs removed. After a
- * crash in between, the surplus copies count as dead.
+ * A disk index survives a crash, so it must never point to a file that the manifest lacks. The
+ * output is therefore listed first, then the keys are moved and flushed, and only then are the
+ * inputs removed. After a crash in between, the surplus copies count as dead.
  */
 
 import { toLatin1 } from "@titan/kv-common";
@@ -60,7 +60,7 @@ export interface MergeParts extends StoreParts {
   readonly cache: ValueCache | undefined;
 }
 
-/** Entries between two iterations of the event loop while the keydir is moved over. */
+/** The number of keys that are repointed in the keydir between yields to the event loop. */
 const MOVE_SLICE = 256;
 /** With a disk index any lookup may block, so the time is checked after this many bytes. */
 const LOOKUP_BYTES = 2048;
@@ -80,16 +80,20 @@ export class MergeStep implements ScanPauses {
   readonly #oldestElsewhere: number;
   readonly #found = createLocation();
   readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
-  /** Where the copies of each input end in the output. */
+  /** For each input, the position in the output at which its copied records end. */
   readonly #outputEnds: number[] = [];
   doneBytes = 0;
   readonly totalBytes: number;
   /**
-   * The size of the new file once the store has it, less the inputs retired since. Each copied
-   * record counts as dead, there or in its input, until that input is retired.
+   * The bytes that are temporarily stored twice: the size of the new file once it is in the store,
+   * minus the inputs retired since. Until an input is retired, each of its copied records counts as
+   * dead in one of the two files.
    */
   doubledBytes = 0;
-  /** With a disk index, the step fails once this is true, as safely as in a crash. */
+  /**
+   * With a disk index, the step fails once this returns true. That is as safe as a crash at that
+   * point.
+   */
   isAborted: () => boolean = () => false;
 
   constructor(
@@ -114,7 +118,8 @@ export class MergeStep implements ScanPauses {
     const cipher = parts.keys.cipherOfNew({ fileId, salt, storeId });
     const createdAtMs = parts.time.now();
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
-    // Several files are merged one by one when there is no room for all.
+    // Only a single-file step may use the spare space. A larger step that does not fit is retried
+    // file by file.
     const spare = inputs.length === 1 ? this.#space : undefined;
     const hasHint = parts.keydir.persistent === undefined;
     const { fileSystem } = parts.options;
@@ -135,7 +140,8 @@ export class MergeStep implements ScanPauses {
       if (flusher === undefined) await this.#swap(created, this.#inputIds);
       else if (created !== undefined) await this.#swap(created, new Set());
     } catch (error) {
-      // The manifest on disk of a poisoned store may name the file, so it stays.
+      // If the store has failed (is poisoned), the manifest on disk may already list the file, so
+      // keep it.
       if (this.#parts.health.isPoisoned) await this.#output.closeHandle();
       else await this.#space.giveBack(() => this.#output.abandon());
       throw error;
@@ -234,7 +240,8 @@ export class MergeStep implements ScanPauses {
     }
     const isLive = this.#found.fileId === input.id && this.#found.position === position;
     if (header.flags & TOMBSTONE || !isLive) return;
-    // Only certain time counts: a key that a wrong clock calls expired may come back.
+    // Use the time that has certainly been reached. A key that only looks expired because of a
+    // wrong clock may come back.
     const expiry = this.#found.expiresAt;
     if (expiry !== 0 && expiry <= time.certainNow()) {
       time.judge(expiry);
@@ -319,7 +326,10 @@ export class MergeStep implements ScanPauses {
     );
   }
 
-  /** Old versions that only snapshots see stay where they are, in files that the snapshots pin. */
+  /**
+   * Points one key to the new file. Old versions that only snapshots see stay in their files, which
+   * the snapshots pin.
+   */
   #moveKey(
     key: KeySlice,
     created: DataFile,
@@ -357,8 +367,9 @@ export class MergeStep implements ScanPauses {
 }
 
 /**
- * Lends merges the spare space. Writes are paused while that space is free on the disk, because
- * what they took would be missing for every later merge.
+ * Lets merges use the *spare space*, which the store reserves for when the disk is full. Writes are
+ * paused while that space is released, because any of it that they used would be missing for all
+ * later merges.
  */
 export class MergeSpace {
   readonly #parts: MergeParts;
@@ -380,7 +391,7 @@ export class MergeSpace {
     }
   }
 
-  /** Runs `remove`. What it frees refills the spare space first. */
+  /** Runs `remove`, and refills the spare space before writes can use the freed space. */
   giveBack(remove: () => Promise<void>): Promise<void> {
     return this.#parts.manifest.spare.isShort ? this.#withWritesPaused(remove) : remove();
   }

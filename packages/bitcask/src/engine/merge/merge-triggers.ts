@@ -9,16 +9,18 @@ import type { FileSet } from "../../files/file-set.js";
 import { reclaimableBytes } from "./merge-policy.js";
 
 const PAUSE_MS = 1000;
-/** How often a pause in writing is awaited before the check happens anyway. */
+/** The most intervals to wait for a pause in writing. After that, the check runs anyway. */
 const MOST_WAITS = 30;
-/** After a full disk, garbage is looked for at this interval, this many times. */
+/**
+ * After the disk was found full, the store checks for garbage every `LOOK_MS`, up to `LOOKS` times.
+ */
 const LOOK_MS = 250;
 const LOOKS = 240;
 
 /**
- * Checks whether a merge is due after deletes and overwrites. Deletions are too small to fill a
- * file, so no rotation may follow. It waits for a pause in writing, since more records of the same
- * files are likely to die.
+ * Checks whether a merge is due after deletes and overwrites. Deletion records are too small to
+ * fill the active file, so the usual check may never come. It waits for a pause in writing, since
+ * more records in the same files are likely to become garbage.
  */
 export class GarbageWatch {
   readonly #clock: Clock;
@@ -63,7 +65,7 @@ export class FullDiskWatch {
   /** Merges the files that are worth it. Never rejects. */
   readonly #merge: () => Promise<void>;
   #looksLeft = 0;
-  /** What the last merge could not reclaim. */
+  /** The bytes of garbage that the last merge could not reclaim. */
   #garbageLeft = 0;
   #cancel: (() => void) | undefined;
   #isStopped = false;

@@ -31,12 +31,15 @@ import {
 import { type MergeParts, MergeSpace, MergeStep } from "./merge-step.js";
 import { FullDiskWatch, GarbageWatch } from "./merge-triggers.js";
 
-/** Fewer bytes are scanned so fast that a hint is not worth writing. */
+/** Below this size, scanning the data file is so fast that a hint is not worth writing. */
 const MIN_HINTED_BYTES = 4 * 1024 * 1024;
 
 /** How long to wait before retrying a merge that lacked space or descriptors. */
 const RETRY_MS = 10_000;
-/** Closing merges due files up to this size, which takes some hundredths of a second. */
+/**
+ * Closing the store merges the due files if they total at most this size, which takes tens of
+ * milliseconds.
+ */
 const MERGED_ON_CLOSING_BYTES = 64 * 1024 * 1024;
 /** With a disk index a step may take minutes, so closing waits only this long for it. */
 const CLOSING_MS = 2000;
@@ -54,7 +57,7 @@ interface AskedMerge {
   readonly result: Promise<MergeResult>;
 }
 
-/** Ends the work on a hint, to let a merge go first. */
+/** Thrown to stop writing a hint, so that a merge can run first. */
 class HintPutOff extends Error {}
 
 export class Merger {
@@ -145,7 +148,7 @@ export class Merger {
   /** Merges due files in the background, and seals the active file if it has much garbage. */
   #collect(): void {
     if (this.#parts.health.isPoisoned) return;
-    // The limit was computed from live data that may have gone since.
+    // Recompute the limit, since the live data may have shrunk.
     this.#garbageLimit = 0;
     this.#mergeIfDue();
     if (!this.#options.autoMerge || !this.#hasMuchGarbage()) return;
@@ -179,7 +182,10 @@ export class Merger {
     await this.#runSteps(sealed.filter(isWorthMerging), true);
   }
 
-  /** A full disk takes no writes that would trigger a merge, but other programs may free space. */
+  /**
+   * Schedules a retry after a temporary failure. A full disk accepts no writes that would trigger a
+   * merge, but other programs may free space.
+   */
   #tryLater(error: unknown): void {
     const isWorthwhile = isBitcaskError(error) && PASSING.has(error.code);
     if (!isWorthwhile || this.#isStopping) return;
@@ -190,8 +196,9 @@ export class Merger {
   }
 
   /**
-   * Writes a hint of the active file before the store is closed, once a good part of it has none:
-   * so the next open need not read it. Costs about half of what it saves. Never rejects.
+   * Writes a hint for the active file before the store closes, if a large part of the file has
+   * none. The next opening then need not scan the file, which saves about twice what the hint
+   * costs. Never rejects.
    */
   async hintActive(): Promise<void> {
     const { log, health, keydir } = this.#parts;
@@ -220,7 +227,8 @@ export class Merger {
     if (isLittle)
       await this.#enqueue(() => this.#runSteps(this.#dueFiles())).catch(() => undefined);
     this.#isStopping = true;
-    // What is unpinned from here on stays an orphan for the next open: nobody waits for its unlink.
+    // Files that are unpinned from now on are left for the next opening to remove, since nothing
+    // would await their removal.
     this.#parts.files.onUnpinned = undefined;
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
@@ -275,7 +283,10 @@ export class Merger {
     this.#mergeIfDue();
   }
 
-  /** Ends the reading of `file` once a caller waits for a merge that will take it. */
+  /**
+   * Returns the pauses for writing the hint of `file`. They abort that work once a requested merge
+   * is going to rewrite the file.
+   */
   #pausesOfHint(file: DataFile): ScanPauses {
     const pace = this.#pace;
     return {
@@ -289,7 +300,7 @@ export class Merger {
     };
   }
 
-  /** Whether a merge that a caller asks for takes this file. */
+  /** Whether a requested merge would rewrite this file. */
   #isTaken({ isSealed, deadBytes, keyId }: DataFile, isForced: boolean): boolean {
     return isSealed && (isForced || deadBytes > 0 || keyId !== this.#parts.keys.currentKeyId);
   }
@@ -314,16 +325,18 @@ export class Merger {
 
   #dueFiles(): DataFile[] {
     const { files, log } = this.#parts;
-    // On a crowded disk files are small on purpose.
+    // When disk space is short, files are kept small on purpose, so do not merge them for being
+    // small.
     const mergeSmallFileBytes = log.disk.isCrowded ? 0 : this.#options.mergeSmallFileBytes;
     const dataFileMaxBytes = log.disk.fileBytes;
     return filesToMerge(files.list(), { ...this.#options, mergeSmallFileBytes, dataFileMaxBytes });
   }
 
   /**
-   * Garbage relative to its bound, which is the live data plus two files. The bound is reached at
-   * {@link BOUND_PRESSURE}, so there is room left when merges speed up at 1. A step's new file is
-   * left out: the bound of disk space has a file's room for it.
+   * Returns the garbage relative to its bound, which is the live data plus two files. The result is
+   * {@link BOUND_PRESSURE} at the bound, so there is still room when merges speed up at 1. The
+   * current step's new file is not counted, because the bound on disk space allows one more file
+   * for it.
    */
   #pressure(): number {
     const { liveBytes, sealedDeadBytes } = this.#parts.files.totals();
@@ -381,7 +394,10 @@ export class Merger {
     return result;
   }
 
-  /** Moved keys enlarge a disk index, so on a full disk earlier steps may have used up the room. */
+  /**
+   * Runs a step, and if the disk is full, retries it after reclaiming space from the disk index.
+   * Moving keys enlarges that index, so earlier steps may have used up the space.
+   */
   #runStepWithRoom(inputs: readonly DataFile[], flusher: Flusher): Promise<DataFile | undefined> {
     return this.#runStep(inputs).catch(async (error: unknown) => {
       const mayRetry = isOutOfSpace(error) && inputs.length === 1 && !this.#isStopping;
@@ -431,7 +447,10 @@ export class Merger {
     }
   }
 
-  /** A file that cannot be unlinked now is listed as obsolete and goes at the next open. */
+  /**
+   * Deletes a merged file. If that fails, it stays listed as obsolete, and the next opening removes
+   * it.
+   */
   async #unlink(file: DataFile): Promise<void> {
     const { directory, files, manifest } = this.#parts;
     const hint = this.#options.fileSystem.join(directory, hintFileName(file.id));
@@ -439,13 +458,14 @@ export class Merger {
       await this.#space.giveBack(() => files.unlinkRetired(file, [hint]));
       manifest.noteUnlinked(file.id);
     } catch {
-      // The manifest goes on calling it obsolete.
+      // The manifest still lists the file as obsolete.
     }
   }
 
   #failure(error: unknown): unknown {
     const { health, directory } = this.#parts;
-    // The store's own errors need no translation; one without a code is a broken assertion.
+    // The store's own errors are passed on unchanged. So is an error without a POSIX code, which is
+    // a failed assertion.
     if (health.isPoisoned || isBitcaskError(error) || posixCode(error) === undefined) return error;
     const failure = writeFailure(error, "merge", directory);
     return isShortage(error) ? failure : health.poison(failure);

@@ -43,7 +43,7 @@ export interface DirectoryContext {
 
 /** Marks a checkpoint or restore until it is complete, so that half a copy never opens. */
 export const INCOMPLETE_NAME = "copy.incomplete";
-/** The holds of `take` in a shared store. */
+/** The file in which a shared store records the keys that `take` is holding. */
 export const HOLDS_NAME = "holds";
 const MEMORY = ":memory:";
 /** A single letter before the colon is a drive of Windows. */
@@ -120,8 +120,8 @@ export async function createDirectory(
 }
 
 /**
- * Makes the names of a new store's directory, and of all above it, durable. Which of them are new
- * is not known: an opening that failed half-way may have made them.
+ * Syncs all directories above a new store, so that its path is durable. Any of them may be new,
+ * since an earlier opening that failed may have created them.
  */
 export async function syncAncestors({ fileSystem, directory }: DirectoryContext): Promise<void> {
   let here = directory;
@@ -130,7 +130,7 @@ export async function syncAncestors({ fileSystem, directory }: DirectoryContext)
     const above = fileSystem.join(here, "..");
     const stat = await fileSystem.stat(above);
     if (stat === undefined || stat.inode === inode) return;
-    // A directory that cannot be synced is not ours: it is read-only, or we may not read it.
+    // A directory that cannot be synced is read-only or unreadable, so the store did not create it.
     await syncNames(fileSystem, above);
     here = above;
     inode = stat.inode;
@@ -193,9 +193,9 @@ function warnOfOtherDatabase(directory: string, names: readonly string[]): void 
   process.emitWarning(message, "TitanDirectoryWarning");
 }
 
-/** What lies in the directory beside the store's own files. */
+/** The files in the directory that are not part of the store. */
 export interface StrayFiles {
-  /** The store's files that no longer count. */
+  /** Leftover files of the store, which are to be removed. */
   readonly removed: readonly string[];
   readonly foreign: readonly string[];
   /** The highest id in the name of any data file. New files get higher ones. */
@@ -225,9 +225,9 @@ export async function findLeftovers(
 }
 
 /**
- * Removes leftovers. The manifest must be durable, and must call the replaced files obsolete. One
- * that a reader keeps open cannot be removed everywhere (Windows, network shares): the next opening
- * tries again.
+ * Removes leftover files. The manifest must be durable, and must list the replaced files as
+ * obsolete. On Windows and network shares, a file that a reader has open may not be removable, so
+ * the next opening tries again.
  */
 export async function removeLeftovers(
   { fileSystem, directory }: DirectoryContext,
@@ -266,9 +266,9 @@ async function classifyFile(
 }
 
 /**
- * An unlisted data file is a leftover when a merge replaced it, or when a rotation or a merge wrote
- * it without getting to the manifest. A rotation's has no records, a merge's is marked in its
- * header.
+ * An unlisted data file is a leftover if a merge replaced it, or if a rotation or a merge created
+ * it but did not update the manifest. A rotation's file has no records, and a merge's file is
+ * marked in its header.
  */
 async function isLeftoverData(
   { fileSystem, directory }: DirectoryContext,
