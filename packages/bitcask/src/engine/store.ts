@@ -26,7 +26,7 @@ import { WatchFeed } from "./watch-feed.js";
 import { WriteApplier } from "./write/write-applier.js";
 import { WriteQueue } from "./write/write-queue.js";
 
-/** What opening has recovered. */
+/** The parts of a store after opening has recovered them. */
 export interface OpenedParts extends StoreParts {
   /** `undefined` if the store is open for reading only. */
   readonly lock: StoreLock | undefined;
@@ -152,7 +152,7 @@ export class Store {
     void this.parts.image.stop();
     try {
       await this.#stopWriting();
-      // No round of writes is in progress or comes later: what is recorded of the files stays true.
+      // No writes run during or after this, so the recorded file sizes stay correct.
       await this.queue.exclusively(() => this.#endCleanly());
     } finally {
       this.feed.close(storeClosed());
@@ -188,7 +188,8 @@ export class Store {
     this.parts.manifest.amend((current) => ({
       ...current,
       ...withoutImages,
-      // A crash may lose the last of these records. Later ones must not take their numbers.
+      // A crash may lose the last of these records. Later records must not reuse their sequence
+      // numbers, or the correction would apply to them.
       nextSequence: Math.max(current.nextSequence, beforeSequence),
       expiryCorrections: withCorrection(current.expiryCorrections, correction),
     }));
@@ -200,13 +201,14 @@ export class Store {
   }
 
   async #endCleanly(): Promise<void> {
-    // The manifest of the clean end records the time.
+    // The manifest that closing writes will record the time.
     this.time.onWallSet = undefined;
     if (!this.health.isPoisoned) await this.parts.log.trim();
     const keepsImage = await this.parts.image.isStillUsable(this.parts);
     if (!keepsImage) await this.merger.hintActive();
     if (!this.health.isPoisoned) await this.#recordCleanEnd();
-    // Recording the time may have corrected expiries. No correction may follow the image.
+    // Recording the time may have corrected expiries. Disable further corrections, which the image
+    // would miss.
     this.time.onClaimCorrected = undefined;
     await this.parts.manifest.settled();
     const { indexImage, minImagedKeys } = this.options;

@@ -44,7 +44,7 @@ export class Subscription {
   /** The oldest change is last. */
   #outgoing: StoredChange[] = [];
   #bytes = 0;
-  /** Why no more changes will be added. */
+  /** Set when the subscription has ended, to the reason. */
   error: Error | undefined;
   wake: (() => void) | undefined;
 
@@ -107,7 +107,7 @@ export class WatchFeed {
     this.#remove(subscription, error);
   }
 
-  /** Ends all subscriptions after their unread changes. */
+  /** Ends all subscriptions. Each still delivers its unread changes before `error`. */
   close(error: Error): void {
     for (const subscription of this.#all) this.#remove(subscription, error);
   }

@@ -38,14 +38,20 @@ const IDLE_FACTOR = 8;
 const IDLE_CHECKS = 2;
 /** Limits the average rate at which images are written. */
 const BYTES_PER_CHECK = 8 * MIB;
-/** Copies may take a quarter of the index's memory, or this much. Writes wait from half of it on. */
+/**
+ * The copy-on-write copies made during a save may use a quarter of the index's memory, but at least
+ * this much. Writes wait once half of that limit is used.
+ */
 const MIN_COPY_LIMIT_BYTES = 32 * MIB;
 /** A save needs free space for this many images, so that it does not cause a write to fail. */
 const FREE_IMAGES = 4;
 const MAX_BACKOFF_CHECKS = 64;
 /** An index is shrunk on request if deleted keys take this share of it, and this many bytes. */
 const SHRINK = { share: 0.25, bytes: MIB };
-/** A checkpoint waits this long for a merge to finish moving keys, and then has no image. */
+/**
+ * How long a checkpoint waits for a merge to finish moving keys. After that, it is made without an
+ * image.
+ */
 const MERGE_WAIT = { pauseMs: 5, pauses: 200 };
 
 /** Writes a frozen index to a file. It fails if too many writes have happened since. */
@@ -67,7 +73,10 @@ interface Capture {
   readonly synced: Promise<void>;
 }
 
-/** From 0.75 to 1.25, so that stores with equal loads, such as shards, do not all save at once. */
+/**
+ * Returns a factor from 0.75 to 1.25 for the save threshold, so that equally loaded stores, such as
+ * shards, do not all save at once.
+ */
 function spreadOf({ storeId }: Manifest): number {
   return 0.75 + Number.parseInt(storeId.slice(0, 2), 16) / 512;
 }
@@ -75,7 +84,7 @@ function spreadOf({ storeId }: Manifest): number {
 export class ImageSaver {
   readonly #parts: SaverParts;
   readonly #queue: WriteQueue;
-  /** The work of opening after a crash now, in records. */
+  /** The cost of replaying the current tail after a crash, measured in records. */
   #tail = 0;
   #imagedKeys: number;
   #checks = 0;
@@ -127,8 +136,9 @@ export class ImageSaver {
   }
 
   /**
-   * Runs a checkpoint in place of the store's own saves, since the index has only one frozen view.
-   * @param use may call `freeze` once, between two rounds of writes, when the log is synced
+   * Suspends the store's own saves while a checkpoint runs, since the index supports only one
+   * frozen view at a time.
+   * @param use may call `freeze` once, between two batches of writes and with the log synced
    */
   async lend<Result>(
     use: (freeze: () => ImageCopy | undefined) => Promise<Result>,
@@ -279,7 +289,10 @@ export class ImageSaver {
       this.#runSteps(writeImage(handle, subject, capture.tables, capture.frozen), capture);
   }
 
-  /** While a merge moves keys to its output, an image would cover that file without all of them. */
+  /**
+   * Whether a merge is repointing keys to its output file. An image taken then would list that file
+   * but lack some of its keys.
+   */
   get #isMovingKeys(): boolean {
     const { manifest, files } = this.#parts;
     const listed = new Set(manifest.current.files.map(({ id }) => id));

@@ -20,7 +20,7 @@ const BUFFERS = 3;
  */
 const MIN_JOINED_PIECES = 32;
 
-/** Pieces of an image, back to back. */
+/** The consecutive pieces of an image. */
 interface ImagedPieces {
   readonly handle: ReadableFile;
   /** Where the first piece begins in the file. */
@@ -40,10 +40,10 @@ interface Run {
 }
 
 /**
- * Reads all pieces and checks them. The thread pool reads the next runs while this thread sums one.
- * An encrypted image is read by this thread.
+ * Reads all pieces and verifies their checksums. The thread pool reads the next runs while this
+ * thread checks one. An encrypted image is read by this thread.
  * @param onProgress called with the bytes checked so far
- * @returns a string saying what is wrong
+ * @returns a description of the fault, or `undefined` if there is none
  */
 export async function checkPieces(
   { handle, position, sizes, sums }: ImagedPieces,
@@ -60,7 +60,7 @@ export async function checkPieces(
     const read = handle
       .read(bytes, next.position)
       .then((count) => ({ piece, end, buffer, bytes: count === size ? bytes : undefined }));
-    // A failure is waited for below, in its turn.
+    // Avoid an unhandled rejection. The loop below awaits this read later.
     read.catch(() => undefined);
     reads.push(read);
     next.piece = end;
@@ -86,7 +86,10 @@ export async function checkPieces(
   }
 }
 
-/** Checks many pieces of one size with one call, which is a third faster than one each. */
+/**
+ * Returns a function that verifies a run. It checks many pieces of equal size with one CRC call,
+ * which is a third faster than one call per piece.
+ */
 function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Array) => boolean {
   let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
   return (bytes, sizes, sums) => {
@@ -103,12 +106,18 @@ function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Arr
   };
 }
 
-/** Compares natively, because this code runs once, before the compiler has optimised loops. */
+/**
+ * Whether all sizes are equal. It uses `Buffer.compare`, because this code runs only once, before
+ * the JIT compiler would optimize a loop.
+ */
 function areEqual(sizes: Float64Array): boolean {
   return Buffer.compare(bytesOf(sizes, sizes.length - 1), bytesOf(sizes.subarray(1))) === 0;
 }
 
-/** As many pieces as fit {@link RUN_BYTES}, one at least. */
+/**
+ * Returns the run that starts at piece `from`: as many pieces as fit in {@link RUN_BYTES}, but at
+ * least one.
+ */
 function runFrom(
   sizes: Float64Array,
   from: number,

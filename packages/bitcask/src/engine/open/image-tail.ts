@@ -26,7 +26,10 @@ export interface TailSize {
   readonly bytes: number;
 }
 
-/** The longest tail that closing leaves. Small images have none: they are quick to write. */
+/**
+ * Returns the longest tail with which closing keeps the old image. It is 0 for small images, which
+ * are quick to rewrite.
+ */
 export function tailLimit(keys: number, minImagedKeys: number): TailSize {
   const isSmall = keys < 4 * minImagedKeys;
   const records = isSmall ? 0 : Math.max(MIN_RECORDS, Math.floor(keys / KEYS_PER_RECORD));
@@ -138,7 +141,8 @@ export class ImageTail extends RecordSink implements HintReceiver {
     while (queue.length > 0) {
       queue.shift(apply);
       if (queue.length % RECORDS_PER_STEP !== 0) continue;
-      // Placing thousands of keys at once would read as many leaves in a single step.
+      // Update the key order at each step. Doing it for thousands of keys at once would load as
+      // many leaves without yielding.
       this.#keydir.image?.settle();
       yield;
     }

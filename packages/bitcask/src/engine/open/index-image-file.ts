@@ -31,7 +31,10 @@ export interface OpenedImage {
   readonly replayedRecords: number;
   /** How much more may be written before closing has to replace it. */
   readonly room: TailSize;
-  /** With fewer keys left, as after many have expired, closing replaces it too. */
+  /**
+   * Closing also replaces the image if fewer keys than this remain, for example after many have
+   * expired.
+   */
   readonly minKeys: number;
 }
 
@@ -40,7 +43,7 @@ export class IndexImageFile {
   readonly #options: ResolvedOptions;
   readonly #path: string;
   readonly #keydir: KeyIndex;
-  /** What the keydir was filled from. */
+  /** The image from which the keydir was loaded. */
   readonly #source: IndexImage | undefined;
   /** The header of the valid image on disk, if there is one. */
   #header: ImageHeader | undefined;
@@ -97,7 +100,8 @@ export class IndexImageFile {
     if (kept === undefined || this.#keydir.size < kept.minKeys) return false;
     const { records, bytes } = this.#appended;
     if (records > kept.room.records || bytes > kept.room.bytes) return false;
-    // An online image is not sorted, and may contain deleted keys.
+    // An image saved while the store was in use (online) is not sorted, and may contain deleted
+    // keys.
     if (kept.source.header.isOnline) return false;
     if (manifest.imageCrc !== kept.source.header.contentsCrc) return false;
     if (tailBytes(kept.source.files, files) === Number.POSITIVE_INFINITY) return false;
@@ -136,9 +140,10 @@ export class IndexImageFile {
       await inTurns(image.prepare());
       const tables = new TableWriter();
       image.save(tables);
-      // All of it has been read. Not every file system replaces a file that is open.
+      // The old image has been read completely. Close it, since some file systems cannot replace an
+      // open file.
       await this.#source?.close();
-      // The old image goes first, so that closing needs space for only one.
+      // Remove the old image first, so that closing needs disk space for only one.
       await this.remove();
       await this.replace(async (handle) => {
         const steps = writeImage(handle, subject, tables);
@@ -209,7 +214,7 @@ export class IndexImageFile {
   }
 }
 
-/** Takes steps with an iteration of the event loop after each. */
+/** Runs the steps, and yields to the event loop after each. */
 async function inTurns(steps: Iterator<void>, isEnough = () => false): Promise<void> {
   while (!isEnough() && steps.next().done !== true) await yieldToEventLoop();
 }

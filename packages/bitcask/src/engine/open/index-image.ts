@@ -36,7 +36,10 @@ import { checkPieces } from "./image-sums.js";
 /** A bound far above what the tables of two billion keys need. */
 const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
 
-/** An image whose header and contents are sound and fit the manifest. The opener closes it. */
+/**
+ * An open image whose header and table of contents are valid and match the manifest. Whoever opened
+ * it must close it.
+ */
 export class IndexImage implements PieceSource {
   readonly header: ImageHeader;
   readonly #path: string;
@@ -73,8 +76,8 @@ export class IndexImage implements PieceSource {
   }
 
   /**
-   * Fills a fresh keydir, which goes on reading from the image, so the image must stay open.
-   * @returns a string saying why the image is of no use; the keydir must then be thrown away
+   * Fills an empty keydir. The keydir keeps reading from the image, so the image must stay open.
+   * @returns the reason if the image is unusable. The keydir must then be discarded.
    */
   async load(keydir: KeyIndex, options: ResolvedOptions): Promise<string | undefined> {
     const handle = this.#handle;
@@ -131,10 +134,10 @@ export class IndexImage implements PieceSource {
 }
 
 /**
- * Opens the image that goes with this manifest.
- * @param cipher the store's, with which the image must be encrypted
- * @returns the image, to be closed; a string saying why it is of no use; `undefined` when there is
- *   none, or one of an earlier moment only
+ * Opens the image that belongs to this manifest.
+ * @param cipher the store's cipher, with which the image must be encrypted
+ * @returns the image, which the caller must close; the reason if it is unusable; or `undefined` if
+ *   it is missing or outdated
  */
 export async function openIndexImage(
   fileSystem: FileSystem,
@@ -158,7 +161,9 @@ export async function openIndexImage(
   return image;
 }
 
-/** @returns `undefined` for an outdated image, which a crash may leave and is no damage */
+/**
+ * @returns `undefined` for an outdated image. A crash can leave one behind, so it is not damage.
+ */
 async function readContents(
   path: string,
   handle: ReadableFile,

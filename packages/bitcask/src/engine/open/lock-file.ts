@@ -19,7 +19,7 @@ const WAYS_OUT =
   "@titan/bitcask/shared. To wait until it is closed, set lockTimeoutMs";
 
 export interface StoreLock {
-  /** Its paths below the directory lead to this very directory, wherever it is moved. */
+  /** A file system whose paths inside the directory keep referring to it, even if it is moved. */
   readonly fileSystem: FileSystem;
   readonly directoryLock: DirectoryLock;
   /** Makes writes fail once another program has changed the manifest or removed a data file. */

@@ -1,4 +1,7 @@
-/** Opens a store, for writing under its lock, or for reading beside a process that writes. */
+/**
+ * Opens a store, either for writing under its lock, or read-only while another process may be
+ * writing.
+ */
 
 import { type Clock, type FileSystem, readSmallFile, yieldToEventLoop } from "@titan/platform";
 import { Descriptors } from "../../files/descriptors.js";
@@ -31,7 +34,9 @@ import { lockStore, type StoreLock, waitForLock } from "./lock-file.js";
 import { sealReceipts } from "./receipt-files.js";
 import { type RecoveredState, Recovery } from "./recovery.js";
 
-/** How often a read-only opening starts over because a writer's merge removed a file under it. */
+/**
+ * The most attempts of a read-only opening, which restarts if a concurrent merge removes a file.
+ */
 const MAX_READ_ONLY_ATTEMPTS = 32;
 
 /** Opens the store in the directory at `path`. @throws BitcaskError */
@@ -57,7 +62,10 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
   }
 }
 
-/** A store of an earlier release has no spare space, so a full disk has no room for its lock. */
+/**
+ * Adds advice to a disk-full error. A store from an earlier release has no reserved space, so even
+ * its lock file may not fit.
+ */
 function adviseIfFull(error: unknown): never {
   if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
   const { code, file, cause } = error;
@@ -91,8 +99,8 @@ async function openLocked(
   const parts = createParts(target, found, state, time, leftovers.highestId + 1);
   const { manifest, log, image } = parts;
   const keptImage = options.indexImage && !hasCorrected ? state.image?.source : undefined;
-  // The manifest that was read may have been in the page cache only. It is written again even if
-  // nothing has changed, and only then may the files go that it calls obsolete.
+  // The manifest that was read may exist only in the page cache. It is therefore rewritten even if
+  // nothing has changed, and only then are the files that it lists as obsolete removed.
   const replaced = manifest.replace((current) => ({
     ...withTime(current, time),
     ...mode,
@@ -125,8 +133,9 @@ async function openLocked(
 }
 
 /**
- * Takes no lock and changes no byte. The store shows one moment of the opening for as long as it is
- * open: all data files stay open, so one that the writer's merge removes can still be read.
+ * Opens a store without locking or modifying it. It shows its state at the time of opening for as
+ * long as it is open. All data files stay open, so they remain readable even if the writer's merge
+ * removes them.
  */
 async function openReadOnly(directory: string, options: ResolvedOptions): Promise<Store> {
   let found = await readExistingManifest(options.fileSystem, directory);
@@ -146,7 +155,7 @@ async function openReadOnly(directory: string, options: ResolvedOptions): Promis
     } catch (error) {
       await files.closeAll();
       adviseIfOutOfDescriptors(readFailure(error, "open the store in", directory), found);
-      // A merge may have removed what the manifest named when it was read.
+      // A merge may have removed a listed file since the manifest was read.
       const current = await readExistingManifest(options.fileSystem, directory);
       if (current.generation === found.generation || attempt === MAX_READ_ONLY_ATTEMPTS)
         throw error;
@@ -174,7 +183,9 @@ async function readExistingManifest(fileSystem: FileSystem, directory: string): 
   return decodeManifest(bytes, path);
 }
 
-/** @param minFileId new files get no lower id, so that they take no name of a stray file */
+/**
+ * @param minFileId the lowest id for new files, so that they do not reuse the name of a stray file
+ */
 function createParts(
   target: LoadTarget,
   found: Manifest,

@@ -58,14 +58,17 @@ export interface RecoveredState {
   readonly image: OpenedImage | undefined;
 }
 
-/** A filled index, and what was learnt on the way. */
+/** A loaded index, with the sink that collected facts about its records. */
 interface Loaded {
   readonly keydir: KeyIndex;
   readonly sink: RecordSink;
   readonly image?: OpenedImage;
 }
 
-/** With the option `readOnly` it mends nothing, writes nothing, and keeps every file open. */
+/**
+ * Recovers a store at opening. With `readOnly`, it repairs and writes nothing, and keeps every file
+ * open.
+ */
 export class Recovery {
   readonly #target: LoadTarget;
   readonly #options: ResolvedOptions;
@@ -122,7 +125,7 @@ export class Recovery {
     };
   }
 
-  /** A read-only store cannot write runs, so it uses a disk index only if there is one. */
+  /** A read-only store cannot build a disk index, so it uses one only if it already exists. */
   async #loadDiskIndex(): Promise<LoadedDiskIndex | undefined> {
     const options = this.#options;
     const { index, indexState } = this.#manifest;
@@ -167,7 +170,7 @@ export class Recovery {
     }
   }
 
-  /** @returns `undefined` when there is no image, or none that is of use */
+  /** @returns `undefined` if there is no usable image */
   async #loadImage(files: readonly DataFile[]): Promise<Loaded | undefined> {
     const path = this.#fileSystem.join(this.#target.directory, IMAGE_NAME);
     const cipher = this.#target.keys.cipherOfStore(this.#manifest.storeId);
@@ -221,9 +224,11 @@ export class Recovery {
   }
 
   /**
-   * The repair of earlier releases left the image valid until its last step. Files that it removed
-   * look merged, but their keys may have older records, which only a full load finds. Those releases
-   * saved images only on closing; a later image can meet their repair only beside its folder.
+   * Whether the image may be older than a repair by an earlier release, which kept the image valid
+   * until its last step. Files removed by such a repair look as if they had been merged, but their
+   * keys may have older records that only a full load finds. Those releases saved images only on
+   * closing, so an image saved while the store was in use is suspect only if a `damaged-` folder
+   * exists.
    */
   async #mayPrecedeRepair({ header }: IndexImage): Promise<boolean> {
     if (!header.isOnline) return true;
@@ -243,7 +248,10 @@ export class Recovery {
     await this.#slices.run(tail.finishing());
   }
 
-  /** A read-only store that lacks its disk index keeps to that index's budget. */
+  /**
+   * Loads the index into memory. A read-only store whose disk index is missing stays within that
+   * index's memory budget.
+   */
   async #loadBounded(files: readonly DataFile[]): Promise<Loaded> {
     const { index = this.#manifest.index, indexMemory, maxKeydirBytes } = this.#options;
     if (index !== "disk") return this.#loadFiles(files, maxKeydirBytes);
@@ -276,7 +284,10 @@ export class Recovery {
     return undefined;
   }
 
-  /** @returns where the records begin that no hint covered */
+  /**
+   * Loads the file's hint, if it is usable. @returns the position of the first record that it does
+   * not cover
+   */
   async #loadHintOf(loader: RecordSink & HintReceiver, file: DataFile): Promise<number> {
     const path = this.#fileSystem.join(this.#target.directory, hintFileName(file.id));
     const { storeId } = this.#manifest;
@@ -294,7 +305,8 @@ export class Recovery {
     const handle = this.#files.handleOf(file);
     const before = file.size;
     if (this.#options.readOnly) {
-      // The bytes behind may be another process's write in progress, so they are only ignored.
+      // The remaining bytes may be another process's write in progress, so ignore them instead of
+      // truncating.
       file.size = scan.end;
       return {};
     }

@@ -82,8 +82,8 @@ export class AdaptiveReader {
   }
 
   /**
-   * Reads keys into the caches if the disk is slow, for a caller that must then read them
-   * synchronously. Never rejects: that caller meets the error again.
+   * Prefetches keys into the caches if the disk is slow, for a caller that must then read them
+   * synchronously. It never rejects, since the caller's own read will report any error.
    */
   warm(keys: readonly Key[], get: (key: Key) => SoonValue): Promise<void> | undefined {
     const reads: Promise<unknown>[] = [];
@@ -107,7 +107,8 @@ export class AdaptiveReader {
     const key = typeof givenKey === "string" ? givenKey : Uint8Array.from(givenKey);
     return files.readInView(async (pinned) => {
       const finding = index.findAsync(view?.snapshot);
-      // The entry is as of the call, so the time must be too: the key may be renewed meanwhile.
+      // The lookup reflects the time of the call, so expiry must be judged at that time too. The
+      // key may be renewed meanwhile.
       const calledAtMs = (view ?? time).now();
       const found = await finding;
       if (found === undefined) return undefined;

@@ -46,7 +46,7 @@ const SHARED = Symbol.for("@titan/bitcask.cacheBudget.3");
 
 /** A cache that holds segments. */
 export interface BudgetMember {
-  /** The budget's `tick` when the segment that it would evict next was taken. */
+  /** The budget's `tick` at which the cache allocated the segment that it would evict next. */
   readonly nextEvictionTick: number;
   /** Evicts one segment for `asker`. @param keepsHot whether to keep the entries that have been read */
   evict(keepsHot: boolean, asker: BudgetMember): void;
@@ -84,7 +84,7 @@ export class CacheBudget {
     return this.#mayGrow !== undefined;
   }
 
-  /** Whether a cache of so many segments takes a value although it may never be read again. */
+  /** Whether a cache with `segments` segments should store a value of `bytes` at its first read. */
   takesFirstRead(segments: number, bytes: number): boolean {
     if (!this.isShared || segments < FIRST_READ_SEGMENTS) return true;
     return bytes <= MAX_SMALL_BYTES && this.#used < this.#maxSegments * SMALL_FIRST_READ_SHARE;

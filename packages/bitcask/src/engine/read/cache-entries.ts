@@ -41,7 +41,7 @@ const MAX_LOOP_BYTES = 320;
 const NO_WORDS = new Int32Array(0);
 /** The length of a longer key does not fit an entry's first word. */
 export const MAX_CACHED_KEY_BYTES = KEY_MASK;
-/** A larger value is copied from the page cache as fast as from here. */
+/** Larger values are not cached, since the page cache serves them just as fast. */
 export const MAX_CACHED_VALUE_BYTES = 64 * 1024;
 
 export interface Segment {
@@ -65,7 +65,8 @@ export class CacheEntries {
 
   /** @param segmentBytes a power of two */
   constructor(segmentBytes: number) {
-    // Not `Math.log2`, whose result is kept as a floating-point number and converted by every use.
+    // `Math.log2` is avoided because its result is stored as a float and would be converted at
+    // every use.
     this.#segmentBits = 29 - Math.clz32(segmentBytes);
   }
 
@@ -168,7 +169,7 @@ export class CacheEntries {
     return this.addressOf(segment, at);
   }
 
-  /** Puts a version in the place of another. @returns false when it does not fit exactly */
+  /** Overwrites an entry in place with a new version. @returns false if the sizes differ */
   replace(address: Address, version: CachedVersion): boolean {
     const segment = this.#segmentOf(address);
     const at = this.#wordOf(address);

@@ -8,7 +8,7 @@ const SAMPLE_INTERVAL = 32;
  */
 const MAX_SAMPLE_INTERVAL = 1024;
 const SAMPLE_WEIGHT = 1 / 8;
-/** From this share of slow reads on, the thread pool saves more time than it costs. */
+/** If at least this fraction of reads is slow, the thread pool saves more time than it costs. */
 const MIN_SLOW_SHARE = 0.3;
 
 /** Estimates from a sample of blocking reads whether they miss the page cache. */

@@ -51,7 +51,8 @@ export class ReadAhead {
     scan.start = position;
     scan.end = position + size;
     if (!this.#covers(scan)) {
-      // The window grows only while it is used up, so that interleaved scans waste little.
+      // The window doubles only if this scan still owns the buffer, so interleaved scans waste few
+      // reads.
       const grown = this.#owner === scan ? 2 * scan.windowBytes : 0;
       const bytes = Math.min(Math.max(MIN_WINDOW_BYTES, 4 * size, grown), MAX_WINDOW_BYTES);
       scan.windowBytes = isNeighbour && size <= MAX_RECORD_BYTES ? bytes : 0;

@@ -74,7 +74,9 @@ export class RecordLoader {
     return this.#valueOf(read, key, location, file);
   }
 
-  /** Takes a borrowed value out of the shared memory. */
+  /**
+   * Decodes a value in the scratch buffer to a string, or copies it out if it may be invalid UTF-8.
+   */
   toText(value: Uint8Array): TextOrBytes {
     const { bytes, buffer, byteOffset } = SCRATCH.source;
     if (value.buffer !== buffer) return value;
@@ -169,7 +171,7 @@ export class RecordLoader {
   }
 }
 
-/** A record as it was read: `count` bytes of it, at `at`. */
+/** The result of reading a record: `count` bytes at offset `at` of `source`. */
 interface ReadBytes {
   source: ByteView;
   at: number;

@@ -82,12 +82,14 @@ export class ValueCache implements BudgetMember {
   hits = 0;
   /** The reader counts misses, since the cache cannot tell an uncached key from an absent one. */
   misses = 0;
-  /** Whether an entry has had an expiry. If not, keys that the keydir lacks have no entry. */
+  /**
+   * Whether any entry has had an expiry. If none has, the cache holds no key that the keydir lacks.
+   */
   hasExpiries = false;
 
   /**
-   * @param budget bounds the entries; their index and the ghosts come on top
-   * @param probe the keydir's, whose seed all probes that are passed must share
+   * @param budget limits the memory of the entries, but not that of their index or the ghosts
+   * @param probe the keydir's probe. All probes passed to this cache must have its hash seed.
    */
   constructor(budget: CacheBudget, { seed }: KeyProbe) {
     this.#budget = budget;
@@ -160,10 +162,10 @@ export class ValueCache implements BudgetMember {
   }
 
   /**
-   * Prefetches the entries of keys, as `Prefetcher` does their records.
-   * @param hashes of up to {@link PREFETCH_KEYS} keys; those that are surely not cached are moved
-   *   to the front
-   * @returns how many those are
+   * Prefetches the entries of keys into the CPU cache, as `Prefetcher` does for their records.
+   * @param hashes the hashes of up to {@link PREFETCH_KEYS} keys. Those of keys that are certainly
+   *   not cached are moved to the front.
+   * @returns the number of such keys
    */
   touch(hashes: Int32Array, count: number): number {
     if (this.isEmpty) return count;
@@ -193,7 +195,9 @@ export class ValueCache implements BudgetMember {
     else this.addIfRepeated(probe, version);
   }
 
-  /** Caches a key that comes for the second time, so that a single pass fills no memory. */
+  /**
+   * Caches a value only at its second read, so that a single pass over the store uses no memory.
+   */
   addIfRepeated(probe: KeyProbe, version: CachedVersion): void {
     const budget = this.#budget;
     // A cache with a private budget already caches scanned values through `addToFreeRoom`.
@@ -244,7 +248,7 @@ export class ValueCache implements BudgetMember {
     this.#discard(address);
   }
 
-  /** Drops the entry of a key that was deleted, or whose new value is not at hand. */
+  /** Drops the entry of a key that was deleted, or whose new value is not available. */
   drop(probe: KeyProbe): void {
     const address = this.find(probe);
     if (address === 0) return;
@@ -293,7 +297,9 @@ export class ValueCache implements BudgetMember {
     return this.#small.length + this.#main.length;
   }
 
-  /** The queue that has more than its share. */
+  /**
+   * The queue to evict from: the small one if it exceeds `SMALL_SHARE` or the main one is empty.
+   */
   get #evictionQueue(): Segment[] {
     const small = this.#small;
     const main = this.#main;
@@ -305,7 +311,9 @@ export class ValueCache implements BudgetMember {
     return 4 * (segment.filled + words) <= this.#segmentBytes;
   }
 
-  /** The segment of a queue to append to; makes room by pushing out what is old. */
+  /**
+   * Returns a segment of `queue` with room for `words`, compacting or evicting others if necessary.
+   */
   #makeRoom(queue: Segment[], words: number): Segment {
     for (let compacted = 0, evicted = 0; ; ) {
       const young = queue.at(-1);
@@ -340,7 +348,8 @@ export class ValueCache implements BudgetMember {
         if (isSmall) this.#budget.ghosts.add(this.#ghostOf(this.#leaving));
       }
     });
-    // An index never shrinks, so a cache that has lost most of its memory to others starts over.
+    // The index never shrinks, so a cache that has lost most of its segments to other caches is
+    // cleared.
     if (asker !== this && (this.#segmentCount === 0 || this.#index.isSparse)) this.clear();
   }
 

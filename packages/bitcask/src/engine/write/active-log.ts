@@ -33,7 +33,10 @@ export class ActiveLog {
   #sealedSequence = 0;
   /** The size of the active file at which the free space is checked next. */
   #nextRefreshAt = MIN_REFRESH_BYTES;
-  /** Other syncs wait for it: of two concurrent syncs, only one may report a failure. */
+  /**
+   * The background sync in progress. Other syncs wait for it, because if two syncs run
+   * concurrently, a failure may be reported to only one.
+   */
   #backgroundSync: Promise<void> | undefined;
   readonly disk: DiskRoom;
   syncCount = 0;
@@ -186,8 +189,9 @@ export class ActiveLog {
   }
 
   /**
-   * Restores the file after a failed append that {@link isShortage} explains.
-   * @throws BitcaskError when that fails too; the store is then poisoned
+   * Truncates the file after an append failed for lack of resources (see {@link isShortage}).
+   * @throws BitcaskError if that fails too. The store is then poisoned, which makes all later calls
+   *   fail.
    */
   async undoAppend(): Promise<void> {
     await this.#truncate();
@@ -237,7 +241,7 @@ export class ActiveLog {
         files: withFiles(current.files, before ? [before, created] : [created], before),
       }));
     } catch (error) {
-      // The manifest on disk of a poisoned store may name the new file, so it stays.
+      // If the store is poisoned, the manifest on disk may already list the new file, so keep it.
       if (this.#parts.health.isPoisoned) await created.handle?.close();
       else await this.#discard(created);
       throw error;
@@ -306,7 +310,7 @@ export class ActiveLog {
   /** A shortage of space or descriptors refuses the write; any other failure poisons the store. */
   #writeFailure(error: unknown, action = "write to", path = this.file.path): BitcaskError {
     if (isShortage(error)) return writeFailure(error, action, path, "not-applied");
-    // A file that is gone has one code, whether a write or a sync has noticed it.
+    // A missing file gives the same error code whether a write or a sync detects it.
     const code = findDisplacement(error) ? "BITCASK_SYNC_FAILED" : "BITCASK_WRITE_FAILED";
     return this.#parts.health.poisonByIo(code, action, path, error);
   }
@@ -326,9 +330,14 @@ export class ActiveLog {
   }
 }
 
-/** Larger rounds sync no faster with preallocation. */
+/**
+ * Preallocation does not speed up the sync of a larger *round* (a batch of records appended
+ * together).
+ */
 const MAX_ROUND_BYTES = 96 * 1024;
-/** A reserve is as large as the file, within these bounds: a small store stays small. */
+/**
+ * The preallocation equals the file's size, within these bounds, so that a small store stays small.
+ */
 const MIN_RESERVE_BYTES = 16 * 1024;
 const MAX_RESERVE_BYTES = 512 * 1024;
 /** After the disk was full, this many bytes are written before the next attempt. */
@@ -358,8 +367,8 @@ class FileReserve {
   }
 
   /**
-   * Writes zeros from `end` on. A full disk is no failure, since the round itself was written.
-   * @throws the operating system's error, for any other reason
+   * Writes zeros from `end` on. A full disk is ignored, since the round itself has been written.
+   * @throws the operating system's error for any other failure
    */
   extend(file: DataFile, handle: FileHandle, end: number): void {
     const bytes = Math.min(

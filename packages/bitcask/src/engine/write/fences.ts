@@ -14,7 +14,10 @@
  */
 import { SortedMap, SpanTree, type TextSpan, toLatin1 } from "@titan/kv-common";
 
-/** A review takes time for each held call, so many of them are reviewed after more batches. */
+/**
+ * A review retries every held call, so the more calls are held, the more batches pass between
+ * reviews.
+ */
 const REVIEWED_CALLS_PER_BATCH = 128;
 
 export interface Fence extends TextSpan {
@@ -25,21 +28,33 @@ export interface Fence extends TextSpan {
 /** A call's range, or its keys and ranges. */
 export type Scope = Fence | readonly (TextSpan | { readonly key: Uint8Array | string })[];
 
-/** The scope of a call that follows all held calls and holds back none, such as a sync. */
+/** The scope of a call, such as a sync, that waits for all held calls but blocks no others. */
 export const AFTER_HELD_CALLS: Scope = [];
 
 export class Fences<Call> {
-  /** A deletion adds its range, and advances `from`. It ends with {@link Fences.remove}. */
+  /**
+   * The active fences. A deletion adds its range here, advances its `from`, and finally calls
+   * {@link Fences.remove}.
+   */
   readonly ranges = new Set<Fence>();
-  /** For how long fences have stopped the line in total. `waiting-calls.ts` adds it up. */
+  /**
+   * The total time for which fences have blocked the line of waiting calls. `waiting-calls.ts`
+   * updates it.
+   */
   stoppedMs = 0;
-  /** In call order. Invariant: empty if there is no fence. */
+  /** The held calls, in call order. It is empty if there is no fence. */
   #held: Call[] = [];
   readonly #heldKeys = new SortedMap<string, undefined>();
   #heldRanges = new SpanTree<undefined>();
-  /** The ranges of held deletions that keep the order, which they do before they begin, too. */
+  /**
+   * The ranges of held deletions that have `keepsOrder`. They prevent overtaking even before they
+   * start.
+   */
   #heldFences = new SpanTree<undefined>();
-  /** The fences that a call has touched since the last review. No other can free a call. */
+  /**
+   * The fences that have stopped a call since the last review. Only a change to one of these can
+   * release a call.
+   */
   readonly #touched = new Set<TextSpan>();
   #batchesSinceReview = 0;
 
@@ -58,7 +73,7 @@ export class Fences<Call> {
     return someSpan(scope, (span) => this.#stopsSpan(span));
   }
 
-  /** Whether a call with this scope has to wait, and all later calls behind it. */
+  /** Whether a call with this scope has to wait and also blocks all later calls. */
   stopsLine(scope: Scope | undefined): boolean {
     if (this.ranges.size === 0 || scope === undefined) return false;
     return someSpan(scope, (span) => {

@@ -29,7 +29,10 @@ const MAX_DISK_INDEX_RECORDS = 4096;
 /** A long key counts as one record for each multiple of this size. */
 const KEY_BYTES_PER_RECORD = 64;
 
-/** While a range deletion frees a full disk, puts are refused until this many data files fit. */
+/**
+ * While a range deletion is freeing a full disk, puts are refused until there is room for this many
+ * data files.
+ */
 const CLAIMED_FILES = 4;
 
 /** Consecutive commit groups of one segment, whose records lie in `[from, to)` of its buffer. */
@@ -58,7 +61,10 @@ export class GroupCommitter {
   writtenBytes = 0;
   /** Called for every commit group that is answered or refused. */
   onAnswered: ((group: CommitGroup) => void) | undefined;
-  /** Called when a round was refused while the store goes on; later writes must be refused too. */
+  /**
+   * Called when a round is refused but the store remains usable. The writes queued after it must be
+   * refused too.
+   */
   onRefused: ((error: unknown) => void) | undefined;
   /** Returns the segment to write next, if writing may go on now. */
   nextSegment: (() => WriteSegment | undefined) | undefined;
@@ -227,7 +233,10 @@ export class GroupCommitter {
     return roundOf(segment, isAll ? groups : groups.slice(taken, end));
   }
 
-  /** Takes the first half of a round, if the second should be written while that is synced. */
+  /**
+   * Splits off the first half of a round, if the second half should be written while the first is
+   * synced.
+   */
   #takeFirstHalf(round: Round): Round {
     const { segment, groups, calls } = round;
     if (!round.mustSync || !this.pace.mayOverlap(calls)) return round;
@@ -251,7 +260,8 @@ export class GroupCommitter {
     const isOpen = segment.taken === 0;
     const next = this.#take(segment);
     if (!isOpen || this.pace.mayOverlap(2 * next.calls)) return next;
-    // The round is small, so it waits for the next writes of the callers about to be answered.
+    // The round is too small, so leave it queued. The callers that are about to be answered may add
+    // more writes to it.
     segment.taken -= next.groups.length;
     return undefined;
   }
@@ -332,7 +342,11 @@ export class GroupCommitter {
     if (rest.length > 0) this.#reject(roundOf(round.segment, rest), reported);
   }
 
-  /** Retries in a new file, or the leading deletions with spare space. @returns what was stored */
+  /**
+   * Retries a round that did not fit: in a new file if the file was too large, or else only its
+   * leading deletions, using the spare space.
+   * @returns the part that was stored
+   */
   async #retryWithRoom(round: Round, error: unknown): Promise<Round | undefined> {
     if (isFileTooLarge(error) && this.#log.hasRecords) {
       await this.#log.rotate();
@@ -369,7 +383,10 @@ export class GroupCommitter {
     }
   }
 
-  /** @throws BitcaskError if the store was poisoned while records were on their way to disk */
+  /**
+   * @throws BitcaskError if the store was poisoned (stopped by a fatal error) while records were
+   *   being written
+   */
   #assertNotPoisoned(): void {
     if (this.#health.isPoisoned) throw this.#health.refusal("unknown");
   }

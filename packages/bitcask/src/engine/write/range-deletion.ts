@@ -13,7 +13,7 @@ interface DeletionHost {
   merge(): Promise<unknown>;
   /** Absent for a store from another copy of this package. */
   readonly queue: WriteQueue | undefined;
-  /** No batch has more keys. */
+  /** The maximum number of keys in a batch. */
   readonly maxKeys: number;
   /** The message of a failure that came after some keys were deleted. */
   describe?(message: string, deleted: number): string;
@@ -64,7 +64,8 @@ export async function deleteInBatches(
   };
   try {
     await walk(write);
-    // Earlier merges had to keep the tombstones, which would never trigger a merge by themselves.
+    // Merge once more. The earlier merges had to keep the tombstones, and those alone would never
+    // trigger a merge.
     if (hasMerged) await merge();
     return deleted;
   } catch (error) {

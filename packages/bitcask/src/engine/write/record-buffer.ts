@@ -28,7 +28,7 @@ import type { RecordEncoding } from "../../model/options.js";
 import type { QueuedRecord } from "./write-backlog.js";
 
 const TWO_32 = 2 ** 32;
-/** Longer strings are left to the platform's encoder, which is slow to start and then fast. */
+/** Longer strings go to the native encoder, which is fast but has a high cost per call. */
 const SHORT_STRING = 48;
 
 export class RecordBuffer {
@@ -100,9 +100,10 @@ export class RecordBuffer {
   }
 
   /**
-   * Completes the records in `[from, to)`, which are to be written in one go.
-   * @param file where they will lie: its salt, and how much of it is written and durable
-   * @returns how many there are
+   * Adds sequence numbers and checksums to the records in `[from, to)`, which will be written
+   * together.
+   * @param file the target file's salt, and how much of it is written and durable
+   * @returns the number of records
    */
   seal(from: number, to: number, firstSequence: number, file: SealedFor): number {
     const { view } = this.#memory;

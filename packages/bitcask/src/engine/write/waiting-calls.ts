@@ -37,7 +37,10 @@ export interface StepNeeds {
    * deletion's next batch, and runs ahead of the waiting calls.
    */
   readonly scope: Scope;
-  /** What the step only validates. It waits at a fence for these, but does not hold them. */
+  /**
+   * The keys or ranges that the step only validates. A fence on them makes the step wait, but later
+   * calls on them are not held back.
+   */
   readonly validated?: Scope | undefined;
   /** Resolves when the step's data is cached, and never rejects. Later writes wait for it too. */
   readonly reads?: Promise<void> | undefined;
@@ -68,8 +71,8 @@ export class WaitingCalls {
   readonly #fences: Fences<WaitingCall>;
   readonly #clock: Clock;
   /**
-   * When a fence stopped the line. The time is added to `stoppedMs` only at an admission, so a disk
-   * that hangs extends no deadline.
+   * The time at which a fence stopped the line. The duration is added to `stoppedMs` only at the
+   * next admission, so a hung disk does not extend any deadline.
    */
   #stoppedSinceMs: number | undefined;
   #calls: WaitingCall[] = [];
@@ -260,7 +263,10 @@ export function maxRecordBytes(keyBytes: number, value: Uint8Array | string | un
   return RECORD_HEADER_BYTES + EXPIRY_BYTES + keyBytes + maxEncodedBytes(value);
 }
 
-/** Encodes strings at the call, so that a bad one is refused at once although the write waits. */
+/**
+ * Encodes strings immediately, so that an invalid one is refused at the call even though the write
+ * waits.
+ */
 function toEncoded({ key, value, expiresAt }: QueuedRecord): QueuedRecord {
   return {
     key: toBytes(key, "key"),
