@@ -121,7 +121,7 @@ export type {
   WriteStats,
 } from "./model/stats.js";
 
-// The types that those above mention, so that programs can name them.
+// The types that the exports above refer to, so that programs can name them.
 
 export type {
   AnyValueCodec,

@@ -28,9 +28,14 @@ export class DataFile {
   size: number;
   /** Bytes known to be on stable storage. Invariant: durableSize <= size. */
   durableSize: number = DATA_HEADER_BYTES;
-  /** Upper bound of where the preallocated zeros end; at most `size` if there are none. */
+  /**
+   * An upper bound on the end of the preallocated zeros. It is at most `size` if there are none.
+   */
   reservedSize = 0;
-  /** Bytes of records that the keydir points to. Invariant: 0 <= liveBytes <= size - header. */
+  /**
+   * The bytes of the records that the key index points to. Invariant: 0 <= liveBytes <= size -
+   * header.
+   */
   liveBytes = 0;
   /** Bytes of tombstones that the merge which wrote this file could not drop yet. */
   keptTombstoneBytes = 0;
@@ -44,13 +49,13 @@ export class DataFile {
   isSealed = false;
   /** Open descriptor, when there is one; see {@link FileSet}. */
   handle: FileHandle | undefined;
-  /** Readers that need the file to stay: snapshots and reads in progress. */
+  /** The number of snapshots and running reads that keep the file from being removed. */
   pinCount = 0;
   /**
    * Reads in progress, for which the descriptor must stay open. Invariant: readCount <= pinCount.
    */
   readCount = 0;
-  /** Tick of the last use of the descriptor. */
+  /** The value of `Descriptors.tick` when the descriptor was last used. */
   lastUsed = 0;
 
   constructor(identity: Pick<DataFile, "id" | "path" | "salt" | "isMerged" | "cipher" | "size">) {
@@ -62,7 +67,7 @@ export class DataFile {
     this.size = identity.size;
   }
 
-  /** Names the key that the file is encrypted with; 0: none. */
+  /** The id of the file's encryption key, or 0 if it is not encrypted. */
   get keyId(): number {
     return this.cipher?.keyId ?? 0;
   }

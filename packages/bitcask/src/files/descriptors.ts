@@ -1,6 +1,6 @@
 /**
- * Keeps a store within `maxOpenFiles`. Every file that it opens is counted here. Data files and runs
- * that are only read stay open until another file needs their place.
+ * Keeps a store within `maxOpenFiles` by counting every file that it opens. Read-only data files
+ * and runs (the files of a disk index) stay open until their descriptor is needed for another file.
  */
 import {
   type FileHandle,
@@ -9,7 +9,7 @@ import {
   type OpenMode,
 } from "@titan/platform";
 
-/** The lock holds the directory and a socket. */
+/** The store's lock uses two descriptors: the directory and a socket. */
 const LOCK_DESCRIPTORS = 2;
 /** Concurrent reads may hold this share, which leaves the rest to flushes, merges and the log. */
 const READ_SHARE = 1 / 4;
@@ -23,15 +23,21 @@ export interface Reopenable {
 }
 
 export class Descriptors {
-  /** Counts what it opens, after making room for it. */
+  /**
+   * A wrapper of the file system that counts each opening, and first closes idle files if
+   * necessary.
+   */
   readonly fileSystem: FileSystem;
   readonly maxOpenFiles: number;
-  /** Orders the uses of all files. */
+  /** A counter that increases at each use of a file, to find the least recently used one. */
   tick = 0;
   readonly #reopenable = new Set<Reopenable>();
   #count = LOCK_DESCRIPTORS;
   #reads = 0;
-  /** Reads that wait for their turn: the next one is last in `#next`, then first in `#later`. */
+  /**
+   * A FIFO queue of waiting reads, built from two stacks. Reads are pushed onto `#later` and popped
+   * from `#next`.
+   */
   #next: (() => void)[] = [];
   #later: (() => void)[] = [];
 
@@ -105,7 +111,10 @@ export class Descriptors {
     }
   }
 
-  /** Only a limit below what the files being written need is exceeded. */
+  /**
+   * Closes idle files to make room for one more. The limit is exceeded only if no file can be
+   * closed.
+   */
   #reserve(): void {
     while (this.#count >= this.maxOpenFiles && this.#closeIdlest());
     this.#count += 1;

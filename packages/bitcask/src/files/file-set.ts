@@ -25,19 +25,22 @@ export class FileSet {
   /** Replaced files that readers still pin, or whose unlink has not happened yet. */
   readonly #retired = new Set<DataFile>();
   readonly #views = new ChurnSet<FileView>();
-  /** Numbers the active files. A merge's output has 0: records that any view sees move there. */
+  /**
+   * The position of each file in the order in which files became active. A merge's output has 0,
+   * because it may hold records that any view needs.
+   */
   readonly #addedAt = new WeakMap<DataFile, number>();
   #activeCount = 0;
   readonly #open = new Map<DataFile, Reopenable>();
   #readCount = 0;
   #onReadsDone: (() => void) | undefined;
   readonly #others: { close(): Promise<void> }[] = [];
-  // Invariant: once true, no descriptor is open and no file is opened or unlinked any more.
+  // Invariant: once this is true, no descriptor is open, and no file is opened or unlinked.
   #isClosed = false;
   /** Called when a retired file may be unlinked. */
   onUnpinned: ((file: DataFile) => void) | undefined;
 
-  /** @param keepsAllOpen for a reader, whose files another process may remove */
+  /** @param keepsAllOpen true for a read-only store, whose files another process may remove */
   constructor(descriptors: Descriptors, keepsAllOpen = false) {
     this.descriptors = descriptors;
     this.#keepsAllOpen = keepsAllOpen;
@@ -83,7 +86,8 @@ export class FileSet {
   }
 
   /**
-   * An open descriptor of `file`; valid until the store opens another file, unless a read is begun.
+   * Returns an open descriptor of `file`. Unless a read is using it, it is valid only until the
+   * store opens another file.
    * @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_CORRUPT`, `BITCASK_READ_FAILED` and others
    */
   handleOf(file: DataFile): FileHandle {
@@ -133,8 +137,9 @@ export class FileSet {
   }
 
   /**
-   * Runs a read that does not know its file yet. All files stay, and closing waits for it.
-   * @param like a view whose files are needed, and which may be released meanwhile
+   * Runs a read that does not know yet which file it needs. All files are kept until it ends, and
+   * closing waits for it.
+   * @param like a view whose files are needed. It is copied, so it may be released meanwhile.
    */
   async readInView<T>(read: (view: FileView) => Promise<T>, like?: FileView): Promise<T> {
     const view = like?.copy() ?? this.openView();
@@ -175,7 +180,10 @@ export class FileSet {
     if (file.pinCount === 0 && this.#retired.has(file)) this.onUnpinned?.(file);
   }
 
-  /** Keeps all files, and those that later merges move their records to. */
+  /**
+   * Opens a view that keeps all current files, and the files to which later merges move their
+   * records.
+   */
   openView(): FileView {
     const view = new FileView(this, this.#views, this.#activeCount);
     this.#views.add(view);

@@ -24,7 +24,10 @@ interface HintedFile extends Pick<DataFileHeader, "fileId" | "storeId"> {
   readonly cipher: FileCipher | undefined;
 }
 
-/** What {@link HintCursor.open} says of a hint for a longer data file. */
+/**
+ * The fault that {@link HintCursor.open} returns if the hint covers more bytes than the data file
+ * has.
+ */
 export const COVERS_MORE = "covers more than the data file holds";
 
 /** Walks the entries of a hint file in bounded memory. They are in the order of their records. */
@@ -82,7 +85,10 @@ export class HintCursor {
     }
   }
 
-  /** The memory that the entry lies in. It begins with an entry, and is never changed. */
+  /**
+   * The buffer that contains the current entry. It starts at an entry boundary, and is never
+   * modified.
+   */
   get chunk(): Buffer {
     return this.#buffer;
   }

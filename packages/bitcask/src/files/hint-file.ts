@@ -1,4 +1,7 @@
-/** Writes hint files; the bytes are described in `hint-format.ts`. `hint-cursor.ts` reads them. */
+/**
+ * Writes *hint* files, which list a data file's records without their values, so that opening is
+ * faster. `hint-format.ts` describes the format, and `hint-cursor.ts` reads it.
+ */
 import { crc32 } from "node:zlib";
 import {
   type FileHandle,
@@ -20,12 +23,14 @@ import { CONTROL, expiryOrFloor, HAS_EXPIRY, keyOf } from "./format/record-forma
 import type { LogParts } from "./log-parts.js";
 import type { RecordVisitor, ScanPauses } from "./record-scanner.js";
 
-/** Entries that are packed in one go, which holds up the event loop for half a millisecond. */
+/**
+ * The bytes of entries that are packed at once, which blocks the event loop for half a millisecond.
+ */
 const BLOCK_BYTES = 64 * 1024;
 /** A larger hint is not written: loading it would take more memory than scanning the data file. */
 const MAX_HINT_BYTES = 2 ** 31 - 1;
 
-/** Collects entries, then writes them. Holds them in memory: some 40 bytes beside each key. */
+/** Collects entries in memory, at about 40 bytes each plus the key, and then writes them. */
 export class HintBuilder {
   readonly #full: Buffer[] = [];
   #chunk = Buffer.allocUnsafe(BLOCK_BYTES);
@@ -46,7 +51,7 @@ export class HintBuilder {
     return this.#bytes + HINT_HEADER_BYTES > MAX_HINT_BYTES;
   }
 
-  /** Entries so far, in runs of whole entries. */
+  /** Yields the entries added so far, in buffers of whole entries. */
   *chunks(): Generator<Buffer, void, undefined> {
     yield* this.#full;
     yield this.#chunk.subarray(0, this.#chunkBytes);
@@ -74,7 +79,8 @@ export class HintBuilder {
       if (chunk.length === 0) continue;
       const block = packer.pack(chunk);
       entriesCrc = crc32(block, entriesCrc);
-      // The event loop turns after each block. Encrypted ones are written once their size is known.
+      // Both branches yield to the event loop. Encrypted blocks are written later, once their total
+      // size is known.
       if (cipher === undefined) await handle.write(block, HINT_HEADER_BYTES + packed);
       else {
         blocks.push(block);

@@ -24,19 +24,22 @@ import { SpareSpace } from "./spare-space.js";
 
 export type LogProgress = Readonly<Record<"upcomingFileId" | "upcomingSequence", number>>;
 
-/** Turns of the event loop to wait for a descriptor. */
+/**
+ * The most attempts to sync the directory, one per event loop iteration, while no descriptor is
+ * free.
+ */
 const MAX_SYNC_ATTEMPTS = 64;
 
 export class ManifestStore {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #health: Health;
-  /** Space that is given up on a full disk for manifests, deletions and merges. */
+  /** Reserved disk space, which is released on a full disk for manifests, deletions and merges. */
   readonly spare: SpareSpace;
   #manifest: Manifest;
   /** Obsolete files that were unlinked since the last sync of the directory. */
   readonly #unlinked = new Set<number>();
-  /** Unlinked files whose names are gone permanently. */
+  /** Obsolete files whose removal is durable, so the manifest need no longer list them. */
   readonly #forgettable = new Set<number>();
   readonly #amendments: ((current: Manifest) => Manifest)[] = [];
   /** False if the file system cannot sync a directory. */
@@ -57,18 +60,18 @@ export class ManifestStore {
   }
 
   /**
-   * Notes that an obsolete file was unlinked. Its name may come back in a crash until the directory
-   * has been synced, so the manifest goes on calling it obsolete until after that.
+   * Notes that an obsolete file was unlinked. A crash can undo that until the directory is synced,
+   * so the manifest lists the file as obsolete until then.
    */
   noteUnlinked(fileId: number): void {
     this.#unlinked.add(fileId);
   }
 
   /**
-   * Puts `change(current)` in the manifest's place; durable, with all names in the directory, when
-   * the promise resolves.
-   * @throws BitcaskError `BITCASK_DISK_FULL` and the like when nothing happened; after any other
-   *   failure the store is poisoned
+   * Replaces the manifest with `change(current)`. When the promise resolves, the manifest and all
+   * directory entries are durable.
+   * @throws BitcaskError `BITCASK_DISK_FULL` or a similar code if nothing changed. After any other
+   *   failure the store is poisoned.
    */
   replace(change: (current: Manifest) => Manifest): Promise<void> {
     const turn = this.#last.then(() => this.#write(change));
@@ -76,9 +79,10 @@ export class ManifestStore {
     return turn;
   }
 
-  /** As `replace`, but after a failure `change` goes with the next replacement. */
+  /** Like `replace`, but if the write fails, `change` is applied with the next replacement. */
   amend(change: (current: Manifest) => Manifest): void {
-    // In turn, or an earlier replacement that has not begun could undo it.
+    // Queue the amendment behind earlier replacements, since one that has not started could undo
+    // it.
     this.#last = this.#last.then(() => this.#amendments.push(change));
     this.replace((current) => current).catch(() => undefined);
   }
@@ -89,7 +93,7 @@ export class ManifestStore {
   }
 
   /**
-   * Makes the manifest on disk durable without taking space, by writing its bytes over themselves.
+   * Makes the manifest on disk durable without using space, by overwriting it with the same bytes.
    * @throws BitcaskError as {@link ManifestStore.replace}
    */
   async renew(): Promise<void> {
@@ -120,7 +124,8 @@ export class ManifestStore {
     const aside = `${path}.tmp`;
     await this.spare.spend(() => this.#writeAside(aside, encodeManifest(next)));
     try {
-      // Names survive a power cut in any order: those that the manifest lists must be there first.
+      // Directory entries can reach the disk in any order, so sync the listed files' names before
+      // the rename.
       await this.#syncNames();
     } catch (error) {
       if (!isOutOfDescriptors(error))
@@ -187,7 +192,7 @@ export class ManifestStore {
     await handle.close();
   }
 
-  /** A crash, or a replacement that ran out of space, may have left the name taken. */
+  /** Creates the temporary file, replacing any that a crash or a failed replacement left behind. */
   async #createAnew(path: string): Promise<FileHandle> {
     try {
       return await this.#fileSystem.open(path, "create-exclusive");
@@ -199,8 +204,8 @@ export class ManifestStore {
   }
 }
 
-// Each change below starts from the manifest on disk, never from the files in use: a rotation and a
-// merge overlap, and what one has not finished must not undo the other.
+// Each change below starts from the manifest on disk, never from the files in use. A rotation and a
+// merge can overlap, and the unfinished state of one must not undo the other.
 
 /** `manifest` with the store's time and the next file id and sequence number. */
 export function withProgress(manifest: Manifest, time: StoreTime, log: LogProgress): Manifest {
@@ -215,8 +220,8 @@ export function withTime(manifest: Manifest, time: StoreTime): Manifest {
 }
 
 /**
- * `listed` with `files` as they are now, replaced or added.
- * @param sealed is listed as sealed, although it takes writes until the manifest is durable
+ * Returns `listed` with the entries for `files` updated or added.
+ * @param sealed a file to list as sealed, although it remains active until the manifest is durable
  */
 export function withFiles(
   listed: readonly ManifestFile[],

@@ -1,4 +1,7 @@
-/** Walks the records of a data file in order, in bounded memory, and finds where they stop. */
+/**
+ * Scans the records of a data file in order and in bounded memory, and finds where the valid ones
+ * end.
+ */
 
 import { type FileHandle, yieldToEventLoop } from "@titan/platform";
 import { readFailure } from "../model/system/io-errors.js";
@@ -22,7 +25,10 @@ const WINDOW_BYTES = 1024 * 1024;
 const SEARCH_BYTES = 4096;
 const ZEROS = new Uint8Array(SEARCH_BYTES);
 const LONGEST_HEADER_BYTES = RECORD_HEADER_BYTES + EXPIRY_BYTES;
-/** No store has seen more writes. The bound keeps most garbage from looking like a record. */
+/**
+ * No real store has had more writes than this. The bound keeps most garbage from passing as a
+ * record.
+ */
 const MAX_LIKELY_SEQUENCE = 2 ** 48 - 1;
 
 type SaltedFile = Omit<ScanSource, "cipher">;
@@ -48,9 +54,9 @@ export interface ScanSource extends WindowedFile {
 }
 
 /**
- * Called for every record. `header`, and `buffer`, where the record begins at `at`, are only valid
- * during the call. `position` is the record's offset in the file. Key and value are in the clear; a
- * compressed value is as it is stored.
+ * Called for every record. The record begins at offset `at` of `buffer`, and at `position` in the
+ * file. `header` and `buffer` are valid only during the call. The key and value are decrypted, but
+ * a compressed value stays compressed.
  */
 export type RecordVisitor = (
   header: Readonly<RecordHeader>,
@@ -127,10 +133,10 @@ function decryptInPlace(
 }
 
 /**
- * Searches past the damage at `damagedAt` for a record which proves that those bytes had been synced.
- * Such a record was written later than `lastSequence` (0: none before it is known) and says that
- * less than the way back to the damage was unsynced.
- * @returns the position of the witness, or `undefined`: the damage may be a torn, unsynced end
+ * Searches after the damage at `damagedAt` for a *witness*: a later record whose header shows that
+ * the damaged bytes had been synced when it was written. Its sequence number must exceed
+ * `lastSequence`, which is 0 if no earlier record is known.
+ * @returns the witness's position, or `undefined` if the damage may be a torn, unsynced write
  */
 export function findWitness(
   source: SaltedFile,
@@ -138,8 +144,8 @@ export function findWitness(
   to: number,
   lastSequence: number,
 ): Promise<number | undefined> {
-  // Each record takes a number and at least a header, which bounds later numbers. If the first
-  // record is damaged, there is nothing to count from.
+  // Each record uses one sequence number and at least a header's bytes, which limits the later
+  // numbers. There is no such limit if the file's first record is the damaged one.
   const highest =
     lastSequence === 0
       ? Number.MAX_SAFE_INTEGER
@@ -191,7 +197,10 @@ export async function isZeroed(source: WindowedFile, from: number, to: number): 
   return (await endOfContent(source, from, to)) === from;
 }
 
-/** Where the zeros begin that `[from, to)` ends with; `from` when there is nothing else. */
+/**
+ * Returns the offset at which the trailing zeros of `[from, to)` begin, or `from` if it is all
+ * zeros.
+ */
 export async function endOfContent(
   source: WindowedFile,
   from: number,
@@ -213,7 +222,7 @@ export async function endOfContent(
   return end;
 }
 
-/** A moving view of a file; `show` makes a range visible in `buffer`. */
+/** A sliding window over a file. `show` loads a range into `buffer`. */
 export class FileWindow {
   source = ByteView.allocate(WINDOW_BYTES);
   readonly #file: WindowedFile;
@@ -232,8 +241,9 @@ export class FileWindow {
   }
 
   /**
-   * No promise when the bytes are in view already: scanning awaits once per window, not per record.
-   * @returns where `position` lies in `buffer`; `bytes` from there are valid
+   * Loads a range into the window. It returns no promise if the range is already there, so a scan
+   * awaits once per window, not per record.
+   * @returns the offset of `position` in `buffer`, from which `bytes` bytes are valid
    */
   show(position: number, bytes: number): number | Promise<number> {
     const at = position - this.#start;
@@ -293,7 +303,8 @@ export class FileWindow {
     const count = await this.#file.handle.read(wanted, position).catch((error: unknown) => {
       throw readFailure(error, "read", this.#file.path);
     });
-    // A file that shrinks under us reads as zeros, which are not a record.
+    // If the file has shrunk meanwhile, the missing bytes read as zeros, which are not a valid
+    // record.
     if (count < wanted.length) wanted.fill(0, count);
     this.#start = position;
     this.#length = wanted.length;

@@ -24,7 +24,10 @@ const MOST_BYTES = 2 * 1024 * 1024;
  * files.
  */
 const FEW_FILES = 4;
-/** Room to compact is reserved this early: a file of tiny values can take four times its size. */
+/**
+ * Room for index compaction is reserved while this many more data files still fit. The margin is
+ * large because a file of tiny values can need four times its size.
+ */
 const INDEX_MARGIN_FILES = 3 * FEW_FILES;
 /** The share of the spare space that one data file may take when the store has filled its disk. */
 const FILE_SHARE = 1 / 3;
@@ -69,7 +72,10 @@ export class SpareSpace {
   isShort = false;
   /** The size of the spare file when there is room. */
   #share = 0;
-  /** The largest size on the nearly full disk. Holding back more would block all deletions. */
+  /**
+   * The largest size that the spare file has had while the disk is nearly full. Holding back more
+   * than that would block all deletions.
+   */
   #peak = 0;
   /** The upper bound of `#share`. It does not fall while the disk is nearly full. */
   #most = MOST_BYTES;
@@ -87,9 +93,9 @@ export class SpareSpace {
   }
 
   /**
-   * Runs `work`, and repeats it after giving up more space for as long as the disk is full.
-   * @param keptBytes bytes that are not given up
-   * @param neededBytes the first piece, for work that is expensive to repeat
+   * Runs `work`. While it fails on a full disk, releases more of the spare space and retries.
+   * @param keptBytes the bytes that must not be released
+   * @param neededBytes the amount to release first, for work that is expensive to repeat
    */
   async spend<T>(work: () => Promise<T>, keptBytes = 0, neededBytes = 0): Promise<T> {
     for (let piece = Math.max(FIRST_PIECE_BYTES, neededBytes); ; piece *= 2) {
@@ -102,7 +108,10 @@ export class SpareSpace {
     }
   }
 
-  /** Bytes that deletions must leave: enough to merge any file that is not too large anyway. */
+  /**
+   * Returns the reserve that deletions must not use: enough to merge the largest file that the
+   * reserve can handle.
+   */
   keptForMerging(files: readonly { readonly liveBytes: number }[]): number {
     const needs = files.map(({ liveBytes }) => liveBytes + BOOKKEEPING_BYTES);
     const possible = needs.filter((bytes) => bytes <= this.#share * MERGE_SHARE);
@@ -135,7 +144,10 @@ export class SpareSpace {
     });
   }
 
-  /** The bound grows by at most half of the free space: writes and other programs need the rest. */
+  /**
+   * Returns the upper bound of the reserve. It grows by at most half of the free space, since
+   * writes and other programs need the rest.
+   */
   async #mostBeside(free: number, few: number): Promise<number> {
     if (free >= few || few / 2 <= MOST_BYTES) return MOST_BYTES;
     const kept = await this.#size();
@@ -153,7 +165,7 @@ export class SpareSpace {
     return turn;
   }
 
-  /** @returns false when nothing is left that could go */
+  /** Releases reserved space. @returns false if there is nothing left to release */
   async #giveUp(bytes: number, keptBytes: number): Promise<boolean> {
     const size = (await this.#fileSystem.stat(this.#path))?.size ?? 0;
     this.isShort = true;
@@ -197,7 +209,10 @@ export class SpareSpace {
   }
 }
 
-/** Zeros would take no space where a file system compresses (ZFS, btrfs). */
+/**
+ * Generates pseudo-random filler. Zeros would take no space on a compressing file system (ZFS,
+ * btrfs).
+ */
 function noise(seed: number, bytes: number): Uint8Array {
   const words = new Uint32Array(Math.ceil(bytes / 4));
   let state = seed + 0x9e3779b9;
@@ -229,14 +244,18 @@ export class DiskRoom {
     this.fileBytes = parts.options.dataFileMaxBytes;
   }
 
-  /** Writes deletions with their part of the spare space. A failing `work` must leave no trace. */
+  /**
+   * Runs `work`, which writes deletions, and lets it use their part of the spare space. If `work`
+   * fails, it must leave nothing behind.
+   */
   async spendOnDeletions(work: () => Promise<void>): Promise<void> {
     const { files, manifest } = this.#parts;
     try {
       await manifest.spare.spend(work, manifest.spare.keptForMerging(files.list()));
     } catch (error) {
       if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
-      // The spare file is refilled, or puts would take the space that was given up in vain.
+      // Refill the spare file, or puts would use the space that was released for the failed
+      // deletion.
       await this.refresh();
       const { code, file, cause, outcome } = error;
       const message = `${error.message} (or await merge() and delete again, fewer keys at once)`;

@@ -1,6 +1,6 @@
 /**
- * One bad sector fails the whole read that covers it. Here such blocks read as zeros instead, so
- * they count as damage and the rest of the file is saved.
+ * Reads around bad sectors. One bad sector normally fails the whole read. Here its block reads as
+ * zeros instead, so it counts as damage and the rest of the file can be recovered.
  */
 import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 

@@ -1,8 +1,9 @@
 /**
  * Makes written records visible to reads.
  *
- * For a put that overwrites "a", it points the keydir to the new record, counts the old record's
- * bytes as dead, updates the cached value of "a" if there is one, and notifies the watches.
+ * For a put that overwrites "a", it points the keydir (the key index) to the new record, counts the
+ * old record's bytes as dead, updates the cached value of "a" if there is one, and notifies the
+ * watches.
  */
 
 import type { DataFile } from "../../files/data-file.js";
@@ -46,9 +47,15 @@ export class WriteApplier {
   /** The keys of the next records. */
   readonly #nextKeys = Array.from({ length: PREFETCH_KEYS }, () => new KeySlice());
 
-  /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
+  /**
+   * Whether the latest records looked up the cache. New keys do not, so the cache is not prefetched
+   * while they are written.
+   */
   #hasUsedCache = false;
-  /** Corrections made since the opening, for records that were still queued at the time. */
+  /**
+   * The expiry corrections made since opening. They are applied to records that were still queued
+   * when they were made.
+   */
   #corrections: readonly ExpiryCorrection[] = [];
 
   /** Called for each record that has an expiry. */

@@ -55,7 +55,7 @@ export class WriteBacklog {
   onLeaving: ((group: CommitGroup, applied: RecordBuffer | undefined) => void) | undefined;
   /** Called when the queued writes have been refused. */
   onDrained: (() => void) | undefined;
-  /** Belongs to the call that is being queued; see {@link WriteBacklog.observed}. */
+  /** The callback of the call that is being queued; see {@link WriteBacklog.observed}. */
   onDecided: OnDecided | undefined;
   /** The sequence number that follows those of all queued records. */
   end: number;
@@ -121,7 +121,7 @@ export class WriteBacklog {
     size: WriteSize,
   ): Promise<unknown> {
     const segment = this.#openSegment();
-    // Adjacent syncs share one commit group, so that any number of them takes one place.
+    // Adjacent syncs share one commit group, so any number of them counts as one call.
     if (kind === "sync" && segment.lastGroup?.kind === "sync") return segment.lastGroup.promise;
     const start = segment.records.length;
     segment.write(records);
@@ -175,7 +175,7 @@ export class WriteBacklog {
     return group.promise;
   }
 
-  /** Queues a commit group of syncs again that {@link WriteBacklog.drain} returned. */
+  /** Requeues a commit group of syncs that {@link WriteBacklog.drain} returned. */
   addAgain(sync: CommitGroup): void {
     const segment = this.#openSegment();
     sync.start = segment.records.length;
@@ -229,7 +229,7 @@ export class WriteBacklog {
 
   #openSegment(): WriteSegment {
     const last = this.#segments.at(-1);
-    // A segment whose buffer is being written must not grow: growing moves it.
+    // Do not append to a segment that is being written, because growing reallocates its buffer.
     if (last !== undefined && !last.isFull && last.taken === 0) return last;
     const segment = this.#spares.pop() ?? new WriteSegment(this.#encoding);
     this.#segments.push(segment);
@@ -323,7 +323,7 @@ export class CommitGroup {
   /** The number of puts, each of which may add a key to the index, and the bytes of their keys. */
   keys = 0;
   keyBytes = 0;
-  /** Whether the key of an applied delete was there. */
+  /** For an applied delete, whether its key existed. */
   existed = false;
   isRefused = false;
   readonly promise: Promise<unknown>;
@@ -344,7 +344,8 @@ export class CommitGroup {
   /** Whether a call may join this group and share its promise. */
   accepts(kind: GroupKind, sync: SyncMode, keys: number, bytes: number): boolean {
     const isShared = kind === "write" && kind === this.kind && sync === this.sync;
-    // Deletions that are refused along with a later put could not use the spare space.
+    // Keep puts out of a group of deletions. On a full disk, only a group without puts may use the
+    // spare space.
     const onlyDeletes = this.keys === 0 && this.end > this.start;
     return (
       isShared &&

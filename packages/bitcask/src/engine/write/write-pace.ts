@@ -33,13 +33,16 @@ export class WritePace {
   #blockedMs = 0;
   #blockedRounds = 0;
   #pooledRoundsLeft = 0;
-  /** Calls that did not follow from an answer, one for each round at most. */
+  /** The number of independent calls since the last loop. At most one is counted per round. */
   #independentCalls = 0;
-  /** Rounds answered since the last such call. */
+  /** The rounds answered since the last independent call. */
   #chainedRounds = 0;
-  /** True from an answer until the microtasks that it set off have ended. */
+  /** True from an answer until the microtasks that it triggered have finished. */
   #isAnswering = false;
-  /** How long the last sync in the thread pool took, or the work beside it if that took longer. */
+  /**
+   * The duration of the last thread-pool sync, or of the work done concurrently if that took
+   * longer.
+   */
   #syncMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock, blockingSyncs = true) {
@@ -48,8 +51,8 @@ export class WritePace {
   }
 
   /**
-   * Lets syncs block again. The owner of a shared store calls this too, because all other members
-   * would wait for its thread pool.
+   * Lets syncs block again. The process that serves a shared store also calls this, because all
+   * other processes would otherwise wait for its thread pool.
    */
   noteLoop(): void {
     this.#independentCalls = 0;

@@ -71,7 +71,10 @@ export class WriteQueue {
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
   #cancelFloorTimer: (() => void) | undefined;
-  /** It returns nothing, because adopting the promise would cost three more promises. */
+  /**
+   * Starts the write loop. It discards the promise, because returning it to `then` would allocate
+   * three more.
+   */
   readonly #startWriting = (): void => {
     void this.#writeBacklog();
   };
@@ -132,7 +135,7 @@ export class WriteQueue {
     if (!this.#canQueueAtOnce(maxRecordBytes(keyBytes, value), keyBytes)) {
       return this.#submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
     }
-    // This is `#submit` without its objects per call, which would double the cost of a put.
+    // This is `#submit` without its per-call allocations, which would double the cost of a put.
     let answer: Promise<unknown>;
     try {
       answer = this.backlog.addPut(key, value, expiresAt, sync, keyBytes);
@@ -160,8 +163,9 @@ export class WriteQueue {
   }
 
   /**
-   * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
-   * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
+   * Runs `step` in call order: once all earlier writes are queued or answered, and before any later
+   * one is queued. That is immediately, unless the queue is full. `bytes` is the size of the
+   * arguments that the step retains.
    */
   inTurn<T>(bytes: number, step: () => T, needs: StepNeeds): T | Promise<Awaited<T>> {
     const { scope, validated, reads } = needs;
@@ -176,7 +180,7 @@ export class WriteQueue {
     return call.answer as Promise<Awaited<T>>;
   }
 
-  /** Continues after a fence has moved, with the calls that it has handed back. */
+  /** Resumes writing after a fence has moved, and retries the `calls` that were held at it. */
   readmit(calls: readonly WaitingCall[]): void {
     if (calls.length > 0) this.#waiting.putBack(calls);
     if (!this.#health.isPoisoned) this.#admitWaiting();
@@ -222,7 +226,9 @@ export class WriteQueue {
     });
   }
 
-  /** Keeps puts from taking the space that a deletion frees, until the result is called. */
+  /**
+   * Keeps puts from using the space that a deletion frees, until the returned function is called.
+   */
   claimSpace(): () => void {
     this.#committer.spaceClaims += 1;
     return () => {
@@ -238,7 +244,10 @@ export class WriteQueue {
     void yieldToEventLoop().then(this.#startWriting);
   }
 
-  /** Resolves when everything submitted before is durable, except waiting calls if it overtakes. */
+  /**
+   * Resolves once all earlier writes are durable. With `overtakes`, it does not wait for calls that
+   * are not in the backlog yet.
+   */
   sync(overtakes = false): Promise<void> {
     if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
     return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
@@ -247,7 +256,8 @@ export class WriteQueue {
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
-    // Calls at a fence wait for a deletion, which may in turn wait for the merge that settles.
+    // Overtake the calls held at a fence. They wait for a deletion, which may itself be waiting for
+    // the merge that called this.
     await this.#submit("sync", NO_RECORDS, "always", this.fences.ranges.size > 0);
   }
 
@@ -284,7 +294,8 @@ export class WriteQueue {
 
   #mayExist(key: Uint8Array | string): boolean {
     try {
-      // On a slow disk the round finds out, which costs a tombstone if the key is absent.
+      // If the lookup would block on a slow disk, assume that the key exists. That costs a needless
+      // tombstone if it does not.
       const { probe, persistent } = this.#keydir;
       if (persistent?.isSlow) probe.load(key);
       return persistent?.wouldBlock() || this.#keydir.has(key);
@@ -312,7 +323,10 @@ export class WriteQueue {
     return answer;
   }
 
-  /** Whether a put need neither wait nor be refused, and nothing has to go ahead of it. */
+  /**
+   * Whether a put can be queued immediately, with no need to wait, be refused or follow a time
+   * floor record.
+   */
   #canQueueAtOnce(bytes: number, keyBytes: number): boolean {
     return (
       !this.#isStopped &&
@@ -391,7 +405,10 @@ export class WriteQueue {
     void SETTLED.then(this.#startWriting);
   }
 
-  /** The loop is one function, because a lone put pays for every further promise. */
+  /**
+   * Writes the backlog. The loop is a single function, because each extra promise slows down a
+   * single put.
+   */
   async #writeBacklog(): Promise<void> {
     try {
       for (let segment = this.#nextSegment(); segment; segment = this.#nextSegment()) {
@@ -443,8 +460,9 @@ export class WriteQueue {
   }
 
   /**
-   * Refuses writes that no round has taken. Writes may build on a refused round before them, and what
-   * is applied must be a prefix of what was queued. Syncs stay, unless the store is poisoned.
+   * Refuses the writes that no round has taken. They may depend on the refused round, and the
+   * applied writes must be a prefix of the queued ones. Syncs stay queued, unless the store is
+   * poisoned.
    */
   #refuseQueued(error: unknown): void {
     const keepsSyncs = !this.#health.isPoisoned;

@@ -15,7 +15,10 @@ export const BOUND_PRESSURE = 4 / 3;
 /** Bytes that must be merged for each one written, at the bound. */
 const MAX_OWED_PER_BYTE = 16;
 
-/** What the merge is doing. "finishing" ends by itself; "waiting" needs writes to go on. */
+/**
+ * The merge's current activity. "finishing" completes on its own, while "waiting" needs writes to
+ * continue.
+ */
 export type MergePhase = "idle" | "reading" | "finishing" | "waiting";
 
 export class WriteThrottle {

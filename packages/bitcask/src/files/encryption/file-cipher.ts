@@ -1,21 +1,21 @@
 /**
- * AES-256-GCM over the records of one data file (NIST SP 800-38D), under a key of that file's own.
+ * Encrypts the records of one data file with AES-256-GCM (NIST SP 800-38D), under a key derived for
+ * that file.
  *
- * **File key.** HKDF-SHA-256 (RFC 5869) of the user's key, with the store's id as salt and purpose,
- * key id, file id and the file's random salt as info. The same derivation gives eight bytes that
- * the file's header keeps, so that a wrong key can be distinguished from damage.
+ * **File key.** It is HKDF-SHA-256 (RFC 5869) of the user's key. The HKDF salt is the store's id,
+ * and the info consists of the purpose, key id, file id and the file's random salt. The same
+ * derivation gives eight bytes for the file's header, which distinguish a wrong key from damage.
  *
- * **Nonces**, 12 bytes in each record, are never used twice under one file key, by construction:
- * eight bytes are drawn at random when a process first writes to the file, four count the records
- * that it encrypts from then on. The count never steps back, also when an append is refused and its
- * place is written again. After a crash, a torn record may be written again at the same offset with
- * the same sequence number, but by another process with other random bytes: two of n such processes
- * collide with a probability below n² / 2^65. A file that never got into a manifest may leave its
- * id to another one; that has another salt, and thereby another key.
+ * **Nonces.** Each record has a 12-byte nonce, which is never reused under one file key. Eight
+ * bytes are random, chosen when a process first writes to the file. The other four count the
+ * records that it encrypts, and never go back, even if a refused append is rewritten. After a
+ * crash, a torn record may be rewritten with the same offset and sequence number, but by another
+ * process with other random bytes. Two of n such processes collide with a probability below n² /
+ * 2^65. The id of a file that never reached a manifest may be reused, but the new file has another
+ * salt, and so another key.
  *
- * **Bound to each ciphertext** (as additional data): flags, sizes, sequence number, unsynced
- * distance and expiry. A record moved to another file, or given another expiry, is not authentic
- * any more.
+ * **Additional authenticated data.** It covers the flags, sizes, sequence number, unsynced distance
+ * and expiry. A record that is moved to another file or given another expiry fails authentication.
  */
 import { createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
 import { type Random, randomBytes, seal, unseal } from "@titan/platform";
@@ -51,7 +51,10 @@ export class FileCipher {
   readonly #sidecar: Buffer;
   readonly #random: Random;
   readonly #nonce = Buffer.alloc(NONCE_BYTES);
-  /** Records encrypted under the nonce's random part. Invariant: 0 <= count <= 2^32. */
+  /**
+   * The number of records encrypted with the nonce's current random part. Invariant: 0 <= count <=
+   * 2^32.
+   */
   #count = 2 ** 32;
 
   /** @param master the user's key of `identity.keyId` */
@@ -76,8 +79,8 @@ export class FileCipher {
   }
 
   /**
-   * Encrypts the record in `[at, end)`, whose header is complete, in place. Its nonce and its tag
-   * are written where they belong; the CRC comes after.
+   * Encrypts the record in `[at, end)` in place, and writes its nonce and tag. The header must be
+   * complete except for the CRC, which is computed afterwards.
    */
   seal(buffer: Buffer, at: number, end: number, flags: number): void {
     const nonceStart = at + nonceOffset(flags);
@@ -89,7 +92,7 @@ export class FileCipher {
 
   /**
    * Decrypts the key and value of the record at `at` into one buffer.
-   * @returns `undefined` when the record is not what was encrypted under this key
+   * @returns `undefined` if the record fails authentication
    */
   open(buffer: Buffer, at: number, header: Readonly<RecordHeader>): Buffer | undefined {
     const bodyStart = at + header.keyStart;

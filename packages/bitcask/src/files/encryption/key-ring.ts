@@ -1,4 +1,7 @@
-/** The user's keys, asked for while a store is opened, and the ciphers of files made from them. */
+/**
+ * Holds the user's encryption keys, which are requested while a store opens, and derives each
+ * file's cipher from them.
+ */
 import { createSecretKey, type KeyObject, timingSafeEqual } from "node:crypto";
 import { isBytes, isError, type Random } from "@titan/platform";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../../model/encryption-options.js";
@@ -28,12 +31,12 @@ export class KeyRing {
     return ring;
   }
 
-  /** The id of the key that new files are written with; 0: they are not encrypted. */
+  /** The id of the key for new files, or 0 if they are not encrypted. */
   get currentKeyId(): number {
     return this.#options?.keyId ?? 0;
   }
 
-  /** The cipher of a file that is about to be made; `undefined`: it is not encrypted. */
+  /** Returns the cipher for a new file, or `undefined` if new files are not encrypted. */
   cipherOfNew(identity: Omit<CipherIdentity, "keyId">): FileCipher | undefined {
     const keyId = this.currentKeyId;
     const master = this.#known.get(keyId);
@@ -46,7 +49,7 @@ export class KeyRing {
   }
 
   /**
-   * The cipher of a file with this sound header; `undefined`: it is not encrypted.
+   * Returns the cipher of the file with this valid header, or `undefined` if it is not encrypted.
    * @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`
    */
   async cipherOf(header: DataFileHeader, file: string): Promise<FileCipher | undefined> {
@@ -83,7 +86,9 @@ export class KeyRing {
     return master;
   }
 
-  /** Ciphers that a file whose header is lost may have, one for each key seen so far. */
+  /**
+   * Returns the possible ciphers of a file whose header is lost, one for each key loaded so far.
+   */
   candidates(identity: Omit<CipherIdentity, "keyId">): FileCipher[] {
     return [...this.#known].map(
       ([keyId, master]) => new FileCipher(master, { ...identity, keyId }, this.#random),

@@ -70,7 +70,7 @@ export async function beginSealed(
   };
 }
 
-/** Writes `contents`, whose pieces have `contentBytes` in all, encrypted. */
+/** Encrypts and writes `contents`, whose pieces total `contentBytes`. */
 export async function writeSealed(
   handle: FileHandle,
   cipher: FileCipher,
@@ -100,10 +100,10 @@ export async function writeSealed(
 }
 
 /**
- * Opens a file that may be encrypted for plain reading. Reads end where the bytes are not
- * authentic, as if the file ended there.
- * @param cipher the data file's; without one, this file must not be encrypted either
- * @returns the handle itself, or one that decrypts; a string saying why neither is possible
+ * Opens a possibly encrypted file so that it can be read as plain text. Bytes that fail
+ * authentication read as the end of the file.
+ * @param cipher the data file's cipher. If there is none, this file must not be encrypted either.
+ * @returns the handle itself, a decrypting handle, or the reason why the file is unusable
  */
 export async function openContents(
   handle: FileHandle,
@@ -143,7 +143,8 @@ class SealedFile implements ReadableFile {
   }
 
   /**
-   * This thread does the work, so each read waits for an iteration of the event loop of its own.
+   * Reading and decrypting block this thread, so each read gets its own iteration of the event
+   * loop.
    */
   async read(into: Uint8Array, position: number): Promise<number> {
     this.#lastTurn = this.#lastTurn.then(yieldToEventLoop);
@@ -198,7 +199,7 @@ function encodeHeader({ keyId, keySalt, contentBytes, fileId, salt }: SealedHead
   return sealHeader(bytes, MAGIC, VERSION);
 }
 
-/** @returns the header, or in words why it cannot be used */
+/** @returns the header, or the reason why it is unusable */
 export function decodeSealedHeader(bytes: Buffer): SealedHeader | string {
   const fault = fileHeaderFault(bytes, MAGIC, "a sealed file", [VERSION]);
   if (fault !== undefined) return fault;

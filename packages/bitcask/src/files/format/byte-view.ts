@@ -1,11 +1,11 @@
 /**
- * A buffer with a `DataView` over the same memory. Numbers go through the view several times faster
- * than through `Buffer`, but making one costs more than it saves for a single record: it is made
- * once per buffer.
+ * Pairs a buffer with a `DataView` of the same memory. The view reads and writes numbers several
+ * times faster than `Buffer`. Creating one costs more than it saves on a single record, so it is
+ * created once per buffer.
  */
 export class ByteView {
   readonly bytes: Buffer;
-  // Copied from `bytes`, whose getters are as slow as making a view.
+  // These are cached from `bytes`, whose getters are as slow as creating a view.
   readonly buffer: ArrayBufferLike;
   readonly byteOffset: number;
   readonly view: DataView;

@@ -1,7 +1,7 @@
 /**
- * CRC-32 (ISO 3309, as zlib's) of part of a buffer. Short ranges are done here, eight bytes a step
- * through tables ("slicing-by-8", Kounavis and Berry, ISCC 2005): a call into zlib, with the view
- * that it needs, costs 150 to 250 ns before it looks at a byte; this takes 90 ns for 136 bytes.
+ * Computes the CRC-32 (ISO 3309, as in zlib) of part of a buffer. Short ranges use lookup tables,
+ * eight bytes at a time ("slicing-by-8", Kounavis and Berry, ISCC 2005). This takes 90 ns for 136
+ * bytes, while a zlib call and the view that it needs have a fixed cost of 150 to 250 ns.
  */
 import { crc32 } from "node:zlib";
 import type { ByteView } from "./byte-view.js";
@@ -10,7 +10,9 @@ import type { ByteView } from "./byte-view.js";
 const NATIVE_FROM_BYTES = 224;
 const POLYNOMIAL = 0xedb8_8320;
 
-/** `TABLES[256 * n + b]`: what byte `b` does to the sum when `n` bytes follow it. */
+/**
+ * `TABLES[256 * n + b]` is the contribution of byte `b` to the checksum when `n` bytes follow it.
+ */
 const TABLES = buildTables();
 
 /** The unsigned checksum of `[from, to)`. @param seed the checksum so far, 0 at the start */
@@ -39,8 +41,9 @@ export function crc32Of(source: ByteView, from: number, to: number, seed: number
 }
 
 /**
- * Makes a function that works out the sum of pieces of `pieceBytes`, back to back, from their own
- * sums. A CRC is linear in its seed: each bit of the seed flips a fixed set of the result's bits.
+ * Returns a function that combines the checksums of consecutive pieces of `pieceBytes` into the
+ * checksum of the whole. This works because a CRC is linear in its seed: each bit of the seed flips
+ * a fixed set of the result's bits.
  */
 export function crc32Joiner(pieceBytes: number): (sums: Float64Array) => number {
   const zeros = new Uint8Array(pieceBytes);

@@ -33,9 +33,9 @@ export interface DataFileHeader {
   readonly salt: number;
   readonly isMerged: boolean;
   readonly createdAtMs: number;
-  /** Names the key that the records are encrypted with; 0: they are not. */
+  /** The id of the records' encryption key, or 0 if they are not encrypted. */
   readonly keyId: number;
-  /** 8 bytes; zero without a key. */
+  /** 8 bytes that detect a wrong encryption key. They are zero in an unencrypted file. */
   readonly keyCheck: Buffer;
 }
 
@@ -62,7 +62,10 @@ export function isDataFile(bytes: Buffer): boolean {
   return bytes.subarray(0, 8).equals(MAGIC);
 }
 
-/** @throws BitcaskError `BITCASK_CORRUPT`; `BITCASK_NEWER_FORMAT` for a sound later header */
+/**
+ * @throws BitcaskError `BITCASK_CORRUPT`; `BITCASK_NEWER_FORMAT` for a valid header of a newer
+ *   version
+ */
 export function decodeDataFileHeader(bytes: Buffer, file: string): DataFileHeader {
   if (bytes.length < DATA_HEADER_BYTES) throw corrupt(file, "its header is truncated");
   if (!isDataFile(bytes)) throw corrupt(file, "it has no data file signature");

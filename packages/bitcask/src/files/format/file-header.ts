@@ -1,4 +1,7 @@
-/** What the 64-byte headers of files share: magic at 0, version at 8, flags at 10, CRC at 60. */
+/**
+ * The layout that all 64-byte file headers share: magic at offset 0, version at 8, flags at 10 and
+ * CRC at 60.
+ */
 import { crc32 } from "node:zlib";
 
 /** Completes a header whose own fields have been written. */
@@ -9,7 +12,10 @@ export function sealHeader(bytes: Buffer, magic: Buffer, version: number): Buffe
   return bytes;
 }
 
-/** Why `bytes` are not the header of `what` in one of `versions`; `undefined` if they are. */
+/**
+ * Validates a header. Returns the reason if it is invalid, with `what` as the name of the expected
+ * kind of file.
+ */
 export function fileHeaderFault(
   bytes: Buffer,
   magic: Buffer,

@@ -1,7 +1,7 @@
 /**
- * Which format versions of each kind of file this release reads; it writes the newest. Every kind
- * has a version of its own, so that a new form of one leaves the others as they are. The oldest
- * never rises: stores live longer than releases.
+ * The format versions that this release reads for each kind of file. It writes the newest. Each
+ * kind is versioned separately, so that changing one does not affect the others. The oldest version
+ * is never raised, because stores outlive releases.
  */
 import { BitcaskError } from "../../model/errors.js";
 

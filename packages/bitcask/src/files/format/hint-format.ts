@@ -95,7 +95,7 @@ export function encodeHintHeader(header: Omit<HintHeader, "isPacked">): Buffer {
   return sealHeader(bytes, MAGIC, PACKED_VERSION);
 }
 
-/** @returns the header, or in words why it cannot be used */
+/** @returns the header, or the reason why it is unusable */
 export function decodeHintHeader(bytes: Buffer): HintHeader | string {
   const fault = fileHeaderFault(bytes, MAGIC, "a hint file", [PLAIN_VERSION, PACKED_VERSION]);
   if (fault !== undefined) return fault;
@@ -114,7 +114,7 @@ export function hintEntryBytes(keySize: number, flags: number): number {
   return HINT_ENTRY_BYTES + (flags & HAS_EXPIRY ? EXPIRY_BYTES : 0) + keySize;
 }
 
-/** Writes an entry. @returns the offset behind it */
+/** Writes an entry. @returns the offset of its end */
 export function writeHintEntry(
   into: Buffer,
   at: number,

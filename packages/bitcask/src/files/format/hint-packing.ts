@@ -33,7 +33,10 @@ import {
 import { HAS_EXPIRY, readUint64, writeUint64 } from "./record-format.js";
 
 export const BLOCK_HEADER_BYTES = 24;
-/** Most bytes of a block's entries: one chunk, or a single entry with the longest key. */
+/**
+ * The maximum unpacked size of a block, which holds one chunk of entries or a single entry with the
+ * longest key.
+ */
 const MAX_UNPACKED_BYTES = 2 ** 25;
 /** The longest fields of an entry: flags, two sizes and three steps. */
 const MAX_FIELD_BYTES = 1 + 2 * 5 + 3 * 13;
@@ -41,7 +44,9 @@ const FAR = 0xffff_ffff;
 const MAX_STEP = 2 ** 30;
 
 const FAST: ZlibOptions = { level: 1 };
-/** For keys without a pattern, where looking for repetitions costs time and room. */
+/**
+ * Huffman coding only, for random keys, in which searching for repetitions wastes time and space.
+ */
 const CODE_ONLY: ZlibOptions = { level: 1, strategy: constants.Z_HUFFMAN_ONLY };
 
 /** Packs the blocks of one file. */
@@ -87,7 +92,7 @@ export class EntryPacker {
   }
 }
 
-/** Bytes of a block behind its header; `undefined` when no block has such a header. */
+/** Returns the size of a block's body, or `undefined` if its header is implausible. */
 export function packedBytes(head: Buffer): number | undefined {
   if (head.length < BLOCK_HEADER_BYTES) return undefined;
   const [, unpacked, fieldBytes, packedFields, keyBytes, packedKeys] = sizesOf(head);
@@ -101,9 +106,10 @@ export function packedBytes(head: Buffer): number | undefined {
 }
 
 /**
- * @param head of the block, which {@link packedBytes} has found plausible
- * @param body the bytes behind it
- * @returns the entries, back to back; `undefined` when the block makes no sense
+ * Unpacks the entries of one block.
+ * @param head the block's header, which {@link packedBytes} has accepted
+ * @param body the bytes that follow the header
+ * @returns the consecutive entries, or `undefined` if the block is malformed
  */
 export function unpackBlock(head: Buffer, body: Buffer): Buffer | undefined {
   const [count, unpacked, fieldBytes, packedFields, keyBytes] = sizesOf(head);
@@ -147,7 +153,7 @@ function inflated(bytes: Buffer, size: number): Buffer | undefined {
   }
 }
 
-/** Up to here a loop copies faster than a call. */
+/** Up to this size, a loop copies faster than `Buffer.copy`. */
 const MAX_LOOP_BYTES = 64;
 
 function copyShort(from: Buffer, start: number, into: Buffer, at: number, size: number): void {

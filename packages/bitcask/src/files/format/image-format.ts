@@ -1,6 +1,7 @@
 /**
- * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
- * versions 3 and 4; described byte by byte in docs/formats/index-image.md.
+ * Encodes and decodes the header and the table of contents of an *image*, the saved copy of the
+ * in-memory key index (the keydir). docs/formats/index-image.md describes format versions 3 and 4
+ * byte by byte.
  */
 
 import { bytesOf } from "../../model/bytes.js";
@@ -23,13 +24,13 @@ export interface ImageHeader {
   readonly generation: number;
   /** Whether it was saved while the store was in use. */
   readonly isOnline: boolean;
-  /** Where the blocks end. */
+  /** The offset of the table of contents, which follows the blocks. */
   readonly contentsAt: number;
   readonly contentsBytes: number;
   readonly contentsCrc: number;
 }
 
-/** What an image says of a data file. */
+/** The state of a data file when the image was saved. */
 export type ImagedFile = Readonly<
   Record<"id" | "size" | "salt" | "liveBytes" | "minSequence" | "hintedBytes", number>
 >;
@@ -62,7 +63,7 @@ export function encodeContents(
   return bytesOf(contents);
 }
 
-/** @throws RangeError when the contents make no sense */
+/** @throws RangeError if the contents are malformed */
 export function decodeContents(contents: Float64Array): ImageContents {
   const fileCount = countAt(contents, 0);
   const sumsAt = 1 + FILE_FIELDS * fileCount;
@@ -92,7 +93,7 @@ export function encodeImageHeader(header: ImageHeader): Buffer {
   return sealHeader(bytes, MAGIC, header.isOnline ? ONLINE_IMAGE_VERSION : IMAGE_VERSION);
 }
 
-/** @returns the header, or in words why it cannot be used */
+/** @returns the header, or the reason why it is unusable */
 export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
   const fault = fileHeaderFault(bytes, MAGIC, "an index image", [
     IMAGE_VERSION,

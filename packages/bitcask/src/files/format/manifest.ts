@@ -20,7 +20,7 @@ const CRC_POLYNOMIAL = 0xedb88320;
 
 export interface ManifestFile {
   readonly id: number;
-  /** Bytes known to be on stable storage; of a sealed file, its exact size. */
+  /** The bytes known to be on stable storage. For a sealed file, this is its exact size. */
   readonly durableBytes: number;
   readonly isSealed: boolean;
   /** See `DataFile.keptTombstoneBytes`. */
@@ -99,10 +99,10 @@ export function decodeManifest(stored: Buffer, file: string): Manifest {
   return manifest;
 }
 
-/** The parts of a manifest that give expiries their meaning, and that no data file has. */
+/** The manifest fields that are needed to interpret expiries. No data file contains them. */
 export type ManifestTime = Pick<Manifest, "time" | "expiryCorrections">;
 
-/** The time in a manifest that has one bad byte; `undefined` when it cannot be read any more. */
+/** Recovers the time from a manifest with one damaged byte. Returns `undefined` if that fails. */
 export function salvageTime(stored: Buffer): ManifestTime | undefined {
   // The bad byte may be a carriage return, so the file is tried as it is first.
   return timeIn(stored) ?? timeIn(withLineFeeds(stored));
@@ -122,7 +122,11 @@ function timeIn(bytes: Buffer): ManifestTime | undefined {
   }
 }
 
-/** A CRC is linear: run backwards, the difference of two checksums shrinks to the bad byte. */
+/**
+ * Corrects one damaged byte in place. A CRC is linear, so running it backwards over the difference
+ * between the actual and the stored checksum leaves a single byte, the error, at the damaged
+ * position.
+ */
 function repairOneByte(body: Buffer, checksum: number): void {
   let difference = crc32(body) ^ checksum;
   for (let at = body.length - 1; at >= 0; at--) {

@@ -163,7 +163,10 @@ export function syncedBefore(header: Readonly<RecordHeader>, position: number): 
   return unsyncedBytes === MAX_UINT32 ? 0 : position - unsyncedBytes;
 }
 
-/** Why the header cannot be that of a record with `available` bytes up to the end of its file. */
+/**
+ * Returns the reason why a header is invalid, if it is. `available` is the number of bytes up to
+ * the end of the file.
+ */
 export function headerFault(header: RecordHeader, available: number): string | undefined {
   const { flags, keySize, valueSize, sequence } = header;
   if (flags & RESERVED_FLAG) return "reserved flag is set";
@@ -202,7 +205,7 @@ export function writeUint64(buffer: Buffer, value: number, at: number): void {
   buffer.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }
 
-/** Reads a u64; above 2^53 - 1 the result is not exact, which callers take for damage. */
+/** Reads a u64. A result above 2^53 - 1 is inexact, and callers treat it as damage. */
 export function readUint64(buffer: Buffer, at: number): number {
   return buffer.readUInt32LE(at + 4) * 2 ** 32 + buffer.readUInt32LE(at);
 }

@@ -1,4 +1,7 @@
-/** Names, descriptions and block framing of run files; see docs/formats/run-file.md. */
+/**
+ * Defines the names, manifest entries and block framing of *runs*, the sorted files of the disk
+ * index. See docs/formats/run-file.md.
+ */
 
 import type { KeyObject } from "node:crypto";
 import { seal, unseal } from "@titan/platform";
@@ -24,7 +27,10 @@ export interface RunInfo {
   readonly earliestExpiry: number;
 }
 
-/** Levels of tiers, both newest first. A tier lists runs with disjoint keys in key order. */
+/**
+ * The runs of an index: a list of levels, each a list of tiers, both newest first. A tier lists
+ * runs with disjoint keys, in key order.
+ */
 export type RunLayout = readonly (readonly (readonly RunInfo[])[])[];
 
 /** The unit of the block cache. Only blocks with very long keys are larger. */

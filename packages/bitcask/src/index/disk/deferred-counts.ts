@@ -34,7 +34,7 @@ const FEW_KEYS = 1024;
  */
 const POLLING_MS = 120_000;
 
-/** @param table has the entry that replaced `old` */
+/** @param table the memtable with the entry that replaced `old` */
 type OnReplaced = (old: Location, table: Memtable) => void;
 
 export class DeferredCounts implements PendingCounts {
@@ -63,7 +63,7 @@ export class DeferredCounts implements PendingCounts {
     return this.#uncertainKeys;
   }
 
-  /** Whether the next puts may skip their lookups. If so, these are scheduled. */
+  /** Whether the next puts may skip their lookups. If so, the lookups are scheduled for later. */
   defer(): boolean {
     const { clock, deferCounts, countedIndexBytes } = this.#options;
     const { tree, runFiles, isDamaged } = this.#index;
@@ -105,7 +105,8 @@ export class DeferredCounts implements PendingCounts {
         }
       }
     } catch (error) {
-      // The next flush reports a failed read. Known damage no longer interrupts the counting.
+      // The next flush reports a failed read. If this call discovered damage, count again, since
+      // known damage does not stop the counting.
       const wasDamaged = this.#index.isDamaged;
       this.#index.noteFailure(error);
       if (this.#index.isDamaged !== wasDamaged) this.finishNow();
@@ -118,7 +119,7 @@ export class DeferredCounts implements PendingCounts {
     if (nowMs < this.#polledUntilMs) this.#polledUntilMs = nowMs + POLLING_MS;
   }
 
-  /** Drops the timer. A flush counts the keys that it was set for. */
+  /** Cancels the timer, because a flush counts the pending keys itself. */
   cancelTimer(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;

@@ -37,9 +37,12 @@ export class DiskCursor implements IndexCursor {
   /** The merged iterator over all layers. It is positioned at the last visited key, live or hidden. */
   #merge: ScanMerge | undefined;
   #remaining: number;
-  /** Whether that is a live key which `next` has yet to report. */
+  /** Whether the last visited key is live and `next` has not reported it yet. */
   #isAhead = false;
-  /** The number of adjacent tombstones up to that key, and an early one of them. */
+  /**
+   * The number of consecutive tombstones up to the last visited key. `#spanStart` is an early one
+   * of them.
+   */
   #tombstones = 0;
   #spanStart: RunKey | undefined;
   #isDone = false;
@@ -113,7 +116,10 @@ export class DiskCursor implements IndexCursor {
     if (this.#ownsSnapshot) this.#snapshot.release();
   }
 
-  /** Goes to the next live key, or stops at a hidden one after a step's work or before a slow read. */
+  /**
+   * Advances to the next live key. It stops early at a hidden key after `HIDDEN_PER_STEP` of them,
+   * or before a slow read.
+   */
   #advance(changes: number): LayerEntry | undefined {
     this.#merge ??= new ScanMerge(
       this.#snapshot.view(),

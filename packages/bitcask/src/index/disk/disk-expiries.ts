@@ -51,7 +51,7 @@ export class DiskExpiries implements IndexExpiries {
   ): Generator<Promise<void> | void, number> {
     const index = this.#index;
     const found = createLocation();
-    // No real expiry precedes the stored one by more than this.
+    // The most by which the corrections can make an expiry earlier than the stored one.
     const marginMs = this.#corrections.reduce((sum, { byMs }) => sum + Math.max(0, -byMs), 0);
     const visit = (key: KeyWords, stored: Location): boolean => {
       if (this.of(stored) > time) return false;
@@ -85,7 +85,7 @@ function* sweep(
 ): Generator<void, number> {
   const before = table.earliestExpiry;
   if (before > time) return before;
-  // Writes between the steps lower it again.
+  // Reset the minimum. Writes that happen while the sweep yields will lower it again.
   table.earliestExpiry = Number.POSITIVE_INFINITY;
   let earliest = Number.POSITIVE_INFINITY;
   const cursor = new MemtableCursor(table);

@@ -30,17 +30,19 @@ const COUNTED_SHARE = 1 / 64;
 
 export interface LoadedDiskIndex {
   readonly keydir: KeyIndex;
-  /** What the manifest has to say about the index. */
+  /** The index state to record in the manifest. */
   readonly state: IndexState;
   readonly sink: RecordSink;
   readonly report: Partial<OpenReport>;
-  /** Removes the runs that `state` lacks. The manifest must have that state by then. */
+  /**
+   * Removes the run files that `state` does not list. The manifest must already contain that state.
+   */
   removeUnnamedRuns(): Promise<void>;
   /** The free space that flushing and compacting the index need now. */
   readonly reservedBytes: () => number;
 }
 
-/** The index is closed with the data files. */
+/** Loads or rebuilds the index. It is closed together with the data files. */
 export async function loadDiskIndex(
   target: LoadTarget,
   manifest: Manifest,
@@ -88,7 +90,8 @@ async function rebuild(
   const { options, files } = target;
   const runFiles = await openRunFiles(target, manifest, []);
   files.closeWithFiles(runFiles);
-  // After a crash the manifest still names the old runs, which must then be found missing.
+  // Do not reuse the old run ids. After a crash the manifest still lists those runs, and they must
+  // then be found missing.
   runFiles.reserveIds(manifest.indexState?.layout ?? []);
   await runFiles.removeUnnamed([]);
   const built = await rebuildIndex(target, manifest.storeId, runFiles);

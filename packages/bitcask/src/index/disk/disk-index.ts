@@ -66,7 +66,7 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   #size: number;
   #highestSequence: number;
   #changes = 0;
-  /** The changes that are in the runs. */
+  /** The number of changes that have been flushed to the runs. */
   #flushedChanges = 0;
   #isDamaged = false;
   #changedKeys: ChangedKeys | undefined;
@@ -233,13 +233,20 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return runs.prefetch(uncached).finally(() => runs.release());
   }
 
-  /** After this, changing the key needs no read until the next `freeze`. @returns its address */
+  /**
+   * Copies the key's entry into the active memtable, so that changing it needs no read until the
+   * next `freeze`.
+   * @returns the entry's address
+   */
   preload(key: KeyInput): number {
     this.probe.load(key);
     return this.#preloadProbe();
   }
 
-  /** Reads nothing. @param location has the expiry of the record, without corrections */
+  /**
+   * Sets a key's location without reading the disk.
+   * @param location has the record's expiry, without corrections
+   */
   set(key: KeyInput, location: Location, displaced = this.#found): Displaced {
     const { probe, active } = this;
     probe.load(key);
@@ -324,7 +331,7 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return this.#flusher;
   }
 
-  /** Begins a new memtable. None may be frozen. */
+  /** Freezes the active memtable and starts a new one. There must be no frozen memtable yet. */
   freeze(): void {
     this.#frozen = this.#active;
     this.#active = new Memtable();
@@ -440,7 +447,10 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return "location";
   }
 
-  /** Counts a change of an entry. @returns whether the key existed, at `displaced` */
+  /**
+   * Counts a change of an entry, and copies its old location to `displaced`.
+   * @returns whether the key existed
+   */
   #displace(at: number, sequence: number, displaced: Location): boolean {
     this.#changes += 1;
     this.#changedKeys?.add(this.probe);

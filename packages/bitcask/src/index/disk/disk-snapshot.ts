@@ -10,7 +10,10 @@ import {
 import { Memtable } from "./memtable.js";
 import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
 
-/** What a snapshot holds. It must not refer to the snapshot, or that would never be collected. */
+/**
+ * The resources that a snapshot holds. They must not refer to the snapshot, or it would never be
+ * garbage collected.
+ */
 class Pins {
   view: View | undefined;
   companion: { release(): void } | undefined;

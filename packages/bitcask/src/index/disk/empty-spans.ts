@@ -6,7 +6,7 @@
 import { compareKeyWords, type KeyWords, prefixOf } from "../keys/key-words.js";
 import type { MemoryPool } from "./memory-pool.js";
 
-/** A store keeps this many even if other stores have used up the pool's share. */
+/** A store keeps this many spans even if other stores have used up the pool's memory for them. */
 const MIN_SPANS = 4;
 /** The heap that a span takes besides the bytes of its keys. */
 const SPAN_BYTES = 512;
@@ -20,7 +20,7 @@ const EVICTION_STRIDE = 7919;
 interface Span {
   readonly low: KeyWords;
   readonly high: KeyWords;
-  /** The index's count of changes since which that is true. */
+  /** The index's change count from which the span has been empty. */
   readonly since: number;
 }
 
@@ -62,7 +62,10 @@ export class EmptySpans {
     this.#evict();
   }
 
-  /** The far end of a span that contains `key` and was empty after so many `changes`. */
+  /**
+   * Returns the far end, in scan direction, of the span that contains `key`. The span must have
+   * been empty at the change count `changes`.
+   */
   endOf(key: KeyWords, reverse: boolean, changes: number): KeyWords | undefined {
     const span = this.#spans[this.#indexOf(key)];
     if (span === undefined || span.since > changes) return undefined;

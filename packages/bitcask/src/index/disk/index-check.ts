@@ -61,7 +61,10 @@ export class IndexCheck {
   readonly #batch = new SortBuffer(BATCH_BYTES);
   readonly #entry = createLocation();
   readonly #liveBytes = new Map<number, number>();
-  /** The highest sequence number in each bucket, negated if its key may be absent. */
+  /**
+   * For the records without an index entry, the highest sequence number in each hash bucket. It is
+   * negated if that record is a deletion or can expire.
+   */
   readonly #unindexed: Float64Array;
   #matches = 0;
   #mismatch: string | undefined;
@@ -106,7 +109,8 @@ export class IndexCheck {
     return {
       visit: (record, buffer, at, position) => {
         if (position >= end || record.flags & CONTROL || this.damage !== undefined) return;
-        // A merge may have copied records that are still to be replayed from its inputs.
+        // Skip merged records that are newer than the index's last flush. They are still to be
+        // replayed from the merge's inputs.
         if (isMerged && record.sequence > highestSequence) return;
         location.position = position;
         location.size = record.flags & TOMBSTONE ? 0 : record.recordSize;
