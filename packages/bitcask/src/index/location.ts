@@ -1,8 +1,8 @@
 /**
- * Where the newest record of a key lies, and what a reader must know before it goes there.
+ * The position of a key's newest record, with the metadata that a reader needs before reading it.
  *
- * The keydir never hands out objects of its own: callers pass one `Location` and reuse it, so that
- * a lookup allocates nothing. What is stored stays numbers for the same reason.
+ * The index never returns objects of its own. Callers pass in a `Location` and reuse it, so that a
+ * lookup allocates nothing. For the same reason, the index stores only numbers.
  */
 export interface Location {
   /** Data file, 0 to 2^32 - 1. */

@@ -27,7 +27,9 @@ import { MemtableCursor } from "./memtable-cursor.js";
 import { isRunDamage } from "./runs/run.js";
 import { RunWriter } from "./runs/run-writer.js";
 
-/** The most data that one memtable covers. Opening replays at most two. */
+/**
+ * The most bytes of data files that one memtable may cover. Opening replays at most two memtables.
+ */
 const MAX_COVERED_BYTES = 64 * 1024 * 1024;
 /** Closing does not flush a memtable that is less full than this, since replaying it is faster. */
 const MIN_CLOSING_FILL = 1 / 256;
@@ -36,7 +38,10 @@ const ENTRIES_PER_STEP = 1024;
 
 interface Capture {
   readonly state: Omit<IndexState, "layout">;
-  /** What `state` still counts although the memtable has replaced it; bytes are by file. */
+  /**
+   * The keys, and the bytes per file, that `state` still counts although the memtable has replaced
+   * them.
+   */
   readonly replaced: { keys: number; readonly bytes: Map<number, number> };
   /** Never rejects: a failure poisons the store. */
   readonly synced: Promise<void> | undefined;
@@ -47,7 +52,7 @@ export class IndexFlusher implements Flusher {
   readonly #parts: FlushHost;
   readonly #index: DiskIndex;
   readonly #queue: FlushQueue;
-  /** Describes the frozen memtable. */
+  /** The index state captured when the memtable was frozen. */
   #capture: Capture | undefined;
   #writing: Promise<void> | undefined;
   #requested: Promise<void> | undefined;
@@ -92,7 +97,7 @@ export class IndexFlusher implements Flusher {
     return this.#writing !== undefined && index.pool.isOversized(index.frozen?.bytes ?? 0);
   }
 
-  /** The frozen memtable has turned out to replace `old`. */
+  /** Notes that a deferred lookup found that an entry of the frozen memtable replaces `old`. */
   noteReplaced({ fileId, size }: Location): void {
     const { replaced } = this.#capture as Capture;
     replaced.keys += 1;
@@ -102,7 +107,7 @@ export class IndexFlusher implements Flusher {
   /**
    * Requests a flush if the current group of writes overfills the memtable, since there may be no
    * later write to trigger one.
-   * @param comingBytes what the group has yet to add
+   * @param comingBytes the bytes that the group has yet to add to the memtable
    */
   flushIfOversized(comingBytes = 0): void {
     const index = this.#index;
@@ -111,7 +116,10 @@ export class IndexFlusher implements Flusher {
     index.poolMember.onFlushWanted?.();
   }
 
-  /** Freezes the memtable, after the previous flush, and starts its own. The caller holds the log. */
+  /**
+   * Waits for the previous flush, then freezes the memtable and starts flushing it. The caller
+   * holds the log.
+   */
   async rotate(): Promise<void> {
     if (this.#capture !== undefined) await this.#drain();
     const { log, files, health } = this.#parts;
@@ -188,7 +196,8 @@ export class IndexFlusher implements Flusher {
   /** A compaction step has ended. */
   onCompacted(error?: unknown): void {
     if (error !== undefined) this.#compactionError = this.#failure(error);
-    // The spare file must get the freed space before new values do, and shrinks with the index.
+    // Refill the spare file before new writes take the freed space. Its size also shrinks with the
+    // index.
     const { spare } = this.#parts.manifest;
     if ((spare.isShort || spare.hasCompactionRoom) && !this.#isSpending)
       void this.#parts.log.disk.refresh();
@@ -200,7 +209,7 @@ export class IndexFlusher implements Flusher {
     this.#parts.options.onIndexDamage(error);
   }
 
-  /** How full the memtable is by the work of replaying it; 1 is full. */
+  /** The memtable's fill level, measured by the work needed to replay it. 1 means full. */
   get #fill(): number {
     const { options, log } = this.#parts;
     const { fileBytes } = log.disk;
@@ -298,7 +307,8 @@ export class IndexFlusher implements Flusher {
   }
 
   /**
-   * Moves the memtables of snapshots to disk. Without space or descriptors, they stay in memory.
+   * Moves the memtables that snapshots keep to disk. If space or descriptors are short, they stay
+   * in memory.
    */
   async #spillSnapshots(inUse: readonly Memtable[]): Promise<void> {
     try {

@@ -46,7 +46,8 @@ export class IndexGate implements WriteGate {
     const { frozen, active, counts } = this.#index;
     if (frozen !== undefined) {
       this.stalls += 1;
-      // This uses the time in which the flush waits for its syncs. The next flush reports a failure.
+      // Do the deferred lookups while the flush waits for its syncs. The next flush reports any
+      // failure.
       counts.count(active).catch(() => undefined);
     }
     return this.#flusher.rotate().catch(refuse);
@@ -62,7 +63,7 @@ export class IndexGate implements WriteGate {
     }
   }
 
-  /** Yields what it has to wait for. */
+  /** Preloads the keys of the records, and yields each promise that must be awaited. */
   *#preparing(
     records: GatedRecords,
     from: number,
@@ -103,7 +104,8 @@ export class IndexGate implements WriteGate {
    */
   #mayDefer(): boolean {
     const index = this.#index;
-    // The frozen memtable may have become runs by the time that the group is applied.
+    // Check the frozen memtable too, since it may have been flushed by the time that the group is
+    // applied.
     const mayExpire =
       index.tree.current.hasExpiries || Number.isFinite(index.frozen?.earliestExpiry);
     return !(mayExpire && index.isWatched()) && index.counts.defer();
@@ -120,7 +122,7 @@ export class IndexGate implements WriteGate {
     return this.#slices.pause(this.#yieldToCompaction);
   }
 
-  /** @returns how many keys are done */
+  /** Preloads keys until the disk turns out to be slow. @returns how many it preloaded */
   #preloadWhileFast(count: number): number {
     const index = this.#index;
     let at = 0;

@@ -26,7 +26,7 @@ interface LayerCursor extends LayerEntry {
   close?(): void;
 }
 
-/** An index block, a data block, and the objects that read them. */
+/** The memory per tier: an index block, a data block, and the objects that read them. */
 const TIER_BYTES = 2 * PAGE_BYTES + 2048;
 
 /** Each move returns the layer that has the entry, or `undefined` after `last`. */

@@ -17,7 +17,7 @@ const PINNED_SHARE = 0.2;
 const SCAN_SHARE = 0.125;
 /** The share of the ranges that are known to be empty. */
 const SPAN_SHARE = 0.0625;
-/** The cache keeps this share even beside the memtable of a large batch. */
+/** The cache keeps at least this share, even if a large batch has oversized a memtable. */
 const MIN_CACHE_SHARE = 0.125;
 
 export interface PoolMember {
@@ -25,7 +25,7 @@ export interface PoolMember {
   activeBytes: number;
   /** The size at which its active memtable is flushed, whatever the budget. */
   readonly maxBytes: number;
-  /** Has the size of all its memtables. */
+  /** The index, whose `usedBytes` is the size of all its memtables. */
   readonly index: { readonly usedBytes: number };
   /** Starts a flush. Absent in a read-only store. */
   onFlushWanted: (() => void) | undefined;
@@ -42,7 +42,10 @@ export class MemoryPool {
   readonly #members = new Set<PoolMember>();
   #activeBytes = 0;
   #activeLimit = 0;
-  /** Grows in steps to the limit, so that stores that are only read give the rest to the cache. */
+  /**
+   * The memory reserved for active memtables. It grows only as they do, so stores that are only
+   * read leave the rest to the cache.
+   */
   #reservedBytes = 0;
   #pinnedBytes = 0;
   #frozenBytes = 0;
@@ -147,7 +150,10 @@ export class MemoryPool {
     this.#resizeCache();
   }
 
-  /** Whether `writer` must flush now. If another store has a larger memtable, that one is asked. */
+  /**
+   * Whether `writer` must flush now. If another store has a larger memtable, that store is asked to
+   * flush instead.
+   */
   mustFlush(writer: PoolMember): boolean {
     if (writer.activeBytes >= writer.maxBytes) return true;
     if (this.#activeBytes < this.#activeLimit) return false;

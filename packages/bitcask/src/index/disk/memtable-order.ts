@@ -4,7 +4,7 @@
  */
 import type { KeyWords } from "../keys/key-words.js";
 
-/** Where an entry has its key and the key's length; see `memtable.ts`. */
+/** The word offsets of an entry's key length and key; see `memtable.ts`. */
 export const META = 9;
 export const KEY = 10;
 export const LENGTH_MASK = 0x1_ffff;

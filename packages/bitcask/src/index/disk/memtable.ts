@@ -22,7 +22,7 @@ const SIZE = 6;
 const EPOCH = 7;
 const OLDER = 8;
 const TOMBSTONE = 1 << 17;
-/** The entry only repeats what the layers below say. */
+/** The entry is an unchanged copy from the layers below. */
 const UNCHANGED = 1 << 18;
 /** The layers below do not have the key, so deleting it needs no tombstone on disk. */
 const NEW_KEY = 1 << 19;
@@ -85,7 +85,10 @@ export class Memtable {
     return at;
   }
 
-  /** Adds a key as absent without knowing the layers below. It must be changed next. */
+  /**
+   * Adds a key, marked as absent, without looking it up in the layers below. The caller must set or
+   * delete it next.
+   */
   insertBlind(probe: KeyProbe): number {
     const at = this.insert(probe, undefined);
     (this.words[at + META] as number) ^= NEW_KEY | UNCOUNTED;
@@ -161,7 +164,10 @@ export class Memtable {
     return this.#order.segments(this.words);
   }
 
-  /** Keeps the version that snapshots see. @returns the key length and the flags that remain */
+  /**
+   * Prepares an entry for a change, and saves its old version if a snapshot may see it.
+   * @returns the key length and the flags that stay set
+   */
   #beginChange(at: number): number {
     if (this.pins > 0 && this.words[at + EPOCH] !== this.#epoch) {
       const older = this.#allocate(KEY);

@@ -51,7 +51,8 @@ export function rebuildIndex(
     new Rebuild(target, storeId, runFiles, sortLimits(runFiles, memory.maxBytes)).run();
   if (target.files.totalBytes === 0) return run();
   const rebuilt = lastRebuilds.get(memory)?.then(run) ?? run();
-  // The budget may outlive the store, so it must keep neither the result nor the error.
+  // The budget may outlive the store, so the promise stored for it must retain neither the result
+  // nor the error.
   const ignore = (): void => undefined;
   lastRebuilds.set(memory, rebuilt.then(ignore, ignore));
   return rebuilt;
@@ -132,7 +133,7 @@ class Rebuild extends RecordSink implements RebuiltIndex {
     this.#readBytes += file.size;
   }
 
-  /** @returns why the hint cannot be used, if there is one */
+  /** Adds the entries of the file's hint. @returns the reason if a hint exists but is unusable */
   async #readHint(file: DataFile, path: string): Promise<string | undefined> {
     const about = { fileId: file.id, storeId: this.#storeId, salt: file.salt, cipher: file.cipher };
     const handle = await openIfPresent(this.#target.options.fileSystem, path);
@@ -173,7 +174,7 @@ class Rebuild extends RecordSink implements RebuiltIndex {
     return true;
   }
 
-  /** Reports at most a thousand times, and leaves the last byte for the end. */
+  /** Reports progress at most a thousand times, and never reports 100% before the end. */
   #report(bytes: number): void {
     const totalBytes = this.#totalBytes;
     const loadedBytes = Math.min(Math.floor(bytes), totalBytes - 1);

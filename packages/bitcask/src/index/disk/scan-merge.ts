@@ -13,10 +13,12 @@ import type { Layers, View } from "./pinned-layers.js";
 import type { Tier } from "./runs/run.js";
 import { RunKey } from "./runs/run-key.js";
 
-/** About sixteen entries with short keys. */
+/** The most numbers that a parked scan buffers, which is about sixteen entries with short keys. */
 const MAX_AHEAD_NUMBERS = 192;
 
-/** It must not refer to the snapshot, or an abandoned scan would never be collected. */
+/**
+ * This class must not refer to the snapshot, or an abandoned scan would never be garbage collected.
+ */
 export class ScanMerge {
   /** `undefined` before the first entry and after the last. */
   current: LayerEntry | undefined;
@@ -55,7 +57,7 @@ export class ScanMerge {
     return this.#parked?.hasNext ? [] : (this.#view.layers as Layers).runs.tiers;
   }
 
-  /** Lets go of the layers, and keeps the position. */
+  /** Releases the cursors of the layers, but keeps the position and the next few entries. */
   park(): void {
     const merge = this.#merge as LayerMerge;
     if (this.current !== undefined) {
@@ -63,7 +65,7 @@ export class ScanMerge {
       try {
         for (let entry = merge.next(); entry && parked.add(entry); ) entry = merge.next();
       } catch {
-        // The scan meets the error again when it gets there.
+        // The scan gets the same error when it reaches that entry.
       }
       this.#parked = parked;
       this.current = parked;

@@ -67,7 +67,10 @@ export class SortBuffer {
     return new BufferedEntries(this.#words, sort.order, this.#maxKeyWords);
   }
 
-  /** Takes the full size early, because untouched pages cost nothing and large copies are slow. */
+  /**
+   * Grows the buffer. It jumps to the full size early, because untouched pages cost nothing and
+   * large copies are slow.
+   */
   #grow(): void {
     const full = Math.max(this.#end, 2 * Math.ceil(this.#maxBytes / 8)) + SLACK_WORDS;
     const words = new Int32Array(this.#end < SLACK_WORDS ? 2 * this.#end : full);
@@ -77,7 +80,10 @@ export class SortBuffer {
   }
 }
 
-/** An even number, so that the doubles of the next entry are aligned. */
+/**
+ * Returns an entry's size in words, rounded up to an even number so that the next entry's doubles
+ * are aligned.
+ */
 function entryWords(keyLength: number): number {
   return (KEY + ((keyLength + 3) >>> 2) + 1) & ~1;
 }

@@ -36,7 +36,7 @@ export class SpilledTable {
     this.versions = versions;
   }
 
-  /** @param table no longer changes */
+  /** @param table must no longer change */
   static async write(table: Memtable, files: RunFiles): Promise<SpilledTable> {
     const keys = new RunWriter(files);
     const versions = new RunWriter(files);
@@ -132,7 +132,10 @@ export class SpilledCursor {
   }
 }
 
-/** Newer versions of a key sort first, so a seek finds the one that `epoch` sees. */
+/**
+ * Builds the key of a version in `versions`. Newer versions sort first, so a seek finds the one
+ * that `epoch` sees.
+ */
 function nameVersion(name: RunKey, keyNumber: number, epoch: number): RunKey {
   const words = name.resize(8);
   words[0] = keyNumber;

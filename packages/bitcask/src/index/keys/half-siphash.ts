@@ -2,13 +2,13 @@
  * HalfSipHash-1-3 over 32-bit words: the keyed hash that Linux uses for its hash tables
  * (Documentation/security/siphash.rst; J.-P. Aumasson, D. J. Bernstein, "SipHash", 2012).
  *
- * Keyed because keys come from users: with an unkeyed hash, or one like murmur3 whose collisions do
- * not depend on the seed, a stranger could choose keys that all land in one bucket. It is not a
- * MAC. Words are big-endian and zero-padded; the byte length is hashed as a last word of its own,
- * so that padding cannot make two keys alike.
- * @param words the key, `wordCount` of them count
+ * The hash is keyed because keys come from users. With an unkeyed hash, or one like murmur3 whose
+ * collisions do not depend on the seed, an attacker could choose keys that all land in one bucket.
+ * It is not a MAC. Words are big-endian and zero-padded. The byte length is hashed as an extra
+ * word, so that padding cannot make two keys equal.
+ * @param words the key, in the first `wordCount` words
  * @param byteLength length of the key before padding
- * @returns a signed 32-bit integer (signed, because V8 keeps those unboxed)
+ * @returns a signed 32-bit integer, because V8 keeps those unboxed
  */
 export function halfSipHash(
   words: Int32Array,

@@ -24,9 +24,9 @@ export class BatchAssembler {
   /** How many queued records belong to batches whose end has been seen. */
   #completeCount = 0;
   #lastSequence = 0;
-  /** Where the batch that is still open began. */
+  /** The position of the first record of the batch whose end has not been seen yet. */
   openSince: number | undefined;
-  /** In words, what breaks the rules of batches; `undefined` while nothing has. */
+  /** Describes the first violation of the batch format, if there has been one. */
   fault: string | undefined;
 
   /** @param deliver gets a key that is valid only during the call */
@@ -34,7 +34,7 @@ export class BatchAssembler {
     this.#deliver = deliver;
   }
 
-  /** Takes the next record of the file. @returns false from the first fault on */
+  /** Takes the next record of the file. @returns false once there has been a fault */
   add(record: LoadedRecord, key: KeySlice, position: number): boolean {
     if (this.fault !== undefined) return false;
     const isMember = (record.flags & (BATCH_PART | BATCH_END)) !== 0;

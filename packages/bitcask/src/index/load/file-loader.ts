@@ -1,11 +1,11 @@
 /**
- * Reads what one data file holds into the index: by its hint where there is a sound one, by its
- * records otherwise. Decides what damage means.
+ * Loads one data file into the index: from its *hint* (a file that lists its keys) if there is a
+ * valid one, and otherwise from its records. It also classifies damage.
  *
- * Damage is a *torn tail* only in the active file, behind everything known to have been synced,
- * with no later record proving that those bytes had been synced too. Everything else is corruption
- * and refused, with file, offset and what is lost (Alagappan et al., FAST 2018: cutting at the
- * first bad checksum can cut acknowledged data).
+ * Damage is a *torn tail*, an interrupted last write, only if it is in the active file, after
+ * everything known to have been synced, and no later record proves that it had been synced too. Any
+ * other damage is corruption, and causes an error that gives the file, the offset and what is lost.
+ * Truncating at the first bad checksum could drop acknowledged data (Alagappan et al., FAST 2018).
  */
 
 import type { FileHandle, FileSystem } from "@titan/platform";
@@ -44,7 +44,7 @@ import { KeySlice } from "../keys/key-probe.js";
 import { BatchAssembler, type LoadedRecord } from "./batch-assembler.js";
 
 export interface FileScan {
-  /** End of the last whole record or batch; what lies behind is to be cut. */
+  /** The end of the last complete record or batch. Anything after it is to be truncated. */
   readonly end: number;
   /** Why scanning stopped before the end of the file. */
   readonly fault: string | undefined;
@@ -58,7 +58,7 @@ export interface RecordReceiver {
   loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void;
   /** Applies the records received so far, in steps. */
   applying?(): Generator<void>;
-  /** Called between steps, so that the receiver can move what it holds to disk. */
+  /** Called between steps, so that the receiver can write its buffered records to disk. */
   drain?(): Promise<void>;
 }
 
@@ -66,7 +66,7 @@ export interface HintReceiver extends RecordReceiver {
   readonly keys?: BulkLoad;
   /** Takes a record whose key's bytes stay as they are until `flush`. */
   load(file: DataFile, record: LoadedRecord, key: KeySlice): void;
-  /** Inserts what was taken; buffers of keys may then be reused. */
+  /** Inserts the records received so far. Their key buffers may then be reused. */
   flush?(): void;
 }
 
@@ -76,13 +76,16 @@ const ENTRIES_PER_STEP = 512;
 const SCANNED_PER_STEP = 16 * 1024;
 
 interface CheckedHint extends HintHeader {
-  /** The entries. One that a chunk cuts off begins the next chunk. */
+  /**
+   * The buffers that hold the entries. An entry that is cut off at the end of one begins the next.
+   */
   readonly chunks: readonly Buffer[];
 }
 
 /**
- * A hint is used whole or not at all, so it is looked through before the first entry counts.
- * @returns a string saying why it is of no use; `undefined` when there is none
+ * Reads and validates a whole hint before any entry is loaded, since a hint must not be used in
+ * part.
+ * @returns the hint, the reason why it is unusable, or `undefined` if there is none
  */
 export async function readHint(
   fileSystem: FileSystem,
@@ -237,15 +240,15 @@ async function scanToReserve(
     const { offset } = stop;
     const mayBeReserve = !file.isSealed && offset >= file.durableSize;
     if (mayBeReserve && (await isZeroed(source, offset, to))) return { offset, fault: undefined };
-    // A writer in another process may have filled this place meanwhile, before the bytes behind it.
-    // So it is read once more, and only then called damage.
+    // A writer in another process may have filled this position meanwhile, so read it once more
+    // before treating it as damage.
     stop = await scanRecords(source, offset, to, visit, pauses);
     if (stop.offset === offset) break;
   }
   return stop;
 }
 
-/** The error for a sound record of a kind that this release does not know, if it is one. */
+/** Returns an error if a valid record is of a kind that this release does not know. */
 export function unsupported(
   file: Pick<DataFile, "path">,
   header: Readonly<RecordHeader>,

@@ -1,6 +1,6 @@
 /**
- * Fills the keydir from records and hint entries in any order of files: the newest sequence number
- * of each key wins. Keeps account of live bytes on the way.
+ * Fills the keydir (the in-memory key index) from records and hint entries, and counts each file's
+ * live bytes. Files may come in any order, since the highest sequence number of each key wins.
  */
 import type { DataFile } from "../../files/data-file.js";
 import { TOMBSTONE } from "../../files/format/record-format.js";

@@ -1,4 +1,4 @@
-/** What all ways of filling an index from data files have in common. */
+/** The base class of everything that fills an index from data files. */
 
 import type { DataFile } from "../../files/data-file.js";
 import { CONTROL } from "../../files/format/record-format.js";
@@ -9,10 +9,15 @@ import { createLocation, type Location } from "../location.js";
 import type { LoadedRecord } from "./batch-assembler.js";
 import { type FileScan, loadRecords, type RecordReceiver } from "./file-loader.js";
 
-/** Where an opening reads, and the set of files that it fills. */
+/**
+ * The directory and options of the store that is being opened, with its files and encryption keys.
+ */
 export type LoadTarget = Pick<LogParts, "directory" | "options" | "files" | "keys">;
 
-/** Receives the records of data files, and keeps account of what it has seen. */
+/**
+ * Receives the records of data files, and tracks their count, highest sequence number and time
+ * floor.
+ */
 export abstract class RecordSink implements RecordReceiver {
   highestSequence = 0;
   timeFloorMs = 0;

@@ -12,7 +12,10 @@ import { DEAD } from "./record-table.js";
 
 export const BLOCK_RECORDS = 256;
 
-/** Snapshots from `minSequence` to `maxSequence` see no key in the block from `expiresAt` on. */
+/**
+ * A block in which snapshots from `minSequence` to `maxSequence` see no key once the time is
+ * `expiresAt`.
+ */
 interface HiddenBlock {
   readonly leafVersion: number;
   readonly end: number;

@@ -1,4 +1,4 @@
-/** Removes expired keys from the keydir, and corrects expiries. */
+/** Removes expired keys from the keydir (the in-memory key index), and corrects expiry times. */
 
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
 import type { IndexExpiries } from "../key-index.js";
@@ -8,9 +8,12 @@ import { createLocation, type Location } from "../location.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { DEAD, HAS_EXPIRY, TOMBSTONE } from "./record-table.js";
 
-/** How keys are taken out of the keydir. */
+/** The keydir's operations for removing keys. */
 interface KeyRemoval {
-  /** Shared only with `remove`, so that a caller's key stays in the keydir's probe. */
+  /**
+   * A separate key buffer for `remove`, so that the caller's key in the keydir's own probe is not
+   * overwritten.
+   */
   readonly probe: KeyProbe;
   /** Must be called before the lookup of a key that is to be removed. */
   readonly trim: () => void;
@@ -18,7 +21,7 @@ interface KeyRemoval {
   readonly remove: (id: number, sequence: number) => void;
 }
 
-/** Keys taken out in one step: some tenths of a millisecond. */
+/** The keys removed in one step, which takes a fraction of a millisecond. */
 const KEYS_PER_STEP = 256;
 
 export class KeyExpiries implements IndexExpiries {
@@ -87,7 +90,10 @@ export class KeyExpiries implements IndexExpiries {
     onForgotten(location, this.#removal.probe);
   }
 
-  /** Whether the record is a key's newest. If so, its key is in the probe and was found last. */
+  /**
+   * Whether the record is its key's newest version. If so, that key is now in the probe and was the
+   * last one looked up.
+   */
   #isHead(id: number): boolean {
     const { records, hash } = this.#tables;
     const { probe } = this.#removal;

@@ -14,7 +14,7 @@ import { PAGE_BYTES } from "../../../files/format/run-format.js";
 const SLAB_SHIFT = 7;
 const SLAB_PAGES = 1 << SLAB_SHIFT;
 const MIN_PAGES = 4;
-/** A page with its share of the tables, which grow by doubling. */
+/** The memory per page, including its share of the tables, which grow by doubling. */
 const PAGE_COST = PAGE_BYTES + 80;
 /** Data keeps a sixteenth of the pages, so that prefetched and hot blocks survive. */
 const DATA_SHARE_SHIFT = 4;
@@ -124,7 +124,7 @@ export class BlockCache {
     this.#fitPages();
   }
 
-  /** A number under which one run keeps its blocks. */
+  /** Returns a new id under which one run caches its blocks. */
   newOwner(): number {
     this.#lastOwner = (this.#lastOwner + 1) | 0;
     return this.#lastOwner;
@@ -150,7 +150,7 @@ export class BlockCache {
     return this.#slabs[page >> SLAB_SHIFT] as ByteView;
   }
 
-  /** A page to fill. It stays free until it is published. */
+  /** Returns a free page to fill. It counts as free until `publish` is called. */
   take(): number {
     if (this.#counts[FREE] === 0) {
       if (this.#pages < this.#maxPages) this.#addSlab();
@@ -169,8 +169,8 @@ export class BlockCache {
   }
 
   /**
-   * Makes most new data pages the next to go unless they are used again. Blocks that are read once
-   * then share one page, which spares the working set and stays in the processor's cache.
+   * Makes most new data pages the next to be evicted, unless they are used again. Blocks that are
+   * read only once then reuse one page, which protects the working set and stays in the CPU cache.
    */
   demote(page: number): void {
     this.#demotions = (this.#demotions + 1) % KEPT_ONE_IN;

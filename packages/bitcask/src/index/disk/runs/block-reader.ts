@@ -82,7 +82,8 @@ export function findValue(view: DataView, base: number, key: KeyWords, isExact: 
     const shared = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);
     const origin = at + (isShort ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
     const valueAt = origin + length;
-    // The previous entry was less than `key`. If this one shares the deciding word, it is less too.
+    // The previous entry was less than `key`. If this one shares the first word that differed, it
+    // is less too.
     if (shared <= matched) matched = match(view, origin, length, shared, key);
     if (matched < 0) return isExact && matched !== -1 ? -1 : valueAt;
     at = valueAt + (view.getUint8(valueAt) & Tag.SizeMask);

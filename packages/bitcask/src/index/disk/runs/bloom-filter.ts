@@ -37,7 +37,10 @@ export function filterBitsFor(target: number): number {
   throw new RangeError(`no filter size is known for a false positive rate of ${target}`);
 }
 
-/** Part of the format. It is not keyed, because a collision costs only one block read. */
+/**
+ * Hashes a key for the filter. This function is part of the file format. It needs no secret seed,
+ * because a collision costs only one block read.
+ */
 export function filterHash({ words, wordCount, length }: KeyWords): number {
   let hash = Math.imul(length, 0x9e37_79b9);
   for (let index = 0; index < wordCount; index++) {

@@ -9,10 +9,10 @@ import { levelCapacity, type RunSizes } from "./run-sizes.js";
 
 /** Beyond this share of all entries, tombstones are pushed down until they can be dropped. */
 const MAX_TOMBSTONE_SHARE = 0.25;
-/** Flushes wait while a level holds this many times its share. */
+/** Flushes wait while a level is at this multiple of its capacity. */
 export const STALLING_FILL = 3;
 
-/** How full a level is. From 1 on, it is due. */
+/** Returns a level's size relative to its capacity. It is due at 1 or more. */
 function fillOf(levels: Levels, level: number, sizes: RunSizes): number {
   const tiers = levels[level] ?? [];
   if (level < sizes.tieredLevels) return tiers.length / sizes.tiersPerLevel;
@@ -20,8 +20,9 @@ function fillOf(levels: Levels, level: number, sizes: RunSizes): number {
 }
 
 /**
- * For each levelled level, the fill above 1 that it had when the sizes took effect and has had ever
- * since. Writers did not cause it, so it adds neither pressure nor urgency.
+ * For each deeper level, the part of its fill above 1 that has persisted since the current sizes
+ * took effect. Writers did not cause this excess, so it neither slows them down nor makes the level
+ * more urgent.
  */
 export type Excess = readonly number[];
 
@@ -58,7 +59,10 @@ export function backlogBytes(levels: Levels, sizes: RunSizes, surplus: number | 
   }, 0);
 }
 
-/** Rises from 0, when a level holds twice its share, to 1, when it holds three times. */
+/**
+ * Returns the backpressure on writers. It rises from 0, when a level is at twice its capacity, to 1
+ * at three times.
+ */
 export function pressureOf(levels: Levels, sizes: RunSizes, excess: Excess): number {
   const fills = levels.map((_, level) => fillOf(levels, level, sizes) - (excess[level] ?? 0));
   return Math.max(0, Math.max(...fills) - (STALLING_FILL - 1));

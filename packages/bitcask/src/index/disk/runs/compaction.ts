@@ -45,7 +45,7 @@ export function byFirstKey(a: Run, b: Run): number {
   return compareKeyWords(a.tail.first, b.tail.first);
 }
 
-/** The runs of `tier` whose ranges meet that of `run`. */
+/** The runs of `tier` whose key ranges overlap that of the given run. */
 function overlapping(tier: Tier, { tail }: Run): Tier {
   const end = runIndexFor(tier, tail.last);
   const edge = tier[end];
@@ -53,7 +53,9 @@ function overlapping(tier: Tier, { tail }: Run): Tier {
   return tier.slice(runIndexFor(tier, tail.first), meetsEdge ? end + 1 : end);
 }
 
-/** The inputs that relieve `level`: all its tiers, or the run that is cheapest to push down. */
+/**
+ * Chooses what to compact from `level`: all its tiers, or the run that is cheapest to push down.
+ */
 export function chooseInputs(host: CompactionHost, level: number): readonly Tier[] {
   const tiers = host.levels()[level] ?? [];
   if (host.isTiered(level)) return tiers;

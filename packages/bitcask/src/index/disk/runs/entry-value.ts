@@ -4,7 +4,8 @@
  */
 import type { Location } from "../../key-index.js";
 
-// The bundler inlines enums, but turns constants into variables that inner loops must load.
+// This is an enum because the bundler inlines enums, but turns constants into variables that inner
+// loops must load.
 export const enum Tag {
   /** The bits of the tag that hold the size of the value, including the tag. */
   SizeMask = 63,
@@ -41,7 +42,7 @@ export function pointerSize(view: DataView, at: number): number {
   return view.getInt32(at + 5, true);
 }
 
-/** Infinity if the value has none. */
+/** Returns the value's expiry, or Infinity if it has none. */
 export function expiryOf(view: DataView, at: number): number {
   const tag = view.getUint8(at);
   return tag & Tag.Expires ? view.getFloat64(at + (tag & Tag.SizeMask) - 8, true) : Infinity;

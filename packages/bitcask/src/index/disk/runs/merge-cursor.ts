@@ -129,7 +129,10 @@ interface Seek {
   readonly reverse: boolean;
 }
 
-/** Whether the cache has all that a seek needs. If not, `missing` is the first block that it lacks. */
+/**
+ * Whether all blocks that a seek needs are cached. If not, `missing` is set to the first uncached
+ * one.
+ */
 export function canSeek(tier: Tier, cache: BlockCache, seek: Seek, missing: MissingBlock): boolean {
   const cursor = new TierCursor(tier, cache, seek, missing);
   try {

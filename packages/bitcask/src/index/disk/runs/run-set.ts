@@ -37,7 +37,10 @@ interface Sweep {
   readonly visit: ExpiryVisitor;
 }
 
-/** The run of a tier that may hold the current key, and its cached filter line. -1 is none. */
+/**
+ * The run of a tier that may hold the current key, and the cache page and offset of its filter
+ * line. -1 means none.
+ */
 interface Candidate {
   index: number;
   page: number;
@@ -54,7 +57,7 @@ const scratch = createLocation();
 /** An immutable view of the runs. Its files stay until it is released. */
 export class RunSet {
   readonly levels: Levels;
-  /** Newest first. */
+  /** The tiers of all levels, newest first. */
   readonly tiers: readonly Tier[];
   readonly runs: readonly Run[];
   readonly bytes: number;
@@ -201,13 +204,13 @@ export class RunSet {
       candidate.page = -1;
       if (candidate.index < 0) continue;
       const run = (this.tiers[age] as Tier)[candidate.index] as Run;
-      // Loading it again could invalidate the pages found so far.
+      // Skip an unloaded run, since loading it could invalidate the cache pages found so far.
       if (!run.isLoaded) continue;
       candidate.page = run.cachedFilter(hash);
       candidate.line = pageStart(candidate.page) + lineOf(hash, run.tail.filterLines);
     }
     const { cache } = options;
-    // This loop is short enough for the processor to wait for all lines at the same time.
+    // Prefetch the lines. This loop is short enough for the processor to load them all in parallel.
     for (let age = 0; age < candidates.length; age++) {
       const candidate = candidates[age] as Candidate;
       const { page, line } = candidate;
@@ -252,7 +255,7 @@ function* visitDue(
 ): Generator<Promise<void> | void, number> {
   const { set, time, visit } = sweep;
   const location = createLocation();
-  // The visitor looks each key up.
+  // Prefetch the expired keys, since the visitor will look each one up.
   if (height === 0 && run.files.isSlow) yield set.prefetch(dueKeys(block, time));
   let earliest = Infinity;
   for (const reader = new BlockReader().open(block, 0); reader.next(); ) {

@@ -24,7 +24,10 @@ export interface RunSizes {
   readonly tiersPerLevel: number;
   /** The size ratio of the deeper levels. */
   readonly growth: number;
-  /** More than `tieredLevels`, and Infinity for no limit. The last level is never full. */
+  /**
+   * The maximum number of levels, which is greater than `tieredLevels`, or Infinity. The last level
+   * is never full.
+   */
   readonly maxLevels: number;
   /** Whether more levels become tiered as the index grows. */
   readonly isSizeTiered: boolean;
@@ -33,8 +36,9 @@ export interface RunSizes {
 }
 
 /**
- * Tests use memtables below 256 entries, with which a few entries fill several levels.
- * @param budgetEntries what a memtable could hold if memory were its only limit
+ * Derives the sizes from the options. Tests use memtables below 256 entries, so that a few entries
+ * fill several levels.
+ * @param budgetEntries the entries that a memtable could hold if memory were its only limit
  */
 export function runSizes(
   memtableEntries: number,

@@ -59,12 +59,15 @@ export class RunTree {
   readonly #host: CompactionHost;
   /** The compactions in flight, by lane (see `#schedule`). They never reject. */
   readonly #jobs = new Map<number, Promise<void>>();
-  /** New runs of failed commits. The manifest may name them until another commit succeeds. */
+  /**
+   * The new runs of failed commits. They cannot be removed yet, because the manifest may list them
+   * until another commit succeeds.
+   */
   readonly #inDoubt: RunInfo[] = [];
   #excess: Excess;
   #commits: Promise<unknown> = Promise.resolve();
   #fullCompaction: Promise<void> | undefined;
-  /** A full compaction has this lane and the deeper ones to itself. */
+  /** This lane and all deeper ones are reserved for a full compaction. */
   #firstReservedLane = Infinity;
   #compactions = 0;
   #entriesRewritten = 0;
@@ -110,7 +113,8 @@ export class RunTree {
 
   /**
    * Rewrites all runs as one tier, without tombstones and with the current encryption key.
-   * @param isOnePass needs room only for the live entries, but holds up all other compactions
+   * @param isOnePass merges all levels at once. That needs room only for the live entries, but
+   *   blocks all other compactions.
    */
   async compactAll(isOnePass = false): Promise<void> {
     while (this.#fullCompaction !== undefined) await Promise.allSettled([this.#fullCompaction]);

@@ -71,7 +71,7 @@ const FILTER_GROUP_PAGES = 32;
 export class Run {
   readonly info: RunInfo;
   readonly files: RunFiles;
-  /** The earliest expiry that no sweep has dealt with. */
+  /** The earliest expiry in this run that no sweep for expired keys has handled yet. */
   nextExpiry: number;
   /** Set when the manifest no longer names the run; its last release then removes the file. */
   isObsolete = false;
@@ -132,7 +132,8 @@ export class Run {
 
   /**
    * Looks up a key within the run's range.
-   * @param missing forbids reads
+   * @param missing if given, nothing is read from disk, and it receives the block that is not
+   *   cached
    */
   get(key: KeyWords, hash: number, out: Location, missing: MissingBlock | undefined): Lookup {
     const { tail } = this;
@@ -152,7 +153,9 @@ export class Run {
     return ABSENT;
   }
 
-  /** Whether `copyBlock` needs no read that the cache could spare it. If not, sets `missing`. */
+  /**
+   * Whether the block at `pointer` is cached, or too large to be cached. If not, it sets `missing`.
+   */
   hasCached(pointer: BlockReader, blockClass: BlockClass, missing: MissingBlock): boolean {
     const offset = pointerOffset(pointer.view, pointer.valueAt);
     const size = pointerSize(pointer.view, pointer.valueAt);
@@ -162,7 +165,10 @@ export class Run {
     return false;
   }
 
-  /** A private copy of the block that `pointer` is at. @param blockClass none: do not cache it */
+  /**
+   * Returns a private copy of the block that `pointer` refers to.
+   * @param blockClass `undefined` to leave the block out of the cache
+   */
   copyBlock(pointer: BlockReader, blockClass: BlockClass | undefined): ByteView {
     // Loading may resize the cache, so it must not happen while a page is being filled.
     if (!this.isLoaded) this.#loadSync();
@@ -341,7 +347,10 @@ export class Run {
     };
   }
 
-  /** Frees the tail, and the filters and indexes, which data blocks could not displace. */
+  /**
+   * Frees the tail, and removes the run's filter and index blocks from the cache, since data blocks
+   * could not displace them.
+   */
   unload(): void {
     const tail = this.#tail;
     if (tail === undefined) return;
@@ -361,7 +370,7 @@ export type Tier = readonly Run[];
 
 /**
  * The index of the first run whose last key is at or after `key`, or the length of the tier.
- * @param missing forbids reads; the result is then -1 if one is needed
+ * @param missing if given, nothing is read from disk, and the result is -1 if a read is needed
  */
 export function runIndexFor(tier: Tier, key: KeyWords, missing?: MissingBlock): number {
   let low = 0;

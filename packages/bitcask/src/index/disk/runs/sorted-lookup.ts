@@ -42,7 +42,8 @@ const location = createLocation();
 let sharedBuffer: ByteView | undefined;
 
 /**
- * Blocks on reads. Once they turn out to be slow, it leaves the other keys unanswered.
+ * Looks up the keys with blocking reads. If the disk turns out to be slow, it stops and leaves the
+ * remaining keys unanswered.
  * @throws BitcaskError
  */
 export function findSorted(runs: RunSet, keys: readonly SoughtKey[], answer: Answer): void {
@@ -54,7 +55,7 @@ export function findSorted(runs: RunSet, keys: readonly SoughtKey[], answer: Ans
   for (const key of open) answer(key, undefined);
 }
 
-/** @returns false if it gave up */
+/** @returns false if it stopped because the disk is slow */
 function searchTier(tier: Tier, keys: readonly SoughtKey[], answer: Answer): boolean {
   for (let from = 0; from < keys.length; ) {
     if (tier[0]?.files.isSlow) return false;
@@ -99,7 +100,10 @@ function searchRun(run: Run, keys: readonly SoughtKey[], answer: Answer): boolea
   return true;
 }
 
-/** The first key after `from` whose block is left to another read. */
+/**
+ * Returns the index of the first key after `from` whose block is too far away to share the same
+ * read.
+ */
 function endOfRead(keys: readonly SoughtKey[], from: number): number {
   const start = (keys[from] as SoughtKey).offset;
   let to = from + 1;
