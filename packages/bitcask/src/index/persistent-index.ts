@@ -1,4 +1,7 @@
-/** What the store needs of an index that is kept on disk, and what such an index needs of it. */
+/**
+ * The interfaces between the store and a disk index. Such an index keeps its entries in sorted
+ * files, called *runs*. The *probe* is its reusable buffer for the key being looked up.
+ */
 
 import type { DataFile } from "../files/data-file.js";
 import type { Manifest } from "../files/format/manifest.js";
@@ -18,21 +21,27 @@ export interface PersistentIndex {
   readonly pendingCounts: PendingCounts | undefined;
   /** Set by the store. Watchers need to know at once whether a put replaces an expired value. */
   isWatched: () => boolean;
-  /** Whether recent reads of the index went to the device. */
+  /** Whether recent reads of the index missed the page cache. */
   readonly isSlow: boolean;
   /** Whether finding the key in the probe would wait for a slow disk. */
   wouldBlock(snapshot?: IndexSnapshot): boolean;
   /**
-   * Finds the key in the probe, as of the call or the snapshot, without blocking. Only if it would
-   * block. The snapshot may be released meanwhile.
+   * Looks up the key in the probe without blocking, as of the call or the snapshot. Call it only if
+   * `wouldBlock` is true. The snapshot may be released meanwhile.
    */
   findAsync(snapshot?: IndexSnapshot): Promise<Location | undefined>;
-  /** Notes which keys change during a merge step of this size; `undefined` ends that. */
+  /**
+   * Starts tracking which keys change during a merge step of this size. `undefined` stops the
+   * tracking.
+   */
   trackChanges(mergedBytes: number | undefined): void;
   mayHaveChanged(key: KeyInput): boolean;
   /** Moves a key that a merge found live, unless it may have changed since. Reads nothing. */
   relocateUnchanged(key: KeyInput, to: Location): boolean;
-  /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
+  /**
+   * Whether the current runs are those of `manifest`. The manifest changes a few microtasks before
+   * they do.
+   */
   matches(manifest: Manifest): boolean;
   /** Keeps the current runs on disk, for copying. */
   pinRuns(): { readonly names: string[]; release(): void };
@@ -42,11 +51,14 @@ export interface PersistentIndex {
 }
 
 export interface PendingCounts {
-  /** Works in the background. Never rejects: whoever needs the counts tries again. */
+  /**
+   * Starts counting in the background. It never rejects, since a caller that needs the counts tries
+   * again.
+   */
   start(): Promise<void>;
   /** Counts the changes made before the call. @throws BitcaskError if a run cannot be read */
   finish(): Promise<void>;
-  /** Blocks. If a run cannot be read, the counts stay too high. */
+  /** Finishes counting synchronously. If a run cannot be read, the counts stay too high. */
   finishNow(): void;
 }
 
@@ -56,7 +68,10 @@ export interface Flusher {
   begin(): void;
   noteAppend(bytes: number): void;
   isFull(): boolean;
-  /** Makes all changes so far durable. It serves to free space, so it may use the spare space. */
+  /**
+   * Makes all changes so far durable. It is called to free disk space, so it may use the store's
+   * reserved space.
+   */
   flush(): Promise<void>;
   /** Rewrites all runs if `isForced`, or if one has an old encryption key. */
   rewriteRuns(isForced: boolean): Promise<void>;
@@ -69,7 +84,10 @@ export interface Flusher {
   close(): Promise<void>;
 }
 
-/** What the index does before records are appended. A rejection refuses the round of writes. */
+/**
+ * The index's hooks that run before a *round* (a batch of writes) is appended. A rejection refuses
+ * that round.
+ */
 export interface WriteGate {
   isFull(): boolean;
   /** Called with no round of writes in progress. */

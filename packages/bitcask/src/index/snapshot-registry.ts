@@ -98,14 +98,14 @@ export class SnapshotRegistry {
     entry.usedAt = ++this.#ticks;
   }
 
-  /** Closes the oldest snapshot against its owner's will. @returns false when none is open */
+  /** Evicts the oldest snapshot. @returns false if none is open */
   giveUpOldest(): boolean {
     const entry = this.#first;
     if (entry !== undefined) this.#close(entry);
     return entry !== undefined;
   }
 
-  /** As `giveUpOldest`, among those that hold memory, and never the last of them. */
+  /** Evicts the oldest snapshot that holds memory, unless it is the only such snapshot. */
   giveUpOldestInMemory(): boolean {
     const [oldest, second] = this.#entries().filter(({ companion }) => !companion?.isSpilled);
     if (oldest && second) this.#close(oldest);

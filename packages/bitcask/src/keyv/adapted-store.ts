@@ -11,8 +11,8 @@ export interface Access {
 }
 
 /**
- * Hands a store to the adapter's calls in their order. A write may first have to look at other keys.
- * A shared store cannot do that synchronously, so later calls wait for such lookups.
+ * Gives the adapter's calls access to the store in call order. A write may first have to look up
+ * other keys. A shared store cannot do that synchronously, so later calls wait for such lookups.
  */
 export class AdaptedStore {
   readonly #isShared: boolean;

@@ -1,6 +1,6 @@
 /**
- * A storage adapter for Keyv: the contract of Keyv 5, which Keyv 6 takes through its own bridge.
- * The class imports nothing from Keyv, so it works with either version.
+ * A storage adapter for Keyv. It implements Keyv 5's interface, which Keyv 6 also accepts. It
+ * imports nothing from Keyv, so it works with either version.
  */
 
 import { EventEmitter } from "node:events";
@@ -271,13 +271,19 @@ export class KeyvBitcask extends EventEmitter {
     return text(await access.store.get(stored)) ?? legacy;
   }
 
-  /** Synchronous, so that calls reach the store in their order. */
+  /**
+   * Reads a key that an earlier release stored without its namespace. It is synchronous, so that
+   * calls reach the store in order.
+   */
   #legacyValue({ getSync }: Access, key: string): string | undefined {
     if (!this.#namespaces.mayBeLegacy(key)) return undefined;
     return this.#namespaces.acceptLegacy(key, text(getSync(key)));
   }
 
-  /** @param keys whose legacy values the call needs */
+  /**
+   * Returns access to the store, and opens it on first use.
+   * @param keys the keys whose legacy values the call needs
+   */
   #opened(keys: readonly string[] = [], markerKey?: string): Promise<Access> {
     if (this.#isDisconnected) {
       return Promise.reject(notApplied("BITCASK_CLOSED", "the adapter is disconnected"));

@@ -6,7 +6,10 @@ import { isInMemory } from "../engine/open/directory.js";
 import type { BitcaskOptions } from "../model/options.js";
 
 export interface SharedStore {
-  /** A store in memory has a symbol, since it belongs to one adapter. */
+  /**
+   * The store's absolute path. An in-memory store has a unique symbol instead, since only one
+   * adapter uses it.
+   */
   readonly path: string | symbol;
   readonly options: BitcaskOptions;
   readonly store: Promise<Bitcask>;
@@ -41,7 +44,10 @@ export async function releaseStore(shared: SharedStore): Promise<void> {
   await shared.closed;
 }
 
-/** A read-only store shows the moment of its opening, so each adapter opens its own. */
+/**
+ * Whether two adapters can share a store. A read-only store shows its state at opening, so each
+ * adapter opens its own.
+ */
 function canShare(a: BitcaskOptions, b: BitcaskOptions): boolean {
   const hasSameParts = a.ports === b.ports && a.indexMemory === b.indexMemory;
   return a.readOnly !== true && hasSameParts && isDeepStrictEqual(a, b);

@@ -50,7 +50,10 @@ const MANIFEST = {
   additionalMethods: { sync: true, merge: true, stats: true },
 };
 
-/** Another process has the files, so nothing can be read synchronously. */
+/**
+ * The features of a shared store. Another process may have the files open, so there are no
+ * synchronous reads.
+ */
 const SHARED_MANIFEST = {
   ...MANIFEST,
   getSync: false,
@@ -201,7 +204,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected async _close(): Promise<void> {
-    // The end of one clear may start another that was held.
+    // When one clear ends, it may start another that was waiting for it.
     while (this.#clears.pending) await this.#clears.pending;
     await this.#use((store) => {
       this.#store = undefined;
@@ -328,7 +331,10 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#inOrder(scope, () => this.#use(work));
   }
 
-  /** Starts a write after the clears that include one of its keys, and after all held writes. */
+  /**
+   * Starts a write once all clears that cover one of its keys have ended, and all earlier waiting
+   * writes have started.
+   */
   #inOrder(scope: Scope, start: () => Promise<void>): Promise<void> {
     return new Promise((resolve) => {
       const offer = (): void => {

@@ -8,7 +8,7 @@ export type {
   BitcaskLevelPutOptions,
 } from "./level-options.js";
 
-// The types that those above mention, so that programs can name them.
+// The types that the exports above refer to, so that programs can name them.
 
 export type { ClearRequest, LevelOperation, ReadRequest, WriteRequest } from "./bitcask-level.js";
 export type {

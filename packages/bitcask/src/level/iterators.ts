@@ -56,7 +56,7 @@ export class SnapshotScan {
       snapshot?.source ??
       ("isRaw" in store ? store.snapshotForScan() : markAsScan(store.snapshot()));
     this.#hasValues = hasValues;
-    // abstract-level takes any other value for no limit.
+    // abstract-level treats any other value as no limit.
     this.#remaining = Number.isInteger(limit) && limit >= 0 ? limit : Infinity;
     this.#rows = this.#walk(this.#range);
     if (this.#remaining === 0) this.close();
@@ -99,7 +99,7 @@ export class SnapshotScan {
   }
 
   #counted(row: Row | typeof END): Row | typeof END {
-    // A caller that asks for one row takes one step, and often never closes the iterator.
+    // Close at the limit, since a caller that asks for one row often never closes the iterator.
     if (row !== END && --this.#remaining <= 0) this.close();
     return row;
   }

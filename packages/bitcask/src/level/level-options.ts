@@ -82,8 +82,9 @@ export function toSyncMode(sync: unknown): SyncMode | undefined {
 }
 
 /**
- * The store's options for a put.
- * @throws TypeError for a time to live by another store's name: the key would never expire
+ * Converts Level's put options to the store's.
+ * @throws TypeError for a TTL option with another store's name, which would otherwise be ignored so
+ *   that the key never expires
  */
 export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutOptions | undefined {
   assertNoOtherExpiry(options);
@@ -94,7 +95,11 @@ export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutO
 const checkExpiryNames = misnamedOptionCheck({ ttlMs: true }, "put()");
 const warnOfTtl = warningOnce(checkExpiryNames);
 
-/** Plugins such as level-ttl implement `ttl` themselves and pass it on. @throws TypeError */
+/**
+ * Rejects misnamed expiry options. `ttl` causes only a warning, since plugins such as level-ttl
+ * implement it and pass it on.
+ * @throws TypeError
+ */
 export function assertNoOtherExpiry(options: object): void {
   if (!("ttl" in options)) return checkExpiryNames(options);
   const { ttl, ...others } = options;
@@ -118,15 +123,18 @@ function warningOnce<T>(check: (options: T) => void): (options: T) => void {
   };
 }
 
-/** abstract-level has its own `createIfMissing`, and cannot do without the order. */
+/**
+ * Two options are not passed on: abstract-level has its own `createIfMissing`, and it needs ordered
+ * keys.
+ */
 const { createIfMissing: _, ordered: __, ...PASSED_ON } = STORE_OPTIONS;
 
 const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");
 
 /**
- * Options that nobody here knows are let through, as abstract-level demands: they may be meant for
- * a hook. The store checks its own.
- * @throws TypeError for one of the store's under another name
+ * Selects the store's options, which the store then validates. Unknown options are ignored, as
+ * abstract-level requires, since they may be meant for a hook.
+ * @throws TypeError for a store option under a wrong name
  */
 export function toStoreOptions(options: Readonly<Record<string, unknown>>): BitcaskOptions {
   assertNoneMisnamed(options);
@@ -137,7 +145,10 @@ export function toStoreOptions(options: Readonly<Record<string, unknown>>): Bitc
   return { ...Object.fromEntries(known), createIfMissing: options["createIfMissing"] !== false };
 }
 
-/** LevelDB clamps or ignores a size that is out of range, so those are no errors here. */
+/**
+ * Translates classic-level's options. LevelDB clamps or ignores out-of-range sizes, so they are not
+ * errors here either.
+ */
 function fromClassicOptions(options: Readonly<Record<string, unknown>>): object {
   const { compression, sync, cacheSize, valueCacheBytes, maxOpenFiles } = options;
   const clamp = (size: unknown, least: number, most: number): number | undefined =>
@@ -167,15 +178,18 @@ function checkBounds(range: LevelRange): void {
 const warnOfBounds = warningOnce(checkBounds);
 
 /**
- * The same range in stored keys, as the store's scans take it.
- * @throws TypeError for bounds by other names: without them the range would be the whole store
+ * Converts a Level range to scan options on stored keys.
+ * @throws TypeError for misnamed bounds, since ignoring them would select the whole store
  */
 export function toScanOptions(range: LevelRange): ScanOptions {
   checkBounds(range);
   return toStoredRange(range);
 }
 
-/** A wrapper may derive bounds from options of its own, such as `prefix`, and pass on both. */
+/**
+ * Like `toScanOptions`, but a misnamed bound causes only a warning if there is a valid one too. A
+ * wrapper may derive bounds from its own options, such as `prefix`, and pass on both.
+ */
 export function toIteratorRange(range: LevelRange): ScanOptions {
   if ((range.gt ?? range.gte ?? range.lt ?? range.lte) === undefined) checkBounds(range);
   else warnOfBounds(range);

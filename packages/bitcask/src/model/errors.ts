@@ -166,7 +166,10 @@ export function notApplied(code: BitcaskErrorCode, message: string, cause?: unkn
   return new BitcaskError({ code, message, cause, outcome: "not-applied" });
 }
 
-/** Errors of reads have no outcome. One that ends a change has to say that nothing was written. */
+/**
+ * Adds the outcome "not-applied" to an error that has none. Read errors have no outcome, but one
+ * that ends a write must say that nothing was written.
+ */
 export function asNotApplied(error: unknown): unknown {
   if (!isBitcaskError(error) || error.outcome !== undefined) return error;
   const { code, message, file, offset, key, cause } = error;
@@ -210,6 +213,9 @@ export function isBitcaskError(error: unknown): error is BitcaskError {
   );
 }
 
-/** A single file from a copy fits only if the store has not changed since. */
+/**
+ * The advice is to restore the whole store, since a single file from a copy fits only if the store
+ * has not changed since.
+ */
 export const RESTORE_OR_REPAIR =
   "Restore the store from a copy, or keep what is intact with `bitcask repair`";

@@ -1,7 +1,8 @@
 /**
- * Whether the store may still be used. After a failed write or fsync nothing is known of the bytes
- * in flight, and a later fsync that succeeds proves nothing (fsyncgate; Rebello et al., ATC 2020):
- * the store stops until it is reopened, which reads back what is really there.
+ * Tracks whether the store may still be used. After a failed write or fsync, the state of the
+ * pending bytes is unknown, and a later successful fsync proves nothing (fsyncgate; Rebello et al.,
+ * ATC 2020). The store is then *poisoned*: it refuses all calls until it is reopened, which reads
+ * back what is really on disk.
  */
 import { reasonOf } from "@titan/platform";
 import { BitcaskError, type WriteOutcome } from "./errors.js";
@@ -14,7 +15,7 @@ export class Health {
     return this.#failure !== undefined;
   }
 
-  /** Stops the store. The first failure stays the one reported. */
+  /** Stops the store. Only the first failure is kept and reported. */
   poison(failure: BitcaskError): BitcaskError {
     this.#failure ??= failure;
     this.onPoisoned?.(this.#failure);
@@ -45,7 +46,7 @@ export class Health {
     if (this.#failure !== undefined) throw this.refusal("not-applied");
   }
 
-  /** The error for a call that meets a poisoned store. */
+  /** Creates the error for a call on a poisoned store. */
   refusal(outcome: WriteOutcome): BitcaskError {
     const failure = this.#failure;
     if (failure === undefined) throw new Error("assertion: the store has not failed");

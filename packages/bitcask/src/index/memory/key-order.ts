@@ -81,9 +81,10 @@ export class KeyOrder {
     }
   }
 
-  /** Marks a record of this key dead; frees it, now or later. */
+  /** Marks record `id` of this key as dead. It is freed now or by a later sweep. */
   retire(id: number, key: KeyWords): void {
-    // This comes first: settling may sweep the leaf, and free a dead record before it is counted.
+    // Settle first. It may sweep the leaf, which would free this record before it is counted as
+    // dead.
     this.settle();
     this.#records.retire(id);
     const index = this.separators.find(key);
@@ -200,7 +201,7 @@ export class KeyOrder {
     return next;
   }
 
-  /** Makes an empty order the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Restores an empty order from an image. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
     const leafCount = image.count(MAX_LEAVES, 1);
     const leaves: Leaf[] = [];
@@ -216,7 +217,7 @@ export class KeyOrder {
     this.adopt(leaves, bounds);
   }
 
-  /** Reads what is still in the image, a leaf a step. */
+  /** Loads the leaves that are still in the image, one per step. */
   *readRest(): Generator<void> {
     // The list is copied, because leaves are joined and divided meanwhile. New ones are in memory.
     for (const leaf of [...this.#leaves]) {
@@ -226,8 +227,10 @@ export class KeyOrder {
   }
 
   /**
-   * Appends fresh records to the leaves that were found for them, until one has no room.
-   * @returns the first that is left; its leaf has room now, and others may have moved
+   * Appends fresh records to the leaves that were found for them, until it reaches a full leaf,
+   * which it sweeps or splits.
+   * @returns the index of the first unplaced record. The leaves of the remaining records must be
+   *   looked up again.
    */
   #place({ from, to }: IdRange): number {
     const fresh = this.#fresh;
@@ -249,7 +252,10 @@ export class KeyOrder {
     return to;
   }
 
-  /** Must precede any reordering. Appending overwrites no saved record until then. */
+  /**
+   * Copies the leaf for a save in progress. It must precede any reordering. Appending needs no
+   * copy, since it overwrites no saved record until then.
+   */
   #preserve(leaf: Leaf): void {
     this.#budget.frozen?.preserve(leaf.ids, 0, leaf.count);
   }
@@ -283,7 +289,8 @@ export class KeyOrder {
   /** Divides a leaf without dead records. @throws BitcaskError `BITCASK_INDEX_FULL` */
   #divide(index: number, key: KeyWords): void {
     const leaf = this.#leaves[index] as Leaf;
-    // Keys that come in ascending order leave full leaves behind, not half-full ones.
+    // For ascending inserts, start a new leaf instead of splitting, so that the earlier leaves stay
+    // full.
     if (index === this.#leaves.length - 1 && this.#isBehind(leaf, key)) {
       this.#addLeaf(index + 1, createLeaf(this.#budget), prefixOf(key, key.length));
       return;
@@ -303,7 +310,7 @@ export class KeyOrder {
     this.version++;
   }
 
-  /** Whether the leaf ascends from end to end and `key` comes after all of it. */
+  /** Whether the whole leaf is in ascending order and `key` sorts after all of it. */
   #isBehind(leaf: Leaf, key: KeyWords): boolean {
     const { ids, count } = leaf;
     if (this.#records.compareTo(ids[count - 1] as number, key) >= 0) return false;
@@ -337,7 +344,7 @@ export class KeyOrder {
     return bounds;
   }
 
-  /** Joins a small leaf with a neighbour when both together stay half empty. */
+  /** Merges a small leaf with a neighbour, if the result is at most half full. */
   #join(index: number): void {
     if (this.#leaves.length === 1) return;
     const leftIndex = index === 0 ? 0 : index - 1;

@@ -17,28 +17,28 @@ const FIELDS = 6;
 const MIN_RUN = 256;
 /** Most bytes per key of a hash table that is sized for a number of keys. */
 const SLOT_BYTES = 32;
-/** Leaves begin three quarters full, so that the first fresh keys divide none. */
+/** Leaves start three quarters full, so that the first new keys do not split them. */
 const FILL = (LEAF_RECORDS * 3) / 4;
-/** Records put into order in one step, which takes some tenths of a millisecond. */
+/** The records ordered in one step, which takes a fraction of a millisecond. */
 const RECORDS_PER_STEP = 256;
 /** Samples per leaf, evenly spaced over the runs. */
 const SAMPLES = 8;
 
 /**
- * Fills an empty keydir from the records of all files, in any order of files: of each key the
- * highest sequence wins, and of equal ones the record added last.
+ * Fills an empty keydir from the records of all files, which may come in any order. For each key
+ * the highest sequence number wins, and on a tie the record added last.
  *
- * Keys that come in ascending order (a hint file sorted by key) are put into order by a few binary
- * searches for the whole run; only what comes unordered is searched for key by key.
+ * A run of ascending keys, as in a hint file sorted by key, is placed with a few binary searches.
+ * Only unordered keys are placed one by one.
  *
- * Entries are worked on in batches, because the cache misses of a batch overlap. After a
- * `BITCASK_INDEX_FULL` it is unknown which of them went in: the keydir is to be thrown away.
+ * Entries are processed in batches, so that their cache misses overlap. After `BITCASK_INDEX_FULL`
+ * it is unknown which of them were inserted, so the keydir must be discarded.
  */
 export class KeydirLoader implements BulkLoad {
   readonly #tables: KeydirTables;
   readonly #onDead: ((location: Location) => void) | undefined;
   readonly #onFinish: (lastSequence: number) => void;
-  /** The records that have been tombstones lie in this range. */
+  /** A range of record numbers that includes every record that has been a tombstone. */
   readonly #tombstones = { from: Number.POSITIVE_INFINITY, to: 0 };
   /** The long ascending runs of records. */
   readonly #runs: IdRange[] = [];
@@ -204,9 +204,10 @@ export class KeydirLoader implements BulkLoad {
 /**
  * Builds the order over records 1 to `lastId`. `runs` are the long ascending runs among them.
  *
- * Bounds come from a sample; each long run is then cut at the bounds by binary search and its
- * pieces are appended, so a store of sorted hint files costs little more than writing the record
- * numbers down. Pieces of several runs in one leaf are sorted by the first scan that comes there.
+ * The leaves' bounds come from a sample. Each long run is cut at those bounds by binary search, and
+ * its pieces are appended to the leaves. With sorted hint files, that costs little more than
+ * writing the record numbers. A leaf with pieces of several runs is sorted by the first scan that
+ * reaches it.
  */
 function* buildOrder(
   { records, order, budget }: KeydirTables,
@@ -218,7 +219,8 @@ function* buildOrder(
   const leaves = [new Leaf(LEAF_RECORDS, budget)];
   while (leaves.length <= bounds.length) leaves.push(new Leaf(LEAF_RECORDS, budget));
   order.adopt(leaves, bounds);
-  // Ranges, because growing an array of millions of numbers blocks the event loop.
+  // These are stored as ranges, because growing an array of millions of numbers would block the
+  // event loop.
   const unplaced: IdRange[] = [];
   let next = 1;
   for (const { from, to } of runs) {
@@ -228,7 +230,8 @@ function* buildOrder(
     next = to;
   }
   unplaced.push({ from: next, to: lastId + 1 });
-  // Otherwise the first few thousand records would allocate all leaves in one step.
+  // Allocate the leaves one per step. Otherwise the first few thousand records would allocate them
+  // all at once.
   for (const leaf of leaves) {
     leaf.read();
     yield;
@@ -258,7 +261,8 @@ function* cutRun(
     const end = bound === undefined ? to : firstNotBefore(records, bound, start, to);
     const leaf = leaves[index] as Leaf;
     if (leaf.count + end - start > LEAF_RECORDS) {
-      // The sample misjudged this range; the leaf will be divided.
+      // The sample underestimated this range, so insert its records one by one, which will split
+      // the leaf.
       unplaced.push({ from: start, to: end });
     } else {
       const isFirst = leaf.count === 0;

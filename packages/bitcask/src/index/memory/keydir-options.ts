@@ -2,19 +2,19 @@ import { checkPositive } from "@titan/kv-common";
 
 export interface KeydirOptions {
   /**
-   * Keep an order over keys, for scans. Without it about 6 bytes per key, a third of the time of
-   * inserting a fresh key and half of a deletion's are saved, and `cursor` throws. @default true
+   * Whether to keep the keys in order, for scans. Turning it off saves about 6 bytes per key, a
+   * third of an insert's time and half of a deletion's, but `cursor` then throws. @default true
    */
   readonly ordered?: boolean;
   /**
-   * Most bytes to allocate, 4 MiB or more. A load that would need more throws `BITCASK_INDEX_FULL`;
-   * before writes, `Keydir.hasRoomFor` is to be asked. @default Infinity
+   * The most bytes to allocate, at least 4 MiB. A load that needs more throws `BITCASK_INDEX_FULL`.
+   * Writers must check `Keydir.hasRoomFor` first. @default Infinity
    */
   readonly maxBytes?: number;
   /**
-   * Most old versions kept for open snapshots (each about 50 bytes). Beyond it the oldest snapshots
-   * are given up: reading through them throws `BITCASK_SNAPSHOT_GONE`. One snapshot needs no more
-   * than there are keys. @default 1_048_576, or two for each key when that is more
+   * The most old versions to keep for open snapshots, at about 50 bytes each. Beyond that, the
+   * oldest snapshots are evicted, and reading them throws `BITCASK_SNAPSHOT_GONE`. One snapshot
+   * needs at most one version per key. @default 1_048_576, or two for each key if that is more
    */
   readonly maxVersions?: number;
   /** Most snapshots open at once, those of cursors included. @default 4096 */

@@ -11,7 +11,10 @@ import { gatherHeads } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 
 const INDEX_RANGE = LEAF_RECORDS;
-/** The heads get what is left of a double's 53 bits, less one because `base` is rounded down. */
+/**
+ * A head uses the bits of a double's 53 that the index leaves, minus one because `base` is rounded
+ * down.
+ */
 const HEAD_RANGE = 2 ** 52 / INDEX_RANGE;
 /** Runs up to this long are sorted by insertion. */
 const SHORT_RUN = 12;
@@ -107,7 +110,10 @@ export class LeafSort {
     }
   }
 
-  /** @returns words shared by all keys, at least `known`; -1 when no word tells them apart */
+  /**
+   * @returns the number of leading words that all keys share, at least `known`, or -1 if no word
+   *   differs
+   */
   #sharedWords(ids: Int32Array, from: number, to: number, known: number): number {
     const records = this.#records;
     const first = ids[from] as number;
@@ -124,7 +130,10 @@ export class LeafSort {
     return shared === Number.MAX_SAFE_INTEGER ? -1 : shared;
   }
 
-  /** For keys that differ in trailing zero bytes only, and for dead records of one key. */
+  /**
+   * Sorts keys whose words are all equal: they differ only in trailing zero bytes, or are dead
+   * records of one key.
+   */
   #sortByLength(ids: Int32Array, from: number, to: number): void {
     const records = this.#records;
     ids.subarray(from, to).sort((a, b) => records.keyLength(a) - records.keyLength(b));

@@ -80,8 +80,8 @@ export function createLeaf(budget: MemoryBudget, records = 0, block?: ImageBlock
 }
 
 /**
- * Parts that a full leaf is divided into. With two, dividing would cost each record two cache
- * misses instead of 1.3.
+ * A full leaf is split into this many parts. With two, splitting would cost two cache misses per
+ * record instead of 1.3.
  */
 export const PARTS = 4;
 

@@ -31,13 +31,16 @@ const NEXT = 2;
 const NEWER = 3;
 /** Versions freed in one step: about a millisecond. */
 const STEP_VERSIONS = 4096;
-/** When a pass begins, and how many versions it examines for each write. */
+/** When a pruning pass over the queue starts, and how many versions it examines per write. */
 const PRUNING = { growth: 1.25, minVersions: 32, perWrite: 8 };
 
 interface Pass {
-  /** The snapshots that were open at its start. Later ones see nothing older than the last. */
+  /**
+   * The snapshots that were open when the pass started. Later snapshots see no older versions than
+   * the last of these does.
+   */
   readonly sequences: readonly number[];
-  /** The last version that it has left in the queue; 0 at the front. */
+  /** The last version that the pass has kept in the queue, or 0 if it is at the front. */
   previous: number;
 }
 
@@ -94,8 +97,8 @@ export class OldVersions {
   }
 
   /**
-   * Gives up old snapshots when the next version kept would be one too many. May take tombstones
-   * out of the tables, so it comes before the lookup of the key that is to be kept.
+   * Evicts the oldest snapshots if keeping another version would exceed the limit. It may remove
+   * tombstones from the tables, so call it before looking up the key to be written.
    */
   makeRoom(): void {
     while (this.#kept >= this.#maxVersions() && this.#snapshots.giveUpOldest()) this.trim(64);
@@ -135,7 +138,7 @@ export class OldVersions {
     return records.hasState(version, TOMBSTONE) ? 0 : version;
   }
 
-  /** @returns the kept version or head of this key that lies there, 0 for none */
+  /** @returns the current or kept version of this key that is at `position` of the file, or 0 */
   versionAt(id: number, fileId: number, position: number): number {
     const records = this.#records;
     let version = id;
@@ -159,7 +162,10 @@ export class OldVersions {
     return this.#front !== 0;
   }
 
-  /** Frees a few versions between open snapshots. It may take tombstones out of the tables. */
+  /**
+   * Frees a few versions that no open snapshot sees, although an older snapshot is open. It may
+   * remove tombstones from the tables.
+   */
   prune(): void {
     if (this.#pass === undefined) {
       const isDue = this.#kept >= PRUNING.growth * this.#fewest + PRUNING.minVersions;
@@ -174,7 +180,10 @@ export class OldVersions {
     }
   }
 
-  /** Follows {@link RecordTable.shrink}, which gave the records from `end` on new `numbers`. */
+  /**
+   * Updates the links after {@link RecordTable.shrink} has given the records from `end` on new
+   * `numbers`.
+   */
   replaceFrom(end: number, numbers: Int32Array): void {
     const records = this.#records;
     const moved = (id: number): number => (id < end ? id : (numbers[id - end] as number));
@@ -191,7 +200,7 @@ export class OldVersions {
     }
   }
 
-  /** Gives up all snapshots and what was kept for them, in steps. */
+  /** Evicts all snapshots and frees their versions, in steps. */
   *giveUpAll(): Generator<void> {
     while (this.#snapshots.giveUpOldest());
     while (this.trim()) yield;

@@ -26,12 +26,16 @@ const STEP_RECORDS = 8192;
 export class RecordChunks {
   /** Records that there is room for. */
   capacity = 0;
-  // Invariant: only the first chunk is ever smaller than CHUNK_RECORDS, while it is alone.
+  // Invariant: only the first chunk can be smaller than CHUNK_RECORDS, and only while it is the
+  // only one.
   readonly #chunks: (Int32Array | undefined)[] = [];
   readonly #budget: MemoryBudget;
   /** The chunks that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
-  /** 1 for each piece that was fetched. A store that is only read asks this for every record. */
+  /**
+   * 1 for each piece that has been loaded. Until the whole image is loaded, every record access
+   * checks this.
+   */
   #fetched = new Uint8Array(0);
 
   constructor(budget: MemoryBudget) {
@@ -76,7 +80,7 @@ export class RecordChunks {
     this.#chunks.length = count;
   }
 
-  /** @param next all records below it have been in use */
+  /** @param next the lowest record number that has never been used */
   save(image: TableWriter, next: number): void {
     for (const index of this.#chunks.keys()) {
       const words = usedIn(index, next) * RECORD_WORDS;
@@ -161,7 +165,7 @@ class RecordMove {
   readonly #numbers: Int32Array;
   readonly #record = new Int32Array(RECORD_WORDS);
   readonly #places = new Int32Array(BATCH);
-  /** Where the record in hand belongs; 0 when there is none. */
+  /** The destination of the record that is being carried, or 0 if there is none. */
   #target = 0;
   /** The result of prefetching, kept so that the reads are not optimised away. */
   touched = 0;
@@ -175,7 +179,10 @@ class RecordMove {
     return this.#target !== 0;
   }
 
-  /** Picks up a record, unless it is dropped, has moved, or is in its place. */
+  /**
+   * Starts a cycle by picking up a record, unless it is dropped, has already moved, or is in its
+   * place.
+   */
   takeUp(id: number): void {
     const target = this.#numbers[id] as number;
     this.#numbers[id] = 0;

@@ -70,7 +70,7 @@ export class SparseColumn {
     }
   }
 
-  /** Makes an empty column the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Restores an empty column from an image. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
     const count = image.count(MAX_BLOCKS);
     this.#unread = new ImageBlocks();
@@ -121,7 +121,7 @@ export class SparseColumn {
     return this.#unread !== undefined;
   }
 
-  /** Clears the rows from `end` on, and gives back the blocks that have no others. */
+  /** Clears the rows from `end` on, and frees the blocks that have no earlier rows. */
   truncate(end: number): void {
     const count = this.#blocks.splice(Math.ceil(end / (1 << CHUNK_BITS))).filter(Boolean).length;
     this.#budget.give(count * (8 << CHUNK_BITS));

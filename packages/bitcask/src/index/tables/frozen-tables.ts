@@ -25,7 +25,7 @@ export class FrozenTables {
   readonly #maxCopiedBytes: number;
   readonly #unread = new Map<ArrayBufferLike, FrozenBlock>();
 
-  /** @param blocks each begins at the start of a buffer of its own */
+  /** @param blocks each must begin at the start of its own buffer */
   constructor(blocks: readonly SavedBlock[], maxCopiedBytes: number) {
     this.#maxCopiedBytes = maxCopiedBytes;
     for (const block of blocks) {
@@ -33,7 +33,10 @@ export class FrozenTables {
     }
   }
 
-  /** Copies the pages of `count` elements from `from` on. At the memory limit, releases the view. */
+  /**
+   * Copies the pages of `count` elements from `from` on, before they are overwritten. If the copies
+   * exceed the memory limit, the whole snapshot is released.
+   */
   preserve(memory: Int32Array | Float64Array, from: number, count: number): void {
     const block = this.#unread.get(memory.buffer);
     if (block === undefined) return;

@@ -30,7 +30,10 @@ const SLAB_SEGMENTS = 16;
 const FIRST_SEGMENTS = 2;
 /** The low 16 bits of a hash choose the slot, the high ones the segment. */
 const MAX_DEPTH = 16;
-/** With 5,500 of 6,553 records per segment on average, none of the 65,536 segments overflows. */
+/**
+ * The most records in the table. At an average of 5,500 per segment, of a possible 6,553, none of
+ * the 65,536 segments overflows.
+ */
 const MAX_TOTAL = 65_536 * 5500;
 
 /** The records that the numbers in the index refer to. */
@@ -53,7 +56,10 @@ export class HashIndex {
   readonly #budget: MemoryBudget;
   /** The slabs that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
-  /** 1 for each segment that was fetched. A store that is only read asks this for every key. */
+  /**
+   * 1 for each segment that has been loaded. Until the whole image is loaded, every lookup checks
+   * this.
+   */
   #fetched = new Uint8Array(0);
   #directory: Int32Array;
   #depth = 1;
@@ -80,7 +86,9 @@ export class HashIndex {
     return this.#total;
   }
 
-  /** Whether most of its memory is for records that have gone: segments split and never join. */
+  /**
+   * Whether most of the table's memory is unused after deletions. Segments split, but never merge.
+   */
   get isSparse(): boolean {
     const segments = this.#slots.length;
     return segments > SLAB_SEGMENTS && this.#total < (segments * MAX_SLOTS) / 8;
@@ -110,7 +118,7 @@ export class HashIndex {
   /**
    * Reads the home slots of many hashes in one tight loop, so that the processor fetches their
    * cache lines in parallel before the lookups need them.
-   * @returns nothing of use, but the reads cannot be optimised away
+   * @returns a meaningless value that keeps the reads from being optimized away
    */
   touch(hashes: Int32Array, count: number): number {
     let seen = 0;
@@ -247,7 +255,7 @@ export class HashIndex {
       image.block(bytesOf(this.#slabAt(index)), SEGMENT_BYTES);
   }
 
-  /** Makes an empty table the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Restores an empty table from an image. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
     this.#depth = image.count(MAX_DEPTH, 1);
     this.#total = image.count(MAX_TOTAL);

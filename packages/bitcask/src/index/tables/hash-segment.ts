@@ -24,7 +24,7 @@ export function slotsFor(count: number): number {
  * an entry, because in a split every second one would be mispredicted.
  */
 export class SegmentScratch {
-  /** How many records were taken out to stay in their segment, and how many to move to its twin. */
+  /** How many of the extracted records stay in their segment, and how many move to the new one. */
   staying = 0;
   moving = 0;
   readonly #stayingSlots = new Int32Array(2 * MAX_SLOTS);
@@ -35,7 +35,9 @@ export class SegmentScratch {
     this.#take(slab, base, slots, 0, 0);
   }
 
-  /** Empties a segment; records whose hash has bit `bit` move. */
+  /**
+   * Extracts all records of a segment for a split. Those whose hash has bit `bit` set will move.
+   */
   takeHalves(slab: Int32Array, base: number, slots: number, bit: number): void {
     this.#take(slab, base, slots, bit, 1);
   }

@@ -18,7 +18,7 @@ export class MemoryBudget {
   readonly maxBytes: number;
   #taken = 0;
   isEnforced = false;
-  /** What a load may take on top, for keys that are deleted or may have expired. */
+  /** The extra memory that a load may use for keys that are deleted or may have expired. */
   transientBytes = 0;
 
   constructor(maxBytes: number) {
@@ -26,9 +26,10 @@ export class MemoryBudget {
   }
 
   /**
-   * Counts `bytes` as allocated. A load may pass the limit by a quarter, because a store that
-   * writes filled to the limit must open again.
-   * @throws BitcaskError `BITCASK_INDEX_FULL` when the budget is enforced and even that is exceeded
+   * Counts `bytes` as allocated. A load may exceed the limit by a quarter, because a store that was
+   * filled to the limit must still open.
+   * @throws BitcaskError `BITCASK_INDEX_FULL` if the budget is enforced and that margin is exceeded
+   *   too
    */
   take(bytes: number): void {
     const limit = (this.maxBytes + this.transientBytes) * 1.25 + SLACK_BYTES;

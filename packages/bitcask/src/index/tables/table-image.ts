@@ -16,7 +16,10 @@ export interface SavedBlock {
   readonly pieceBytes: number;
 }
 
-/** Takes a keydir's tables. The blocks are views: valid until the keydir changes. */
+/**
+ * Collects the numbers and blocks of a keydir's tables. The blocks are views, valid only until the
+ * keydir changes.
+ */
 export class TableWriter {
   readonly numbers: number[] = [];
   readonly blocks: SavedBlock[] = [];
@@ -31,7 +34,7 @@ export class TableWriter {
   }
 }
 
-/** Gives the numbers back, and blocks that read themselves when they are needed. */
+/** Reads the saved numbers in order, and returns blocks that are loaded lazily. */
 export class TableReader {
   readonly #blocks: ImageBlock[] = [];
   readonly #numbers: Float64Array;
@@ -54,7 +57,10 @@ export class TableReader {
     return value;
   }
 
-  /** A number that sizes memory or a loop. @throws RangeError when it makes no sense */
+  /**
+   * Reads a number that sizes memory or a loop. @throws RangeError unless it is an integer from
+   * `least` to `most`
+   */
   count(most: number, least = 0): number {
     const value = this.number();
     if (Number.isInteger(value) && value >= least && value <= most) return value;
@@ -91,9 +97,9 @@ export class TableReader {
 /** Reads the pieces of an image. */
 export interface PieceSource {
   /**
-   * Fills `into` from `position` on, counted from the first block, and checks it against sum
-   * `piece`.
-   * @throws when it cannot be read, or is not what was written; the table is then of no use
+   * Fills `into` from `position`, which is relative to the first block, and verifies the checksum
+   * of `piece`.
+   * @throws if the piece is unreadable or damaged. The table is then unusable.
    */
   read(into: Uint8Array, position: number, piece: number): void;
 }
@@ -140,7 +146,7 @@ export class ImageBlock {
     sizes[firstPiece + last] = this.#sizeOf(last);
   }
 
-  /** Reads a piece unless it has been, or lies behind the block. */
+  /** Loads a piece, unless it is already loaded or lies beyond the end of the block. */
   need(piece: number, memory: TableMemory): void {
     if (this.#states[piece] === 0) this.#read(piece, memory);
   }
@@ -149,7 +155,10 @@ export class ImageBlock {
     for (let piece = 0; this.#unreadCount > 0; piece++) this.need(piece, memory);
   }
 
-  /** Reads all pieces, in steps. It asks for the `memory` each time, which may be replaced. */
+  /**
+   * Loads all pieces, in steps. It calls `memory` for each piece, because the table may replace its
+   * array between steps.
+   */
   *readAll(memory: () => TableMemory | undefined): Generator<void> {
     const pieces = Math.ceil(STEP_BYTES / this.#place.pieceBytes);
     for (let piece = 0; this.#unreadCount > 0; piece++) {
@@ -160,7 +169,7 @@ export class ImageBlock {
     }
   }
 
-  /** The last piece has what is left. */
+  /** Returns the size of a piece. The last one may be shorter. */
   #sizeOf(piece: number): number {
     const { bytes, pieceBytes } = this.#place;
     return Math.min(pieceBytes, bytes - piece * pieceBytes);

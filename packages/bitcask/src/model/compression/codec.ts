@@ -1,4 +1,4 @@
-/** The port for compression, and the two codecs that every store reads. */
+/** The interface for compression, and the two built-in codecs that every store can read. */
 import {
   brotliCompressSync,
   brotliDecompressSync,
@@ -8,8 +8,8 @@ import {
 } from "node:zlib";
 
 /**
- * Makes values smaller. Pure: the same bytes come back, whatever the order of calls. Calls block; a
- * codec should take microseconds per kilobyte.
+ * Compresses values. Results must not depend on the order of calls. Calls block, so a codec should
+ * take only microseconds per kilobyte.
  */
 export interface Codec {
   /** Kept with each compressed value, 1 to 255. 1 to 63 are this package's; choose from 64 on, and
@@ -17,11 +17,11 @@ export interface Codec {
   readonly id: number;
   /** Names the codec in error messages. */
   readonly name: string;
-  /** A smaller form of `value`, which must not change. One that is not smaller is not used. */
+  /** Compresses `value` without modifying it. A result that is not smaller is discarded. */
   compress(value: Uint8Array): Uint8Array;
   /**
-   * The value, in memory of its own. `compressed` comes from a disk: an implementation must throw
-   * rather than make more than `size` bytes of it.
+   * Returns the value in a new buffer. `compressed` comes from disk and may be damaged, so this
+   * must throw rather than produce more than `size` bytes.
    */
   decompress(compressed: Uint8Array, size: number): Uint8Array;
 }

@@ -24,8 +24,9 @@ export interface CompressionOptions {
   readonly codec: Codec;
   /** Smaller values are stored as they are. @default 256 */
   readonly minBytes?: number | undefined;
-  /** Share of its bytes, in (0, 1), that a value must lose; others are stored as they are.
-   *  @default 0.125 */
+  /**
+   * The fraction, in (0, 1), by which a value must shrink to be stored compressed. @default 0.125
+   */
   readonly minGain?: number | undefined;
 }
 
@@ -72,8 +73,9 @@ export class ValueUnpacker {
   }
 
   /**
-   * @param place of the record, for messages
-   * @returns the value; a string saying why there is none
+   * Decompresses a stored value.
+   * @param place the record's position, for error messages
+   * @returns the value, or the reason why it cannot be decompressed
    * @throws BitcaskError `BITCASK_UNKNOWN_CODEC`
    */
   unpack(
