@@ -2,7 +2,7 @@
 import { NodeFileSystem, NodeProcessTable, SystemClock, SystemRandom } from "@titan/platform";
 import type { BitcaskPorts, OptionalPorts } from "./options.js";
 
-/** For each port, what else people call it, and a method by which it is recognised. */
+/** For each port, a pattern of likely wrong names, and a method that identifies its objects. */
 const PORT_SIGNS = [
   { port: "fileSystem", alias: /^(fs|fil|disk)/i, method: "syncDirectory" },
   { port: "clock", alias: /^(cl|time)/i, method: "monotonicMs" },
@@ -10,14 +10,15 @@ const PORT_SIGNS = [
   { port: "processes", alias: /^proc/i, method: "isAlive" },
 ] as const;
 
-/** All stores share it, because job queues recognise their process by its clock. */
+/** All stores share this clock, because job queues identify their process by its clock. */
 const SYSTEM_CLOCK = new SystemClock();
 // Queues isolate their jobs together on all clocks with this mark.
 Object.defineProperty(SYSTEM_CLOCK, Symbol.for("titan.systemClock"), { value: true });
 
 /**
- * Programs share one object of ports among their parts, so it may have further members. Only a
- * misnamed port is refused, because the real one would silently take its place.
+ * Fills in the missing ports. Extra members are allowed, since a program may share one `ports`
+ * object among its components. Only a misnamed port is refused, because the real port would
+ * silently be used instead.
  */
 export function resolvePorts(ports: OptionalPorts = {}): BitcaskPorts {
   for (const { port, alias, method } of PORT_SIGNS) {

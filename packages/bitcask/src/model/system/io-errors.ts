@@ -84,7 +84,7 @@ export function isDamage(error: unknown): error is BitcaskError {
   return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
 }
 
-/** Waits for `work`, or does `instead` when the disk is full. */
+/** Waits for `work`, and calls `instead` if it fails because the disk is full. */
 export async function unlessFull(
   work: Promise<unknown>,
   instead: () => Promise<void>,

@@ -20,11 +20,17 @@
 import type { Clock, Uptime } from "@titan/platform";
 import type { TimeRecord } from "./time-record.js";
 
-/** How long a new floor waits for a write to go with, before it is written alone. */
+/** How long a new floor waits to be written together with a write, before it is written alone. */
 export const FLOOR_DELAY_MS = 1000;
-/** Smaller differences between two clocks come from reading one after the other. */
+/**
+ * The smallest difference that counts as a clock jump. Smaller ones arise from reading two clocks
+ * one after the other.
+ */
 const JUMP_MS = 1000;
-/** How long a claim must stand before keys that only it calls expired are removed permanently. */
+/**
+ * How long a claim must last before keys that are expired only by the claim are removed
+ * permanently.
+ */
 export const SETTLED_MS = 10 * 60_000;
 /** A wall clock that shows an earlier time has not been set since its machine booted. */
 const EARLIEST_WALL_MS = Date.UTC(2020, 0);
@@ -116,12 +122,14 @@ export class StoreTime {
     return storeMs - this.#aheadMs;
   }
 
-  /** An expiry as users see it. */
+  /** Converts an expiry to wall clock time for users, or to `undefined` if it is 0 (never). */
   shown(expiresAt: number): number | undefined {
     return expiresAt === 0 ? undefined : this.toWall(expiresAt);
   }
 
-  /** Whether a key with this expiry (0: never) is absent. A certain yes raises the floor. */
+  /**
+   * Whether a key with this expiry (0: never) has expired. If that is certain, the floor is raised.
+   */
   hasExpired(expiresAt: number): boolean {
     if (expiresAt === 0) return false;
     const certain = this.certainNow();
@@ -157,7 +165,7 @@ export class StoreTime {
     if (floor > this.#recordedFloor) this.#recordedFloor = floor;
   }
 
-  /** The log refused the floor that was handed to it: it is wanted again. */
+  /** Notes that the log refused to write the floor, so that it is written again. */
   markRefused(): void {
     this.#recordedFloor = 0;
   }
@@ -225,7 +233,7 @@ export class StoreTime {
   }
 }
 
-/** The time at an opening: what is certain, what more is claimed, and since how long. */
+/** Computes the time at opening: the certain time, the claim, and how long the claim has lasted. */
 function timeSince(
   { storeMs, claimMs, heldMs, wallMs, start, uptimeMs }: TimeRecord,
   wall: number,
@@ -249,7 +257,10 @@ function passedBy(uptimeMs: number, wallMs: number): number {
   return Math.abs(uptimeMs - wallMs) < JUMP_MS ? wallMs : Math.floor(uptimeMs);
 }
 
-/** A jump of the wall clock against the direction of a claim says that the clock was wrong then. */
+/**
+ * Corrects a claim by a wall clock jump in the opposite direction, which shows that the clock was
+ * wrong when the claim was made.
+ */
 function corrected(claimMs: number, jump: number): number {
   const isAgainst = Math.abs(jump) >= JUMP_MS && claimMs * jump < 0;
   return isAgainst ? claimMs + jump : claimMs;

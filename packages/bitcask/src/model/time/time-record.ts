@@ -25,8 +25,9 @@ export function recordOf(storeMs: number, wallMs: number): TimeRecord {
 }
 
 /**
- * Expiries on disk that were counted from a wrong time. Those of the records with numbers in
- * `[fromSequence, beforeSequence)` that lie in `(afterMs, upToMs]` are `byMs` later than they say.
+ * Corrects expiries on disk that were computed from a wrong time. It applies to records with a
+ * sequence number in `[fromSequence, beforeSequence)` and an expiry in `(afterMs, upToMs]`. Their
+ * real expiry is `byMs` later than the stored one.
  */
 export interface ExpiryCorrection {
   readonly fromSequence: number;
@@ -43,7 +44,8 @@ export function withCorrection(
   corrections: readonly ExpiryCorrection[] = [],
   correction: ExpiryCorrection,
 ): ExpiryCorrection[] {
-  // None is dropped: its records would expire at the wrong time, or come back after expiring.
+  // Old corrections are never dropped, or their records would expire at the wrong time, or come
+  // back after expiring.
   return [...corrections, correction];
 }
 

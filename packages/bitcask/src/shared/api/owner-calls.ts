@@ -70,7 +70,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
         return incrementChecked(handle, codec, copyOf(key), delta, options);
       const { ttlMs, initialTtlMs } = options;
       const request = { ttlMs, initialTtlMs, sync: handle.syncOf(options) };
-      // A schema that rejects all numbers alike only gets a warning.
+      // If the schema rejects every number, this check only emits a warning.
       checkCounter(codec, undefined, delta);
       return handle.call("increment", [key, delta, request], options);
     },

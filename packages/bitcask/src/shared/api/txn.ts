@@ -57,7 +57,7 @@ function checkSteps({ options }: Handle, steps: readonly Step[]): Step[] {
   return steps.map((one) => (one.type === "put" ? one : { type: one.type, key: one.key }));
 }
 
-/** A condition as the owner's store of bytes takes it. */
+/** Converts a condition to the form that the owner's byte store accepts. */
 function toCompare(condition: KeyCondition): TxnCompare<Uint8Array> {
   const { key } = condition;
   if (condition.type !== "value")

@@ -14,7 +14,10 @@ import { type Settings, termsOf } from "../settings.js";
 import { identityOf, type Target } from "./connect.js";
 import { Member } from "./member.js";
 
-/** The owner does not tell that a commit waits for a range deletion, so only a late answer shows it. */
+/**
+ * A commit counts as overdue after this long. The owner does not report that a commit waits for a
+ * range deletion, so a late answer is the only sign.
+ */
 const OVERDUE_MS = 100;
 
 export interface Membership {
@@ -22,7 +25,7 @@ export interface Membership {
   readonly transactions: TransactionRunner;
   /** Orders the updates of one key. */
   readonly turns: KeyTurns;
-  /** For each range, what wakes the takes that wait for it, in order. */
+  /** For each range, the callbacks that wake the waiting `take` calls, in order. */
   readonly takeLines: Map<string, Set<() => void>>;
   /** To be called once for each `join`. */
   leave(): Promise<void>;
