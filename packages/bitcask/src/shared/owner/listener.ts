@@ -21,7 +21,10 @@ export class Listener {
   readonly #channels = new Set<Channel>();
   readonly #strangers = new Map<Channel, () => void>();
   #stop: (() => void) | undefined;
-  /** Absent while the store is being opened or closed. */
+  /**
+   * Accepts a connection, or returns false to refuse it. It is unset while the store is being
+   * opened or closed.
+   */
   onChannel: ((channel: Channel) => boolean) | undefined;
 
   constructor(clock: Clock) {
@@ -37,7 +40,7 @@ export class Listener {
     }
   }
 
-  /** Ends the deadline of a connection's handshake. */
+  /** Cancels the handshake timeout of a connection, which then no longer counts as a stranger. */
   admit(channel: Channel): void {
     this.#strangers.get(channel)?.();
     this.#strangers.delete(channel);

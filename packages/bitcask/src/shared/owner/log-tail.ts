@@ -23,7 +23,10 @@ import {
 import { type RecordVisitor, scanRecords } from "../../files/record-scanner.js";
 import { correctedExpiry } from "../../model/time/time-record.js";
 
-/** Forgetting a key's earlier state can only turn a replay into a reported gap. */
+/**
+ * The memory limit for the earlier states of keys. Forgetting them is safe: at worst, the watch
+ * reports a gap instead of replaying the changes.
+ */
 const MAX_REMEMBERED_BYTES = 16 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 64;
 
@@ -92,7 +95,8 @@ export async function changesBetween(
 }
 
 /**
- * Visits the keys' records up to `until`, from the start of the file that follows `since`.
+ * Visits the puts and deletes up to `until`, from the start of the file that holds the first record
+ * after `since`.
  * @returns whether all records after `since` were found
  */
 async function scanTail(

@@ -1,22 +1,24 @@
 /**
- * Lets the next owner tell each member what became of the writes that this owner did not answer.
+ * Lets the next owner of a shared store report the outcome of writes that this owner did not
+ * answer. The *owner* is the process that has the store open, and a *member* is any process that
+ * uses it.
  *
- * A **receipt** has a write's result and its **end**: the sequence number that follows its records
- * and all that were queued before. A **ledger** has the receipts of one connection, until the
- * member confirms the answers. The next opening **seals** the file with the end of the log.
+ * A **receipt** holds a write's result and its **end**: the next sequence number after the write's
+ * records and all records queued before them. A **ledger** holds the receipts of one connection,
+ * until the member confirms the answers. When the store is next opened, the receipt file is
+ * **sealed**: the end of the log is added to its name.
  *
- * 1. A receipt is in the file before any record that was queued with it or later is in the log.
- * 2. The receipts of refused writes leave the file before their sequence numbers are used again.
- * 3. A file that cannot keep these rules is removed, which makes the outcomes unknown.
+ * 1. A receipt is written to the file before any record queued with it or later reaches the log.
+ * 2. The receipts of refused writes are removed from the file before their sequence numbers are
+ *    reused.
+ * 3. If these rules cannot be kept, the file is removed, which makes the outcomes unknown.
  *
- * The log is a prefix of what was queued. So a write has happened if its end is within the log, and
- * any other write of a listed ledger had no effect and is sent again.
+ * The log is a prefix of the queued records. So a write has happened if its end is within the log.
+ * Any other write of a ledger listed in the file had no effect, and is sent again.
  *
  * Example: two takes get the receipts (job A, end 8) and (job B, end 9). The owner appends record 7
- * and is killed, and the file is sealed with 8. The first take returns job A; the second runs again.
- *
- * The *owner* is the process that has the shared store open, and a *member* is any process that uses
- * it.
+ * and is killed, and the file is sealed with 8. The first take returns job A; the second runs
+ * again.
  */
 import { readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -41,7 +43,9 @@ const TIDY_EVERY_MS = 60_000;
 
 export interface Ledger {
   readonly ticket: Ticket;
-  /** In the order of the decisions. A `deleteRange` has one for each batch. */
+  /**
+   * The receipts, in the order in which the writes were decided. A `deleteRange` has one per batch.
+   */
   receipts: Receipt[];
 }
 
@@ -126,7 +130,7 @@ export class Receipts {
     if (!removeQuietly(this.#file.path)) removeQuietly(this.#sealed(this.#ownerId)?.path ?? "");
   }
 
-  /** @returns what records the decisions of the write `id` */
+  /** @returns a callback that adds a receipt each time that the write `id` is decided */
   recorder(ledger: Ledger, id: number, holdMs?: number): OnDecided {
     return (result, error) => {
       const { queue, time } = this.#store;
@@ -141,7 +145,10 @@ export class Receipts {
     };
   }
 
-  /** Poisons the store if the file can be neither written nor removed. */
+  /**
+   * Writes the pending receipts. It poisons the store if the file can be neither written nor
+   * removed.
+   */
   flush(): void {
     const unwritten = this.#unwritten;
     if (unwritten.length > 0) this.#unwritten = [];
@@ -156,7 +163,10 @@ export class Receipts {
     }
   }
 
-  /** The next sequence number at the opening that followed the unclean end of this owner, if known. */
+  /**
+   * The log's next sequence number when the store was reopened after the given owner ended
+   * uncleanly, if that is known.
+   */
   endOf(ownerId: unknown): number | undefined {
     return this.#sealed(ownerId)?.end;
   }
@@ -175,7 +185,10 @@ export class Receipts {
     return byId.has(0) ? ids.map((id) => byId.get(id)) : undefined;
   }
 
-  /** Called while the store is still locked. The file stays until all ledgers are closed. */
+  /**
+   * Flushes and closes the file while the store is still locked. The file stays on disk until all
+   * ledgers are closed.
+   */
   close(): void {
     this.#cancelTidying();
     this.flush();
@@ -188,7 +201,10 @@ export class Receipts {
     this.#rewriteAt = Math.max(MIN_REWRITE_BYTES, 4 * this.#file.bytes);
   }
 
-  /** On a full disk, the unconfirmed receipts usually fit where the confirmed ones were. */
+  /**
+   * Rewrites the file in place after a failed write. On a full disk, the unconfirmed receipts
+   * usually fit into the space of the confirmed ones.
+   */
   #recover(): void {
     try {
       this.#rewrite("overwrite");
@@ -247,7 +263,10 @@ function sealedFiles(directory: string): SealedFile[] {
   }
 }
 
-/** The id 0 says that the file has all unconfirmed receipts of the ledger. */
+/**
+ * A ledger's receipts, preceded by a marker with the ID 0. The marker says that the file has all
+ * unconfirmed receipts of the ledger.
+ */
 function receiptsOf({ ticket, receipts }: Ledger): Receipt[] {
   return [[ticket[1], 0, 0], ...receipts];
 }

@@ -33,7 +33,10 @@ type Fields = (writer: ByteWriter) => void;
 export class SideFile {
   readonly path: string;
   readonly #store: Store;
-  /** Records are written with the first, and read with any. `undefined` means no encryption. */
+  /**
+   * The encryption keys. Records are written with the first, and read with any. `undefined` means
+   * no encryption.
+   */
   readonly #secrets: readonly (Uint8Array | undefined)[];
   readonly #random = new SystemRandom();
   #file: FileHandle | undefined;
@@ -43,9 +46,9 @@ export class SideFile {
   bytes = 0;
 
   /**
-   * @param purpose gives the file an encryption key of its own
-   * @param keyId by default the current key. The keys of the data files then serve for reading too,
-   *   since an earlier owner may have had another one.
+   * @param purpose is used to derive a separate encryption key for the file
+   * @param keyId defaults to the current key. Reading then also tries the keys of the data files,
+   *   since an earlier owner may have used another key.
    */
   static async at(store: Store, path: string, purpose: string, keyId?: number): Promise<SideFile> {
     const { keys } = store.parts;

@@ -1,4 +1,7 @@
-/** The arguments and the result of each operation, in the order in which they are sent. */
+/**
+ * The arguments and result of each request to a shared store's *owner*, the process that has it
+ * open. Arguments are listed in the order in which they are sent.
+ */
 import type { ByteEntry } from "../../api/atomic/latest-state.js";
 import type {
   DeleteRangeOptions,
@@ -27,10 +30,16 @@ import type { TextAsBytes } from "./values.js";
 type Bytes = Uint8Array;
 type Keys = readonly Bytes[];
 type Expiry = [ttlMs?: number | undefined, expiresAtMs?: number | undefined];
-/** The reads and ranges that others must not write during a turn. */
+/**
+ * The keys and ranges that a retried transaction has read, and that others must not write during
+ * its next attempt.
+ */
 export type Claim = readonly [reads: (readonly [key: Bytes])[], ranges: WireRange[]];
 
-/** An `id` names what the owner keeps for the caller until `release`. */
+/**
+ * An `id` argument identifies a resource, such as a cursor, that the owner keeps for the caller
+ * until `release`.
+ */
 interface Calls {
   ping(): number;
   release(id: number): void;
@@ -38,7 +47,7 @@ interface Calls {
   getEntry(key: Bytes): readonly [value: Bytes, ttlMs: number | undefined] | undefined;
   getMany(keys: Keys, snapshotId: number | undefined, consistent: boolean): (Bytes | undefined)[];
   has(key: Bytes, snapshotId?: number): boolean;
-  /** @returns its position, except from an owner of release 0.2.0 */
+  /** @returns the snapshot's log position, or undefined from an owner of release 0.2.0 */
   snapshot(id: number, isScan: boolean): number | undefined;
   /** With `since`, it fails unless the range is as it was at that position. */
   scan(
@@ -119,7 +128,7 @@ interface Calls {
   ): Keys | undefined;
   /** @returns a receipt for each write that has happened; nothing if the receipts are lost */
   settle(ticket: Ticket, ids: readonly number[]): (Receipt | undefined)[] | undefined;
-  /** The caller needs no receipts for these calls any more. */
+  /** Tells the owner that it can drop the receipts (recorded write results) of these calls. */
   confirm(upToId: number, except: readonly number[]): void;
 }
 

@@ -35,7 +35,7 @@ export function fromWirePage([values, sent, hasMore]: WirePage): FetchedPage {
   return { values: values.map(receive), rows, hasMore };
 }
 
-/** A text value of the protocol would lose a byte order mark. */
+/** Sends text as bytes, because the protocol's text type would lose a byte order mark. */
 function send(text: string | undefined): Text {
   return text === undefined ? undefined : new TextAsBytes(text);
 }
