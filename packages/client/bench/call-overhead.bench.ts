@@ -1,7 +1,8 @@
 /**
- * What the client costs beside bare nice-grpc: the same calls to the same server, in turns, so that whatever
- * slows the machine slows both; medians of the rounds. Beside the rate stands the CPU time of this process
- * for each call, which other load on the machine disturbs less. The last table has no network at all.
+ * Measures the client's overhead over bare nice-grpc. Both make the same calls to the same server
+ * in alternating rounds, so that load on the machine slows both, and the medians are reported. Each
+ * rate is shown with this process's CPU time per call, which other load disturbs less. The last
+ * comparison uses no network.
  */
 import { fork } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,7 @@
-/** A closed store with an image of its index, for tests of what becomes of it. */
+/**
+ * A closed store with an index image (a saved copy of its key index), for tests of how the image is
+ * loaded.
+ */
 import type { BatchOperation, Bitcask, BitcaskOptions } from "../../src/index.js";
 import { StoreFixture, text } from "./store-fixture.js";
 
@@ -12,7 +15,7 @@ export function keyOf(index: number): string {
   return index % 5 === 0 ? `a key that does not fit a record ${number}` : `key-${number}`;
 }
 
-/** Keys with and without expiry, overwritten, deleted; files that are merged. */
+/** Writes keys with and without expiry, deletes and overwrites some, and merges the files. */
 async function fill(db: Bitcask): Promise<void> {
   for (let from = 0; from < KEYS; from += 1000) {
     const puts = Array.from({ length: 1000 }, (_, offset): BatchOperation => {
@@ -30,7 +33,7 @@ async function fill(db: Bitcask): Promise<void> {
   for (let index = 1; index < 500; index++) await db.put(keyOf(index), `later ${index}`);
 }
 
-/** Everything that a reader can see, and what merges go by. */
+/** Returns everything that a reader can see, and the statistics that trigger merges. */
 export function shown(db: Bitcask): unknown {
   const { keys, files, liveBytes, deadBytes } = db.stats();
   const entries = [...db.entriesSync()].map(({ key, value, expiresAtMs }) => {
@@ -50,7 +53,7 @@ export async function closedStore(more: BitcaskOptions = {}) {
   return { source: fixture.fileSystem, seen, active };
 }
 
-/** The same store for all tests, on a disk for each of them. */
+/** The store is built once, and each test gets its own copy of the disk. */
 const shared = closedStore();
 
 export async function onOwnDisk() {

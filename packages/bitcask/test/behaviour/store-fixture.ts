@@ -21,8 +21,8 @@ export class StoreFixture {
   #nextPid = 100;
 
   /**
-   * @param disk what lies on it already
-   * @param kind what it cannot do
+   * @param disk the initial contents of the disk
+   * @param kind the limitations of the simulated file system
    */
   constructor(disk?: MemoryDisk, kind: MemoryFileSystemOptions = {}) {
     this.#disk = { ...kind, clock: this.clock };
@@ -37,7 +37,7 @@ export class StoreFixture {
     return Bitcask.open(DIRECTORY, { ...options, ports: { fileSystem, clock, random, processes } });
   }
 
-  /** Kills every process so far; what they wrote is in the page cache still. */
+  /** Kills all processes started so far. Their unsynced writes survive in the page cache. */
   kill(): void {
     for (let pid = 100; pid < this.#nextPid; pid++) this.machine.kill(pid);
     const disk = this.fileSystem.snapshot();

@@ -1,12 +1,14 @@
 /**
- * Crashes a recorded run at each of its points in each way that the bounds allow, boots, and looks.
+ * Simulates a crash at each point of a recorded run, in each way that the bounds allow, and checks
+ * the recovered store.
  *
- * Images of a disk repeat a lot, so each different one is recovered once and the result kept. What is
- * asked of an image, whatever came before it:
- * 1. it opens, and all ways of reading agree;
- * 2. a crash at any operation of that recovery leaves an image that opens as well;
- * 3. what was read once is there after another power cut that loses all it may;
- * 4. the store takes a durable write, which the next power cut spares; and a merge changes nothing.
+ * An *image* is the state of the disk after a crash. Many crashes leave the same image, so each
+ * distinct one is recovered once and the result is cached. Every image must pass these checks:
+ * 1. It opens, and all ways of reading it agree.
+ * 2. A crash at any operation of that recovery leaves an image that opens as well.
+ * 3. Data that was read once survives another power cut that loses everything unsynced.
+ * 4. The store accepts a durable write, which survives the next power cut, and a merge changes
+ *    nothing.
  */
 import { createHash } from "node:crypto";
 import { runFileName } from "../../src/files/format/run-format.js";
@@ -23,23 +25,23 @@ import { Machine } from "./machine.js";
 import type { CrashPoint, RecordedRun } from "./recorded-run.js";
 import { KEYS } from "./workload.js";
 
-/** How far to go. */
+/** Limits on how many crashes are explored. */
 export interface ExploreBounds {
   /** Power cuts at each point of the run. */
   readonly crash: CrashBounds;
   /** Power cuts at each point of a recovery. */
   readonly nested: CrashBounds;
-  /** One in so many of those, drawn at random, is really made. */
+  /** Only one in this many of the power cuts during recovery is simulated, chosen at random. */
   readonly nestedOneIn: number;
-  /** Crashes in a row that fall into the recovery from the one before. */
+  /** The most consecutive crashes that each interrupt the recovery from the previous one. */
   readonly maxDepth: number;
-  /** Power cuts after a process that died has been followed by another. */
+  /** Power cuts after the process was killed and a new one has opened the store. */
   readonly kill: CrashBounds;
   /** Makes check 4 only once for images that recover to the same files, apart from the lock. */
   readonly sharesWriteCheck?: boolean;
 }
 
-/** What was done, for the record. */
+/** Counts of the work done, for the test's report. */
 export interface ExploreCounts {
   points: number;
   crashes: number;
@@ -51,7 +53,10 @@ export interface ExploreCounts {
 }
 
 interface Recovery {
-  /** Crashes in recoveries that led here, when `successors` was found; see `maxDepth`. */
+  /**
+   * The number of interrupted recoveries that had led here when `successors` was computed; see
+   * `maxDepth`.
+   */
   readonly depth: number;
   /** What the store held when it was opened. */
   readonly state: State;
@@ -62,7 +67,7 @@ interface Recovery {
 /** An image to recover, and what it must hold if that is known. */
 interface Task {
   readonly image: MemoryDisk;
-  /** Crashes in recoveries that led here. */
+  /** The number of interrupted recoveries that led to this image. */
   readonly depth: number;
   readonly what: string;
   readonly expected?: State;
@@ -92,8 +97,9 @@ export class Explorer {
   }
 
   /**
-   * @param isOver asked between crashes; ends the exploration early
-   * @throws Error that names the point, the choice and what was found, on the first violation
+   * @param isOver is called between crashes, and returns true to end the exploration early
+   * @throws Error on the first violation, naming the crash point, the crash choice and the state
+   *   found
    */
   async explore(run: RecordedRun, isOver: () => boolean = () => false): Promise<void> {
     for (const [index, point] of run.points.entries()) {
@@ -124,7 +130,7 @@ export class Explorer {
     }
   }
 
-  /** The process dies, the page cache lives on; then the power goes. */
+  /** Kills the process but keeps the page cache, reopens the store, and then cuts the power. */
   async #killAt(point: CrashPoint, run: RecordedRun, where: string): Promise<void> {
     this.counts.kills += 1;
     const machine = this.#boot(point.disk.clone());
@@ -151,7 +157,7 @@ export class Explorer {
     throw new Error(`${what}\nfound: ${shorten(state)}\nallowed:\n${expected}`);
   }
 
-  /** States that `image` may come up with, should its recovery be cut short again and again. */
+  /** The states to which `image` can recover if its recovery is interrupted any number of times. */
   #reachable(image: Fingerprint): ReadonlySet<State> {
     const states = new Set<State>();
     const seen = new Set([image]);
@@ -164,7 +170,10 @@ export class Explorer {
     return states;
   }
 
-  /** Recovers the image, then those that its recovery may leave, until there is no new one. */
+  /**
+   * Recovers the image, and then each image that a crash of that recovery may leave, until none is
+   * new.
+   */
   async #recover(first: Task): Promise<Fingerprint> {
     const tasks = [first];
     const firstKey = fingerprint(first.image);
@@ -210,7 +219,7 @@ export class Explorer {
         const survivor = moment.crash(choice);
         const then = `${what}, and at change ${index} of the recovery [${choice.join(" ")}]`;
         successors.add(fingerprint(survivor));
-        // What was read once must be there ever after.
+        // Data that was read once must survive all later crashes.
         const known = moment === opened ? { expected: state } : {};
         tasks.push({ image: survivor, what: then, depth: depth + 1, ...known });
       }
@@ -219,7 +228,10 @@ export class Explorer {
     return { depth, state, successors };
   }
 
-  /** The recovered store takes writes, keeps them over a cut that loses all it may, and merges. */
+  /**
+   * Checks that the recovered store accepts a write, keeps it through a power cut that loses
+   * everything unsynced, and merges.
+   */
   async #writeOn(opened: MemoryDisk, state: State, what: string): Promise<void> {
     if (this.#bounds.sharesWriteCheck) {
       const key = fingerprint(

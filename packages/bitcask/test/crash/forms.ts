@@ -1,7 +1,12 @@
-/** The forms in which a store may keep its records. Sweeps and random tests go over all of them. */
+/**
+ * The record encodings of a store: plain, compressed, encrypted, or both. Crash sweeps and random
+ * tests cover all of them.
+ */
 import type { BitcaskOptions, Codec } from "../../src/index.js";
 
-/** Leaves out the run of one byte at the end, of which the values of workloads consist. */
+/**
+ * A codec that drops the repetitions of the last byte, with which the workloads pad their values.
+ */
 const padding: Codec = {
   id: 99,
   name: "padding",

@@ -1,7 +1,7 @@
 /**
- * What a store may hold. Writes take effect in the order of their calls, so every state that a crash
- * may leave is the state after some number of them: at least those that were promised to be durable,
- * at most those that were called.
+ * Tracks the states that a store may have after a crash. Writes take effect in call order, so each
+ * such state results from a prefix of the writes. The prefix includes at least the writes
+ * acknowledged as durable, and at most those that were submitted.
  */
 import type { BatchOperation, Bitcask } from "../../src/index.js";
 
@@ -26,12 +26,12 @@ export class History {
     return this.#states.length - 1;
   }
 
-  /** Writes, counted from the first, that no crash may lose. */
+  /** The number of leading writes that no crash may lose. */
   get durable(): number {
     return this.#durableCount;
   }
 
-  /** Writes, counted from the first, that survive while the operating system lives. */
+  /** The number of leading writes that must survive if only the process is killed. */
   get answered(): number {
     let count = this.#durableCount;
     while (this.#acknowledged.has(count + 1)) count += 1;
@@ -64,12 +64,12 @@ export class History {
     this.#acknowledged.add(position);
   }
 
-  /** Notes a promise that the first `count` writes survive a power cut. */
+  /** Records the store's guarantee that the first `count` writes survive a power cut. */
   promise(count: number): void {
     this.#durableCount = Math.max(this.#durableCount, count);
   }
 
-  /** Whether `state` is that after `from` to `to` writes, both included. */
+  /** Whether `state` results from the first n writes, for some n from `from` to `to` inclusive. */
   allows(state: State, from: number, to: number): boolean {
     return this.#states.slice(from, to + 1).includes(state);
   }
@@ -94,8 +94,8 @@ export function shorten(state: State): string {
 const decoder = new TextDecoder();
 
 /**
- * All that a store holds, asked in every way there is.
- * @param absent keys asked for one by one although a scan may not show them
+ * Reads the whole store, both by a scan and key by key.
+ * @param absent further keys to read individually, even if the scan does not show them
  * @throws Error when scans and single reads disagree
  */
 export async function readState(db: Bitcask, absent: readonly string[] = []): Promise<State> {

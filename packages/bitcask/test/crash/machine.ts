@@ -1,4 +1,7 @@
-/** A simulated machine that runs one store, can lose power, and boots again over what is left. */
+/**
+ * A simulated machine that runs one store. It can lose power, and a new one can boot from the
+ * surviving disk.
+ */
 import { Bitcask, type ProcessIdentity, type ProcessTable, type Random } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import {
@@ -18,7 +21,7 @@ export const TINY_FILES: InternalOptions = {
   minSpareBytes: 0,
 };
 
-/** The same, and every closing leaves an image of the index. */
+/** Like `TINY_FILES`, but every closing also saves an image of the index. */
 export const TINY_IMAGED: InternalOptions = { ...TINY_FILES, minImagedKeys: 0 };
 
 /** What a machine is made of; all can be left out. */
@@ -59,7 +62,7 @@ export class Machine {
     });
   }
 
-  /** Ends the process, and with the power its reach to the disk. */
+  /** Ends the process by cutting the power, so that it can no longer access the disk. */
   stop(): void {
     this.fileSystem.cutPower();
   }
@@ -97,8 +100,8 @@ function tokenOf(process: number): string {
 }
 
 /**
- * The first process of which the disk knows nothing, neither its token nor a file that it named.
- * A small number comes up again and again, because images of disks are to repeat.
+ * Creates the process with the lowest number that appears neither in a token nor in a file name on
+ * the disk. Reusing small numbers makes disk images repeat, so fewer have to be recovered.
  */
 function unknownProcess(disk: MemoryDisk): SimulatedProcess {
   const paths = disk.paths();

@@ -1,4 +1,7 @@
-/** Runs a workload once and keeps, at every operation that changes the disk, what a crash would meet. */
+/**
+ * Runs a workload once, and takes a snapshot of the disk before every operation that changes it,
+ * for simulating crashes later.
+ */
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { Bitcask, BitcaskOptions, SyncMode } from "../../src/index.js";
 import {
@@ -15,7 +18,7 @@ import { KEYS, type Step } from "./workload.js";
 /** A moment just before an operation that changes the disk. */
 export interface CrashPoint {
   readonly disk: MemoryDisk;
-  /** The operation that the crash forestalls. */
+  /** The operation that was about to run. */
   readonly before: string;
   /** Writes that must survive a power cut. */
   readonly durable: number;
@@ -35,7 +38,7 @@ export interface RecordedRun {
 
 /**
  * @param seed decides how the effects of concurrent calls interleave
- * @param faults strike during the run; a store that fails under them fails the run
+ * @param faults are injected during the run, which fails if the store does not tolerate them
  */
 export async function recordRun(
   steps: readonly Step[],

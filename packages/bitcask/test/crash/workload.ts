@@ -2,7 +2,7 @@
 import type { BatchOperation, BitcaskOptions, Random, SyncMode } from "../../src/index.js";
 import type { Write } from "./history.js";
 
-/** One step; the next begins when all of it has been answered. */
+/** One step of a workload. The next step begins when all calls of this one have completed. */
 export type Step =
   | { readonly type: "write"; readonly writes: readonly Write[]; readonly sync: SyncMode }
   | { readonly type: "merge"; readonly writes: readonly Write[]; readonly sync: SyncMode }
@@ -40,9 +40,9 @@ class Writer {
 }
 
 /**
- * Each feature at least once, in an order chosen to have them meet: overwrites and deletes whose older
- * records lie in other files, batches that fill a file, values across sectors, merges with writes
- * under way, reopens with and without unsynced writes.
+ * Uses each feature at least once, in an order that makes them interact: overwrites and deletes
+ * whose older records are in other files, batches that fill a file, values that span sectors,
+ * merges with concurrent writes, and reopens with and without unsynced writes.
  */
 export function fixedWorkload(): readonly Step[] {
   const w = new Writer();
@@ -73,12 +73,12 @@ export function fixedWorkload(): readonly Step[] {
 }
 
 /**
- * Merges in the background, which see an active file that was not synced for them. Fits
- * {@link TINY_FILES} with `autoMerge`. Two traps:
- * - A tombstone's file is merged while the value that it covers stays in an older file, which is not
- *   dead enough: the tombstone has to outlive the merge.
- * - A durable value is dead to a merge because an unsynced write replaced it: the merge may drop it
- *   only once that write is durable.
+ * Triggers background merges, which run without first syncing the active file. Use it with
+ * {@link TINY_FILES} and `autoMerge`. It covers two hazards:
+ * - A tombstone's file is merged while the deleted value stays in an older file with too few dead
+ *   bytes to be merged. The tombstone must survive the merge.
+ * - A durable value looks dead to a merge because an unsynced write replaced it. The merge may drop
+ *   it only once that write is durable.
  */
 export function backgroundMergeWorkload(): readonly Step[] {
   const w = new Writer();

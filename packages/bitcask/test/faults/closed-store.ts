@@ -1,4 +1,7 @@
-/** A small store with everything in it, and what opening it after some harm comes to. */
+/**
+ * Builds a small store with every kind of file, and classifies the result of opening it after
+ * damage.
+ */
 import { expect } from "vitest";
 import { type Bitcask, isBitcaskError } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";

@@ -1,4 +1,7 @@
-/** What a caller knows for certain of a store whose disk fails: per key, the values that it may have. */
+/**
+ * Tracks the values that each key may have in a store whose disk fails, judging by the answers that
+ * the caller has received.
+ */
 import type { Write } from "../crash/history.js";
 
 type Value = string | undefined;
@@ -17,8 +20,9 @@ export class FaultHistory {
   }
 
   /**
-   * Notes what a reader was shown, `undefined` for an absent key. What was shown once must be there
-   * until the next write, whatever happens: every write of these runs asks to be durable.
+   * Records the value that a read returned, `undefined` for an absent key. The key must then keep
+   * that value until the next write, even through faults, because all writes of these runs are
+   * durable.
    * @throws Error when the key cannot have that value
    */
   show(key: string, found: Value, what: string): void {

@@ -36,7 +36,7 @@ export class FaultedRun {
     await this.#close();
   }
 
-  /** Every key has a value that it may have, asked one by one and by a scan. */
+  /** Checks that every key has an allowed value, both by single reads and by a scan. */
   async checkKeys(db: Bitcask, what: string): Promise<void> {
     const scanned = new Map<string, string>();
     for await (const { key, value } of db.entries()) {
@@ -112,7 +112,7 @@ export class FaultedRun {
       this.#db = await this.#machine.open(index && { index });
     } catch (error) {
       this.#note(error);
-      // An open that failed has left nothing behind.
+      // A failed open must not leave file handles open.
       if (this.#machine.fileSystem.openHandleCount > 0)
         throw new Error("open leaks", { cause: error });
       this.#poison = undefined;

@@ -6,14 +6,17 @@ import { Bitcask, type BitcaskOptions, brotliCodec, deflateCodec } from "../../s
 import { ManualClock, SeededRandom } from "../../src/testing/index.js";
 import { TINY_INDEX } from "../crash/index-modes.js";
 
-/** 2100-01-01, so that the key which carries it is there for as long as anybody cares. */
+/** 2100-01-01, so that a key with this expiry outlives any use of the test. */
 export const FAR_FUTURE_MS = Date.UTC(2100, 0, 1);
 
 export const TEXT = "how much wood would a woodchuck chuck ".repeat(10);
 
 const ENCRYPTION = { keyId: 7, key: Buffer.alloc(32, "golden key") };
 
-/** Folders of golden stores, by the version of their formats (hints: of the same, unless said). */
+/**
+ * The folders of the golden stores, named by format version. Hint files have the same version
+ * unless the name says otherwise.
+ */
 export const GOLDEN_STORES: Readonly<Record<string, BitcaskOptions>> = {
   v1: {},
   "v1-encrypted": { encryption: ENCRYPTION },

@@ -1,7 +1,8 @@
 /**
- * Makes every test of a foreign suite flush and compact its own writes. Most write only once, which
- * no size of memtable turns into a compaction. So a test's first change resolves only after a flush
- * and a full compaction, and its reads go to the runs. Later ones fill a memtable of two entries.
+ * Makes every test of a third-party suite flush and compact its own writes in the disk index. Most
+ * tests write only once, which causes no compaction however small the memtable is. So a test's
+ * first change resolves only after a forced flush and full compaction, and its reads go to the runs
+ * on disk. Later changes fill a memtable of two entries.
  */
 import { vi } from "vitest";
 import { DiskIndex } from "../../src/index/disk/disk-index.js";

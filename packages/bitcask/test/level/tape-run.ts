@@ -1,4 +1,4 @@
-/** Runs tape tests inside of this process and gives what TAP would have said. */
+/** Runs tape tests in this process, and returns their TAP results as objects. */
 import { once } from "node:events";
 import { createRequire } from "node:module";
 
@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 export interface TapAssertion {
   readonly name: string;
   readonly ok: boolean;
-  /** Set on what tape was told to skip or to do later. */
+  /** Whether tape marked the assertion as `skip` or `todo`. */
   readonly isSkipped: boolean;
   /** The test that it belongs to. */
   readonly test: string;
@@ -34,7 +34,7 @@ interface TapeRow {
   readonly error: unknown;
 }
 
-/** tape's `test`, of a harness of its own. It has no types. */
+/** The `test` function of a separate tape harness. tape has no type declarations. */
 export type TapeTest = (
   title: string,
   body: (t: { teardown(work: () => unknown): void }) => unknown,
@@ -57,7 +57,7 @@ export async function runTape(register: (test: TapeTest) => void): Promise<TapRe
   register(harness);
   const titles = new Map<number, string>();
   const assertions: TapAssertion[] = [];
-  // An old-style stream: events, no iteration.
+  // This is a legacy stream, which emits events and cannot be iterated.
   stream.on("data", (row: TapeRow) => {
     if (row.type === "test") titles.set(row.id, row.name);
     if (row.type !== "assert") return;

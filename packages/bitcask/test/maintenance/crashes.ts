@@ -10,15 +10,15 @@ import { portsOver } from "./stores.js";
 
 export interface CrashImage {
   readonly image: MemoryDisk;
-  /** For messages. */
+  /** Describes the crash, for failure messages. */
   readonly where: string;
-  /** The work had resolved before the power went. */
+  /** Whether the work had resolved before the crash. */
   readonly isDone: boolean;
 }
 
 /**
  * Runs `work` once over a copy of `disk`.
- * @returns what crashes may leave, by power cuts and by the end of the process alone
+ * @returns the disk states that a power cut or a killed process may leave
  */
 export async function crashImages(
   disk: MemoryDisk,

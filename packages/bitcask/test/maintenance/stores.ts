@@ -1,4 +1,6 @@
-/** Small stores in memory with everything in them that care must cope with. */
+/**
+ * Small in-memory stores with every kind of record and file that the maintenance tools must handle.
+ */
 import { Bitcask, type BitcaskOptions } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
@@ -8,7 +10,7 @@ export { DIRECTORY } from "../crash/machine.js";
 
 const decoder = new TextDecoder();
 
-/** Keys of {@link sampleStore} in order of writing. */
+/** The options of {@link sampleStore}, under which a few writes fill a file. */
 export const SAMPLE_OPTIONS: InternalOptions = {
   dataFileMaxBytes: 512,
   autoMerge: false,
@@ -47,7 +49,7 @@ export async function contentsOf(db: Bitcask): Promise<Map<string, string>> {
   return contents;
 }
 
-/** What the store on `disk` holds, opened by a machine that has just booted. */
+/** Returns the contents of the store on `disk`, opened as if after a reboot. */
 export async function read(disk: MemoryDisk, directory = DIRECTORY): Promise<Map<string, string>> {
   const { ports } = portsOver(disk.clone());
   const db = await Bitcask.open(directory, { ports, autoMerge: false, createIfMissing: false });

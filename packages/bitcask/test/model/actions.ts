@@ -19,9 +19,7 @@ export type Action =
   /** The machine sleeps. */
   | { type: "sleep"; milliseconds: number }
   | { type: "reopen" }
-  /**
-   * Writes are called; after so many iterations of the event loop's microtasks the machine fails.
-   */
+  /** Submits the writes, and crashes after `turns` microtask turns. */
   | { type: "crash"; writes: BatchOperation[][]; sync: SyncMode; turns: number; seed: number }
   | { type: "kill"; writes: BatchOperation[][]; sync: SyncMode; turns: number };
 

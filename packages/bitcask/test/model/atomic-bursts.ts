@@ -61,7 +61,8 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
         const call = randomCall(random, sync, options.maxQueuedBytes === undefined);
         const answer = call.real(db).catch(codeOf);
         calls.push({ call, answer });
-        // It repeats a refused batch, and calls made meanwhile may come before or after that.
+        // `deleteRange` retries a refused batch, and calls made meanwhile could be ordered before
+        // or after the retry, so wait for it.
         if (hasFault && call.name === "deleteRange") await answer;
         // Some calls come while a group is being written, answered or undone.
         for (let ticks = pick(random, [0, 0, 0, 0, 1, 9]); ticks > 0; ticks--)

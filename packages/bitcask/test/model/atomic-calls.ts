@@ -1,4 +1,4 @@
-/** Random calls, each with its slow, obvious twin over a Map. */
+/** Random store calls, each with a *twin*: a simple reference implementation over a Map. */
 import { REMOVE, type SyncMode, type TypedBitcask } from "../../src/index.js";
 import type { SeededRandom } from "../../src/testing/index.js";
 

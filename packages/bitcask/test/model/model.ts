@@ -1,6 +1,6 @@
 /**
- * The slow, obvious twin of a store: a map, its earlier states for as long as a crash may bring them
- * back, and time as it really passes, whatever the wall clock says.
+ * A simple reference model of a store. It consists of a map, the earlier states that a crash could
+ * bring back, and the real elapsed time, which is independent of the wall clock.
  */
 import type { BatchOperation, ScanOptions } from "../../src/index.js";
 
@@ -16,11 +16,13 @@ type Contents = ReadonlyMap<string, ModelEntry>;
 export type ModelRow = readonly [key: string, entry: ModelEntry];
 
 export class Model {
-  /** States after each write since the oldest that a power cut may bring back; the last is now. */
+  /**
+   * The state after each write, from the oldest that a power cut may bring back to the current one.
+   */
   #states: Contents[] = [new Map()];
-  /** Writes before the first of `states`. */
+  /** The number of writes that led to the first of `states`, all of them durable. */
   #durableCount = 0;
-  /** Writes that survive the end of the process. */
+  /** The number of writes that must survive if the process is killed. */
   #answeredCount = 0;
   /** Milliseconds since the test began, those that the machine slept included. */
   nowMs = 0;
@@ -64,8 +66,8 @@ export class Model {
   }
 
   /**
-   * After a crash: takes over the state that the store shows.
-   * @returns whether that is one of those that a crash may leave
+   * Continues from the state that the store shows after a crash.
+   * @returns whether the crash was allowed to leave that state
    */
   adopt(found: readonly ModelRow[], isPowerCut: boolean): boolean {
     const wanted = JSON.stringify(found);

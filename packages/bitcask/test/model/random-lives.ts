@@ -1,5 +1,6 @@
 /**
- * The store against a map. `TITAN_SEED` replays and shrinks a run; `TITAN_RUNS` asks for more runs.
+ * Compares the store with a map over *lives*: random sequences of actions on a new store.
+ * `TITAN_SEED` replays and shrinks a run, and `TITAN_RUNS` sets the number of runs.
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
@@ -65,7 +66,8 @@ export function testRandomLives(
           counts.set(type, (counts.get(type) ?? 0) + count);
       });
       try {
-        // A dozen lives lack one of the rare actions at a few seeds in a hundred, and then more follow.
+        // For a few percent of seeds, a dozen lives miss one of the rare actions, so more rounds
+        // follow.
         for (let round = 0; round < MAX_ROUNDS && counts.size < ACTION_KINDS; round++) {
           await fc.assert(property, {
             numRuns: runs,
@@ -77,7 +79,7 @@ export function testRandomLives(
         const figures = [...counts].map(([type, count]) => `${count} ${type}`).sort();
         process.stdout.write(`model test, TITAN_SEED=${seed}: ${figures.join(", ")}\n`);
       }
-      // Each kind of action has come up, or the generator has lost one.
+      // A missing kind of action means that the generator no longer produces it.
       expect(counts.size).toBe(ACTION_KINDS);
     },
     300_000 + runs * 1_000,

@@ -27,7 +27,7 @@ const OPTIONS = {
 /** Snapshots held at once; the oldest goes first. */
 const MAX_VIEWS = 3;
 
-/** A snapshot, and what it has to show as long as it is open. */
+/** A snapshot, and the rows that it must show while it is open. */
 interface View {
   readonly snapshot: Snapshot;
   readonly rows: readonly ModelRow[];
@@ -80,7 +80,7 @@ export class Subject {
     await this.#compareViews();
   }
 
-  /** Bytes of the image, of all other files, and of the records that count. */
+  /** The size of the index image, of all other files, and of the live records. */
   get disk(): { readonly image: number; readonly bytes: number; readonly liveBytes: number } {
     const { fileSystem } = this.#machine;
     const sum = (paths: readonly string[]) =>
@@ -91,7 +91,7 @@ export class Subject {
     return { image: sum(paths.filter(isImage)), bytes, liveBytes: this.#db.stats().liveBytes };
   }
 
-  /** Snapshots that are held: they keep files which merges have replaced. */
+  /** The number of open snapshots. They keep files on disk that merges have replaced. */
   get heldViews(): number {
     return this.#views.length;
   }
@@ -138,7 +138,7 @@ export class Subject {
         return;
       case "sleep":
         this.#clock.sleep(action.milliseconds);
-        // Within a second of waking the store has noticed.
+        // The store notices the sleep within a second of waking.
         this.#clock.advance(1000);
         this.#model.nowMs += action.milliseconds + 1000;
         return;
@@ -223,7 +223,10 @@ export class Subject {
     await this.#adopt(false, "the end of the process");
   }
 
-  /** Calls writes, and takes the machine away after some turns, whatever has become of them. */
+  /**
+   * Submits writes, and stops the machine after some microtask turns, whether or not they have
+   * completed.
+   */
   async #failWhile(action: Extract<Action, { type: "crash" | "kill" }>): Promise<void> {
     const pending = this.#submit(action.writes, action.sync);
     for (let turn = 0; turn < action.turns; turn += 1) await Promise.resolve();
@@ -266,7 +269,9 @@ export class Subject {
     this.#views.shift()?.snapshot.release();
   }
 
-  /** After a clean end the index has come from its image, which the manifest then names. */
+  /**
+   * Checks that, after a clean close, the index was loaded from the image named in the manifest.
+   */
   #expectImage(): void {
     const { ignoredHints } = this.#db.stats().open;
     const manifest = this.#machine.fileSystem.contents(`${this.#db.directory}/manifest`);
@@ -300,7 +305,9 @@ export class Subject {
     return rows;
   }
 
-  /** A row as the model has it: by time as it passes, not by the wall clock of this moment. */
+  /**
+   * Converts a row to the model's form, whose expiry is in elapsed time and not wall clock time.
+   */
   #toRow(
     key: Uint8Array,
     entry: { readonly value: Uint8Array; readonly expiresAtMs: number | undefined },

@@ -126,7 +126,8 @@ export class Rig {
   }
 
   async #commit(layout: RunLayout): Promise<void> {
-    // An operation that faults can strike, and that makes nothing durable.
+    // This operation gives injected faults a chance to fail the commit, without making anything
+    // durable.
     await this.disk.stat("/");
     this.layout = layout;
   }

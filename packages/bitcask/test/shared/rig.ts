@@ -13,7 +13,10 @@ export function newDirectory(): string {
   return directory;
 }
 
-/** Handles with `ports` never share a member. */
+/**
+ * Opens a handle with its own connection. Passing `ports` keeps it from sharing one with other
+ * handles.
+ */
 export async function open(directory: string, options?: SharedOptions): Promise<SharedBitcask> {
   const db = await openShared(directory, {
     ...LONG_TIMEOUT,

@@ -1,4 +1,4 @@
-/** Gives the backup package its connection, over the connections of the user's client. */
+/** Adapts the user's client to the connection interface that the backup package needs. */
 
 import type { ClusterConnection, Probe } from "@titan/backup";
 import { READ, REPEATABLE_WRITE } from "../call/retry-policies.js";
