@@ -77,14 +77,14 @@ export class Attempts {
   #count = 0;
   #last: ClientError | undefined;
   #uncertain = false;
-  /** Parallel tries of a write through a load balancer that are not known to have been refused. */
+  /** The number of parallel tries of a write through a load balancer that may have been applied. */
   #copies = 0;
   #prefers: string | undefined;
   #sentAtMs = 0;
   #lastEndpoint: string | undefined;
   /** Where the try that is in flight was sent; undefined when there is none. */
   #inFlight: Route | undefined;
-  /** Whether {@link leaveSilent} has given up on the latest try. */
+  /** Whether {@link leaveSilent} has abandoned the latest try. */
   #hasLeft = false;
 
   constructor(
@@ -128,7 +128,7 @@ export class Attempts {
     return route;
   }
 
-  /** Continues in a scope of its own, after a try in one that it has shared. */
+  /** Moves the call to its own scope, after a first try in a scope shared with other calls. */
   moveTo(scope: CallScope): void {
     this.#scope = scope;
   }
@@ -170,7 +170,8 @@ export class Attempts {
     if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
 
     const verdict = classifyFailure(error, this.#policy);
-    // A scan cancels the try that it leaves, and that failure is not the connection's.
+    // A scan cancels a try that it abandons, and that failure does not mean that the connection is
+    // broken.
     const mayBeCancelled = this.#hasLeft && error.info === undefined && route.connection.isUp();
     if (verdict.endpoint !== "broken") route.link.heard();
     else if (!mayBeCancelled || !this.#dropUnlessBusy(route, error.message))
@@ -208,7 +209,10 @@ export class Attempts {
     }
   }
 
-  /** Another node that a read may also go to now. This adds load, so it takes a retry token. */
+  /**
+   * Returns another node to which a read may be hedged now. That adds load, so it takes a retry
+   * token.
+   */
   takeHedge(): string | undefined {
     const { pool, budget } = this.#context;
     const target = this.#policy.writes ? undefined : pool.besides(this.#lastEndpoint);
@@ -231,7 +235,7 @@ export class Attempts {
       if (route.connection.isAnswering?.() === true) return false;
     }
     if (this.#count >= this.#maxAttempts) return false;
-    // With another endpoint at hand this connection can stay, and is probed now and then.
+    // If there is another endpoint to use, this connection stays open and is probed periodically.
     const isOnlyEndpoint = pool.besides(route.link.endpoint.address) === undefined;
     const problem = `no response for ${Math.round(silentMs)} ms`;
     if (isOnlyEndpoint && this.#dropUnlessBusy(route, problem)) return false;
@@ -282,8 +286,9 @@ export class Attempts {
   }
 
   /**
-   * Calls may all be waiting for locks or have short timeouts, so a probe decides whether the
-   * connection is dropped. A server that reports no health is only probed after a brief silence.
+   * Probes the server, and drops the connection only if it is dead. Silence alone proves nothing,
+   * since all calls may be waiting for locks or have short timeouts. A server that does not report
+   * its health is probed only if the silence was brief.
    * @returns false if no probe was sent
    */
   #dropUnlessBusy(route: Route, problem: string): boolean {
@@ -322,13 +327,16 @@ export class Attempts {
     return new Attempts(this.#context, scope, this.#policy, destination);
   }
 
-  /** False for the first parallel tries through a load balancer, which may pick the silent node again. */
+  /**
+   * Whether the next parallel try should wait longer. The first few through a load balancer do not,
+   * since it may have picked the silent node again.
+   */
   get backsOff(): boolean {
     const earlierCopies = this.#destination.besides?.length ?? 0;
     return this.#inFlight?.link.isBalanced !== true || earlierCopies >= PROMPT_COPIES;
   }
 
-  /** Whether only a parallel try keeps the outcome unknown. */
+  /** Whether the outcome is unknown only because a parallel try may have been applied. */
   get dependsOnCopy(): boolean {
     return !this.#uncertain && this.#copies > 0;
   }

@@ -101,7 +101,9 @@ export class CallLimiter {
     return this.#waiting > 0;
   }
 
-  /** Ends the wait of the first in line, with a slot that the caller accounts for. */
+  /**
+   * Wakes the first waiter without counting a slot. The caller must account for the slot itself.
+   */
   grantFirst(): void {
     const first = this.#line.next;
     if (this.#remove(first)) first.grant();

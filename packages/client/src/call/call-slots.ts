@@ -51,8 +51,8 @@ export class CallSlots {
   /** The slots of the reserve that are not in use. */
   #free = 0;
   /**
-   * The shares that hold no slot. Invariant: they are no more than the free slots,
-   * except for a while after a split.
+   * The number of shares that hold no slot. Invariant: it is at most `#free`, except for a while
+   * after a split.
    */
   #unused = 0;
 
@@ -62,7 +62,10 @@ export class CallSlots {
     this.#common = new CallLimiter(maxRunning, maxWaiting);
   }
 
-  /** The first map with several shards fixes the reserve, and later ones divide it again. */
+  /**
+   * Sets the size of the reserve from the first cluster map with several shards. A later map with
+   * more shards only divides it again.
+   */
   learn(map: GetClusterMapResponse): void {
     if (map.shards.length < Math.max(2, this.#numbers.length + 1)) return;
     const length = map.shards.length + 1;
@@ -151,7 +154,10 @@ export class CallSlots {
     this.#free -= 1;
   }
 
-  /** Hands free slots to the waiting shards that hold the fewest. All wait in the common line too. */
+  /**
+   * Hands free slots to the waiting shards that hold the fewest. Every waiter is also in the common
+   * line, so that line shows whether any is left.
+   */
   #grant(): void {
     while (this.#free > 0 && this.#common.hasWaiting) {
       let next: Share | undefined;

@@ -44,7 +44,10 @@ export interface CleanupOptions extends CallOptions {
 }
 
 const RETRY_MS = 1_000;
-/** Beyond these bounds, what was taken is left to expire. */
+/**
+ * Limits on the retries of one cleanup and on concurrent cleanups. Beyond them, the resource is
+ * left to expire.
+ */
 const MAX_ROUNDS = 10;
 const MAX_RUNNING = 16_384;
 /** How long after its call has given up a cleanup can still use an answer. */
@@ -76,14 +79,14 @@ export class Cleanup<Answer> implements HeldLease {
     deps.holdings.add(this);
   }
 
-  /** If the client is closing, even what a successful call has taken is being released. */
+  /** Whether the client is closing. The resource is then released even if the call succeeded. */
   get isClosing(): boolean {
     return this.#isClosing;
   }
 
   /**
-   * Sends one request. The result rejects when `scope` ends, while a request that has left
-   * continues.
+   * Sends one request. The result rejects when `scope` ends, but a request that has already been
+   * sent continues in the background.
    */
   async send<T>(scope: CallScope, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (scope.end !== undefined) throw scope.end;

@@ -1,9 +1,10 @@
 /**
- * Tracks a watch's position in each shard's history, to the single change.
+ * Tracks a watch's position in each shard's history, down to the individual change.
  *
- * One revision can hold many changes, as that of a batch does. A watch that stops among them counts
- * those that it has delivered. Servers know only whole revisions, so they resend the unfinished
- * one, and {@link Repeats} drops what was delivered.
+ * One revision can hold many changes, for example those of a batch. A watch that stops in the
+ * middle of a revision records how many of them it has delivered. Servers can resume only at whole
+ * revisions, so they resend the unfinished one, and {@link Repeats} drops the changes that were
+ * already delivered.
  */
 import type { Change, ShardRevision } from "@titan/proto";
 
@@ -157,7 +158,10 @@ export class Repeats {
     this.#places = places;
   }
 
-  /** The changes that are no repeats. Must be called once for each frame, in the order of arrival. */
+  /**
+   * Returns the changes that were not delivered before. Call it once for each frame, in the order
+   * of arrival.
+   */
   without(changes: readonly Change[]): readonly Change[] {
     return this.#places.size === 0 ? changes : changes.filter((change) => !this.#has(change));
   }

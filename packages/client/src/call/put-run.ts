@@ -92,7 +92,8 @@ export class PutRun {
     shared: CallScope,
     finishTry: FinishTry,
   ): Promise<void> {
-    // A scope that has ended allows no further try, and gives the put its error.
+    // If the shared scope has ended, it is kept, since it prevents further tries and determines the
+    // put's error.
     const scope = shared.end === undefined ? this.#caller.openScope(this.options) : shared;
     if (scope !== shared) scope.endWith(shared);
     scope.slot = slot;

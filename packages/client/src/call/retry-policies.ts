@@ -25,7 +25,10 @@ export function withWriteId(policy: RetryPolicy | undefined): RetryPolicy {
   return policy?.answersLate ? { ...RECOGNISED_WRITE, answersLate: true } : RECOGNISED_WRITE;
 }
 
-/** Without a server's reason, these codes come from a gateway that does not pass a method. */
+/**
+ * If an error with one of these codes has no `reason`, it comes from a gateway that blocks the
+ * method.
+ */
 const GATEWAY_REFUSALS: ReadonlySet<ClientErrorCode> = new Set([
   "CLIENT_INVALID_ARGUMENT",
   "CLIENT_NOT_FOUND",

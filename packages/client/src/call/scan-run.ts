@@ -38,7 +38,7 @@ interface OpenStream {
   left: number;
 }
 
-/** Where a scan waits for other scans. */
+/** A scan's place in the queue in which it waits for other scans. */
 export interface ScanPlace {
   readonly slots: ScanSlots;
   /** @returns a promise if the scan has to wait before it reads its next page */
@@ -61,7 +61,7 @@ export class ScanRun implements SlotHolder {
   #stream: OpenStream | undefined;
   /** Whether the next try may go through the pipeline. */
   #mayPipeline: boolean;
-  /** The try that is in the pipeline. */
+  /** The try that is in flight in the pipeline, if any. */
   #pipelined: { wasSilent: boolean } | undefined;
   #isListening = false;
   #cursor: Uint8Array;
@@ -95,7 +95,8 @@ export class ScanRun implements SlotHolder {
         if (this.#hasSlot) place.slots.noteBusy(this);
         else if (!place.slots.tryAcquire()) await place.waitForSlot();
         this.#hasSlot = true;
-        // A silent server is left after half of the time, so that another has the other half.
+        // Give up on a silent server after half of the timeout, so that the other half remains for
+        // another server.
         this.#scope.arm(this.#scope.timeoutMs / 2);
         const page = await this.#next();
         this.#scope.disarm();
@@ -146,7 +147,10 @@ export class ScanRun implements SlotHolder {
     else this.#scope.onEnd?.(new ScopeEnd("timeout"));
   }
 
-  /** Lets the server end the stream, since servers drop connections with many cancellations. */
+  /**
+   * Reads the stream to its end instead of cancelling it, since servers drop connections with many
+   * cancellations.
+   */
   #readToEnd(): void {
     const stream = this.#stream;
     this.#stream = undefined;
@@ -220,11 +224,12 @@ export class ScanRun implements SlotHolder {
 
   #begin(route: Route): OpenStream {
     if (!this.#isListening) {
-      // While the reader is busy, nothing else would cancel the stream.
+      // Cancel the stream on abort. While the program is processing a page, nothing else would.
       this.#scope.signal.addEventListener("abort", () => this.#stream?.cancel(), { once: true });
       this.#isListening = true;
     }
-    // While slots are scarce, a stream of about one page ends before it would have to be cancelled.
+    // While slots are scarce, request only about one page, so that the stream ends before another
+    // scan takes its slot.
     const isShort = this.#place.slots.areScarce && this.#request.countOnly !== true;
     const pageEntries = this.#pageEntries || FIRST_PAGE_ENTRIES;
     const left = isShort ? Math.min(this.#wanted, pageEntries) : this.#wanted;
@@ -240,7 +245,10 @@ export class ScanRun implements SlotHolder {
     return this.#stream;
   }
 
-  /** A stream that ends without moving the cursor would be opened again forever. */
+  /**
+   * Throws if the stream ended without advancing the cursor, since it would otherwise be reopened
+   * forever.
+   */
   #assertProgress({ cursor, route }: OpenStream): void {
     if (Buffer.compare(this.#cursor, cursor) !== 0) return;
     const endpoint = route.link.endpoint.address;

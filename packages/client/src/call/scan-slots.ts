@@ -10,7 +10,10 @@ import type { CallScope } from "../model/call-scope.js";
 import type { Clock } from "../model/ports.js";
 import { CallLimiter } from "./call-limiter.js";
 
-/** A scan first waits this long for a slot to become free by itself, or half of `maxWaitMs`. */
+/**
+ * How long a scan waits for a free slot before it takes an idle stream's. It is capped at half of
+ * `maxWaitMs`.
+ */
 const GRACE_MS = 50;
 /** Slots count as scarce for this long after a scan has had to take one from another. */
 const SCARCE_MS = 5_000;
@@ -25,7 +28,7 @@ export class ScanSlots {
   readonly #graceMs: number;
   /** Its queue needs no limit, because `Scanner` already limits how many scans get this far. */
   readonly #limiter: CallLimiter;
-  /** The holders whose readers are busy with a page, longest first. */
+  /** The slot holders whose program is processing a page, the longest idle first. */
   readonly #idle = new Set<SlotHolder>();
   /** The number of scans that have waited longer than the grace period. */
   #overdue = 0;

@@ -82,7 +82,10 @@ export class Scanner {
   }
 }
 
-/** One scan's place in its line. Its default deadline stands still while it waits for other scans. */
+/**
+ * One scan's place in its line. The default timeout is suspended while the scan waits for other
+ * scans.
+ */
 class Place implements Applicant, ScanPlace {
   waitsFor: Applicant["waitsFor"] = "line";
   onSlot: () => void = nothing;

@@ -103,7 +103,7 @@ export class Sending<M extends Method> {
       const beside = new Sending(method, request, companion, others, this.cleanup);
       scope.answer(await beside.send());
     } catch (error) {
-      // Only the call's own tries decide its error, except for the outcome.
+      // A hedge's error never becomes the call's error. It only affects the call's outcome.
       if (isClientError(error) && error.outcome === "not-applied") attempts.copyWasRefused();
     } finally {
       companion.finish();

@@ -22,7 +22,7 @@ const MAX_SESSIONS = 64;
  */
 const RESERVED_SESSIONS = 16;
 
-/** A write's place in a session. */
+/** A write ID that is reserved for one write, with the functions that release it. */
 export interface WriteTicket {
   readonly writeId: WriteId;
   /** Says that the write has ended and will not be sent again. Idempotent. */
@@ -135,7 +135,7 @@ export class SessionPool {
     } catch (error) {
       const { end, ranOut } = opening.by;
       // If opening failed only because the other write timed out or was aborted, this write tries
-      // itself.
+      // to open the session itself.
       if (scope.end !== undefined || (end === undefined && !ranOut)) throw error;
     }
   }
@@ -216,7 +216,7 @@ export class WriteSession {
     this.#ranges = partial && shardRangesOf(partial);
   }
 
-  /** The missing shards that `request` needs. */
+  /** Returns the shards that `request` needs and on which the session is not open yet. */
   lacks(request: object): readonly number[] {
     const ranges = this.#ranges;
     if (ranges === undefined || this.missing.size === 0) return [];

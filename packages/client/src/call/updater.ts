@@ -219,11 +219,13 @@ class KeyQueue {
     let open = updates;
     try {
       let stored = await this.#read(open, this.#forecast.expectsWrite);
-      // The queue already keeps the updates of this client from competing, so they take no turns.
+      // The queue already keeps this client's updates from competing, so the retries need no
+      // further ordering.
       await retryConflicts(async () => {
         const round = await this.#propose(open, stored?.value);
         open = round.members.map(({ update }) => update);
-        // One that has ended meanwhile was told "not-applied", so its change must not be written.
+        // An update that has ended meanwhile was rejected as "not-applied", so its change must not
+        // be written.
         if (!open.every(isLive)) return undefined;
         const result = await this.#conclude(round, stored);
         if (result?.applied !== false) {
@@ -335,7 +337,10 @@ class KeyQueue {
   }
 }
 
-/** The deadline's timer may be due and not have fired, as after a function that blocked. */
+/**
+ * Whether an update is still running. The deadline is checked directly, because its timer may be
+ * overdue, for example after a function that blocked.
+ */
 function isLive({ scope }: Update): boolean {
   return scope.end === undefined && scope.remainingMs() > 0;
 }

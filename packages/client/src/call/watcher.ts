@@ -32,7 +32,7 @@ export interface ChangeGroup {
 export type WatchSpec = Omit<WatchRequest, "from">;
 
 export interface WatchBounds {
-  /** A server that is silent for this long is left. */
+  /** The watch switches to another server if its server is silent for this long. */
   readonly silenceMs: number;
   /** The watch fails if all servers are silent for this long. */
   readonly giveUpAfterMs: number;
@@ -71,9 +71,11 @@ export class Watcher {
   }
 
   /**
-   * Counts a watch or mirror as open until the returned function is called, once.
-   * @param servesCollection whether it serves live queries or a worker. These would wait for room
-   *   without an error, so only a limit that the program has set counts them. The node bounds them.
+   * Counts a watch or mirror as open until the returned function is called, which must happen only
+   * once.
+   * @param servesCollection whether the watch serves live queries or a worker. These would wait
+   *   silently at the limit, so they count only if the program has set the limit itself. The node
+   *   limits them in any case.
    * @throws ClientError `CLIENT_OVERLOADED`
    */
   reserve(servesCollection: boolean = false): () => void {
@@ -100,9 +102,9 @@ export class Watcher {
   }
 
   /**
-   * The revision of each shard that includes every write acknowledged before the call.
-   * @param places learns the cluster and keyspace, or requires them to be the ones it knows
-   * @throws ClientError `CLIENT_COMPACTED` when they are others
+   * Returns each shard's current revision, which includes every write acknowledged before the call.
+   * @param places records the cluster and keyspace, or checks them if it already has them
+   * @throws ClientError `CLIENT_COMPACTED` if they differ from the recorded ones
    */
   async now(
     request: WatchSpec,
@@ -325,12 +327,12 @@ class WatchAttempt {
     if (this.#hasLeft) return;
     const { route } = this.#opened;
     const { end } = this.#scope;
-    // The first frame, which ends the turn, is due at once. Later ones are due after an interval.
+    // The first frame should arrive at once, and later ones only after the progress interval.
     const lateMs = this.#hasTurn ? this.#bounds.silenceMs : this.#timeoutMs;
     if (end?.kind === "timeout" && lateMs >= BRIEF_SILENCE_MS) {
       route.link.broke(route.connection, `no response for ${this.#bounds.silenceMs} ms on a watch`);
     }
-    // Recovering may wait, and the stream is already gone.
+    // Report the break now, since the stream is already gone and recovering may take a while.
     if (end === undefined) this.#bounds.onBreak?.();
     await this.#attempts.recover(error, route);
   }

@@ -4,12 +4,14 @@ import { formatDuration } from "@titan/platform";
 import type { ClusterStatus, ContinuousBackupStatus } from "../features/admin/cluster-status.js";
 import { type Observation, ok, orFine, problem, warning } from "./finding.js";
 
-/** These match the alerts. */
+/** The thresholds match those of the monitoring alerts. */
 const MAX_AGE_MS = 26 * 3_600_000;
 const MAX_LAG_MS = 60_000;
 const RECENT_GAP_MS = 3_600_000;
 const NEEDS_BASE = "its latest cut cannot be restored until a base backup finishes";
-/** Begins the only problem that a follower reports while it is saving. */
+/**
+ * The start of the only problem text that a backup follower reports while it still saves changes.
+ */
 const RIVALRY = "an earlier copy of this cluster";
 const FORGET = "If it was stopped on purpose, use `titan backup forget`.";
 

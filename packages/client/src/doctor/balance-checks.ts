@@ -57,7 +57,8 @@ function checkMoves(cluster: ClusterStatus): readonly Observation[] {
       "Large shards need time. Otherwise, check the disks and logs of the nodes that `titan shards` shows for the move.";
     return [warning("balancer", meaning, advice, { cause: outageOf(cluster) })];
   }
-  // Releases up to 0.5.0 say this while a node is down, and any release until its next look.
+  // The balancer can report this while a node is down: always in releases up to 0.5.0, and
+  // otherwise until its next check.
   if (activity === "everything is in its place" && outageOf(cluster) !== undefined) {
     return [ok("balancer", "The balancer is on.")];
   }

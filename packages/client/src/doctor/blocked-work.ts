@@ -1,4 +1,4 @@
-/** Reads from the balancer's activity which work waits for a silent or full node. */
+/** Parses the balancer's activity text for work that is blocked by an unresponsive or full node. */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { type Observation, OUTAGE, sentence, warning } from "./finding.js";
 
@@ -7,7 +7,8 @@ const BLOCKED = /; blocked: ([^;]*?): ([^;]*)/g;
 /** Releases up to 0.5.0 report no blocked work. */
 export function checkBlockedWork({ balancer }: ClusterStatus): readonly Observation[] {
   return Array.from(balancer.activity.matchAll(BLOCKED), ([, cause = "", remedy = ""]) => {
-    // An effect is shown without its advice, so work that has a remedy of its own is a cause.
+    // The advice of an effect is not shown, so blocked work with its own remedy is reported as a
+    // separate cause.
     const isEffect = remedy.startsWith("restart or reconnect");
     const relation = { cause: isEffect ? OUTAGE : undefined };
     return warning("balancer", sentence(`${cause}.`), sentence(`${remedy}.`), relation);

@@ -1,4 +1,7 @@
-/** Groups findings by cause, so that one node that is down is one item with one piece of advice. */
+/**
+ * Groups findings by cause, so that, for example, a node that is down is reported once, with one
+ * piece of advice.
+ */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import {
   type Cause,
@@ -10,7 +13,10 @@ import {
 } from "./finding.js";
 import { hasLostMajority } from "./majority.js";
 
-/** The finding that explains a group best is the first that its check marked as the root. */
+/**
+ * Each group is headed by its first finding that a check has marked as the root. The others become
+ * its effects.
+ */
 export function groupByCause(
   observations: readonly Observation[],
   cluster: ClusterStatus | undefined,

@@ -72,7 +72,10 @@ const REDUNDANCY: readonly Check[] = [
   "divergence",
 ];
 
-/** Grades findings for `--wait`: what makes a restart unsafe is a problem, the rest a warning. */
+/**
+ * Regrades findings for `--wait`. Those that make a restart unsafe become problems, and the others
+ * warnings.
+ */
 export function judgedForRestart({
   findings,
   causes,

@@ -43,7 +43,8 @@ export function checkEndpoints(
     }
     const meaning = `${endpoint} does not answer: ${failure.message}`;
     const node = knownAt(endpoint, views);
-    // The name of a stopped container does not exist, so a node that is down stays the cause.
+    // A stopped container's name does not resolve either, so DNS is not blamed if the node is known
+    // to be down.
     if (isLookupFailure(failure.message) && node?.reachable !== false) {
       return unanswered(meaning, nameServerAdvice("this machine"));
     }
@@ -140,7 +141,8 @@ export function checkDisks(nodes: readonly NodeStatus[]): readonly Observation[]
 
 function checkDisk(nodeId: string, free: number): Observation | undefined {
   if (free >= SCARCE_BYTES) return undefined;
-  // Until it is full, a lack of space explains neither lag nor a slow disk.
+  // A disk that is not yet full explains neither lag nor slowness, so this finding is not grouped
+  // with them.
   if (free >= FULL_BYTES) {
     const meaning = `The disk of ${nodeId} has only ${formatSize(free)} left; writes are refused when it is full.`;
     return warning("disk", meaning, "Free space there, or add a node so that data moves away.");

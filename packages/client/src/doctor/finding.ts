@@ -38,7 +38,7 @@ export interface Finding {
   readonly meaning: string;
   /** What to do; `undefined` where nothing has to be done. */
   readonly advice: string | undefined;
-  /** Whether it keeps `--wait` waiting, where that does not follow from its check. */
+  /** Whether the finding keeps `--wait` waiting. By default, that depends on `check`. */
   readonly delaysRestart?: boolean;
 }
 
@@ -60,7 +60,7 @@ export type Observation = Finding & Relation;
 /** Worst first. */
 export const SEVERITIES: readonly Severity[] = ["problem", "warning", "ok"];
 
-/** The cause of what follows from any node being down, or from an election. */
+/** The cause shared by the findings that result from some node being down, or from an election. */
 export const OUTAGE = "outage";
 export const PAUSED_BALANCER = "paused balancer";
 export const nodeCause = (nodeId: string): string => `node ${nodeId}`;

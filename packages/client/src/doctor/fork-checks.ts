@@ -9,7 +9,7 @@ export function isFork(trouble: string): boolean {
   return trouble.endsWith(FORKED);
 }
 
-/** Such a node's view does not describe the cluster. */
+/** Whether a node's cluster map has forked. Its view of the cluster then cannot be trusted. */
 export function hasForkedMap(nodeId: string, { nodes }: ClusterStatus): boolean {
   return nodes.some((node) => node.nodeId === nodeId && node.troubles?.includes(MAP + FORKED));
 }

@@ -34,7 +34,7 @@ type Node = ClusterStatus["nodes"][number];
  */
 const CLOCK_OFF_MS = 500;
 const CLOCK_FAR_OFF_MS = 5_000;
-/** The balancer's words for a repair whose new replica has no node to go to. */
+/** Matches the balancer's message for a repair that has no node for its new replica. */
 const BLOCKED_MOVE = /^(The removal of node \S+|Reaching the replication factor of \d+) waits for/;
 
 /** @param views of all nodes that answered: one may reach a node that another does not */
@@ -125,7 +125,8 @@ export function checkMetaLeader(cluster: ClusterStatus): readonly Observation[] 
     "The metadata group has no leader: no node can join or leave, and nothing is moved.";
   const down = nodes.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId);
   if (down.length > 0 && hasLostMajority(cluster)) {
-    // Shards without a majority matter more to the operator.
+    // This is the root cause only if all shards have a majority, since shards without one matter
+    // more to the operator.
     const relation = { cause: OUTAGE, isRoot: cluster.shards.every(hasMajority) };
     return [problem("meta-leader", meaning, howToRegainMajority(down, cluster), relation)];
   }
@@ -218,7 +219,10 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
   return [warning("versions", meaning, advice)];
 }
 
-/** What nodes say of themselves: full and slow disks, damaged replicas, memory that is short. */
+/**
+ * Reports the troubles that nodes detect themselves: full or slow disks, damaged replicas and low
+ * memory.
+ */
 export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
   return cluster.nodes.flatMap(({ nodeId, troubles = [] }) =>
     troubles
@@ -271,7 +275,10 @@ function howToRepair(nodeId: string, number: number, { shards }: ClusterStatus):
   return `${check} A damaged replica is then replaced automatically.`;
 }
 
-/** A node's report on a replica that is damaged, lost or does not open begins with the shard. */
+/**
+ * Whether a trouble is about a replica that is damaged, lost or cannot be opened. Such messages
+ * begin with the shard.
+ */
 export function isOfReplica(trouble: string): boolean {
   return /^shard \d+ /.test(trouble);
 }

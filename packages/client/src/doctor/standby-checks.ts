@@ -4,7 +4,7 @@ import { formatDuration } from "@titan/platform";
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { type Observation, ok, warning } from "./finding.js";
 
-/** It matches the alert. */
+/** The threshold matches that of the monitoring alert. */
 const MAX_LAG_MS = 60_000;
 const CHECK_BOTH =
   "Check that `titan restore --follow` runs here, and `titan backup --follow` on the primary.";

@@ -19,7 +19,7 @@ import {
 } from "./finding.js";
 import { awayFrom, hasMajority } from "./majority.js";
 
-/** Fewer conflicts in a minute are no burden, whatever their share. */
+/** Fewer conflicts per minute than this are not reported, whatever their share of the commits. */
 const MIN_CONFLICTS = 60;
 const MAX_SPOTS = 3;
 

@@ -10,9 +10,9 @@ import { checkCount } from "../../model/quorum-options.js";
 import type { CallOptions } from "../../model/requests.js";
 
 /**
- * Any node takes these orders, and those on nodes, leaders and the balancer may be repeated. They
- * resolve once the cluster has recorded them; `status()` shows how far they are carried out. An
- * unknown node is `CLIENT_NOT_FOUND` or `CLIENT_FAILED_PRECONDITION`.
+ * Any node accepts these calls, and those about nodes, leaders and the balancer may be repeated.
+ * They resolve once the cluster has recorded the change; `status()` shows its progress. An unknown
+ * node causes `CLIENT_NOT_FOUND` or `CLIENT_FAILED_PRECONDITION`.
  */
 export interface ClusterAdmin {
   /**
