@@ -71,7 +71,10 @@ export function proxyFailure({ status, type, headers }: Response, wallMs?: numbe
   });
 }
 
-/** A date counts from the response's own `Date`, since the two clocks may differ. */
+/**
+ * Parses `Retry-After`. A date is measured against the response's own `Date`, since the two clocks
+ * may differ.
+ */
 function retryAfterOf(headers: Headers, wallMs = Number.NaN): number | undefined {
   const text = headers.get("retry-after") ?? "";
   if (/^\d{1,10}$/.test(text)) return 1_000 * Number(text);
@@ -131,9 +134,10 @@ function explain(cause: unknown, code: string): string {
 }
 
 /**
- * Some runtimes silently resend a request whose connection breaks. A node then says "not applied"
- * of the second copy, although the first may have been. This marks the refusals that the first
- * copy need not have had: temporary ones, and without a write id those for lack of room.
+ * Marks a refusal as uncertain where the runtime may silently resend a request whose connection
+ * breaks. The node may then refuse the second copy although the first was applied. This affects
+ * only refusals that the first copy may have escaped: temporary ones and, for a write without a
+ * write ID, those for lack of room.
  */
 export function ofResendable(failure: RpcFailure, hasId: boolean): RpcFailure {
   const { status, info } = failure;

@@ -1,4 +1,4 @@
-/** Puts a client together on a connection over `fetch`. */
+/** Builds a client that uses `fetch` as its transport. */
 
 import {
   type InputOf,

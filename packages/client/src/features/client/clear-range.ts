@@ -1,4 +1,4 @@
-/** `clear()` of the adapters. */
+/** Implements `clear()` for the adapters that make the client a store of another library. */
 
 import type { KeyValueStore, RangeBounds } from "@titan/kv-common";
 import { deleteEach, partlyDone } from "../../call/many.js";

@@ -1,4 +1,7 @@
-/** Turns each method's arguments into a request, and its answer into a result. */
+/**
+ * Implements the client's API. Each method converts its arguments into a request, and the response
+ * into a result.
+ */
 
 import {
   type ActiveTransactionCallback,
@@ -80,7 +83,7 @@ import {
 } from "../watch/watch.js";
 import type * as api from "./api.js";
 
-/** What each view has for itself. */
+/** The settings that are specific to one view. */
 interface ViewSettings<V> extends Coding<V> {
   readonly closesConnections: boolean;
 }
@@ -114,7 +117,7 @@ const INCREMENT_OPTIONS: OptionNames<api.IncrementOptions> = {
 };
 const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlMs: true };
 
-/** A call on keys that the contract gains does not compile until api.ts has a method for it. */
+/** A compile-time check that api.ts has a method for each call on keys in the gRPC contract. */
 type ContractCalls<V, K extends Key> = Pick<
   api.TitanClient<V, K>,
   Exclude<CallOnKeys, "compareAndSet" | "commit">
@@ -126,7 +129,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   readonly admin: ClusterAdmin;
   readonly alter: AlterAdmin;
   readonly quotas: QuotaAdmin;
-  /** Not in the public API. The backup entry point reads it, also that of another release. */
+  /** This is not public API, but the backup entry point reads it, even that of another release. */
   readonly shared: View<V, K>;
   private readonly codec: MessageCodec<V, K>;
 
@@ -359,7 +362,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {
-    // A Map would compare keys that are bytes by their identity.
+    // The mirror uses string keys, because a Map would compare byte arrays by identity.
     const view = new KvClient<V, string>(this.shared, { ...this.settings, keys: "string" });
     return LiveMirror.open(view.shared, options);
   }

@@ -47,7 +47,7 @@ export interface Leadership extends Leader, AsyncDisposable {
 export interface Election {
   /**
    * Waits until this candidate leads. Candidates are not elected in order of arrival.
-   * @param name what others are notified of the leader, such as its address
+   * @param name how others see this leader, such as its address
    * @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, or a lasting failure of a call
    */
   campaign(name: string, options?: CampaignOptions): Promise<Leadership>;

@@ -1,9 +1,10 @@
 /**
  * Times how long this process may trust a lease that it renews.
  *
- * The monotonic clock stands still while a Linux machine sleeps, so the wall clock must agree that
- * the lease continues. If it does not, it may merely have been set: the lease is renewed at once,
- * and counts as over unless the cluster confirms it shortly.
+ * The monotonic clock stops while a Linux machine sleeps, so the wall clock is checked too. If only
+ * the wall clock says that the lease is over, the lease is in *doubt*, since that clock may merely
+ * have been adjusted. The lease is then renewed at once, and ends unless the cluster confirms it
+ * shortly.
  */
 
 import { nothing } from "../../model/call-scope.js";
@@ -18,7 +19,7 @@ export interface Moment {
 }
 
 export interface LeaseTimerEvents {
-  /** The wall clock says that the lease is over: renew it now. */
+  /** Called when the wall clock says that the lease is over, so that it is renewed at once. */
   readonly onDoubt: () => void;
   readonly onEnd: () => void;
 }
@@ -73,7 +74,10 @@ export class LeaseTimer {
     this.#check();
   }
 
-  /** Milliseconds until the lease ends unless it is renewed, were it `scale` times as long. */
+  /**
+   * Milliseconds until the lease ends unless it is renewed, with its duration multiplied by
+   * `scale`.
+   */
   leftMs(scale = 1): number {
     const endsAtMs = Math.min(this.#asked.monotonicMs + this.#leaseMs * scale, this.#doubtEndsMs);
     return Math.max(0, endsAtMs - this.#clock.monotonicMs());

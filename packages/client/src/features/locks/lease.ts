@@ -61,7 +61,10 @@ export interface Lease<V = string> extends AsyncDisposable {
 export const MAX_LEASE_KEYS = 1_024;
 /** How many puts of one key may wait for their turn. */
 export const MAX_LEASE_PUTS = 1_024;
-/** How many unconfirmed values of a key are remembered. What an older one left will expire. */
+/**
+ * How many unconfirmed values of a key are remembered. If an older one was stored, it is left to
+ * expire.
+ */
 const MAX_UNSURE = 16;
 const NOT_RENEWED = "a key could not be renewed in time";
 
@@ -87,7 +90,7 @@ interface Stored {
 
 interface LeasedKey {
   readonly key: Key;
-  /** The key as the map of held keys has it. */
+  /** The key as a Latin-1 string, under which it is stored in `#held`. */
   readonly name: string;
   /** The last write that is known to have happened. */
   stored: Stored | undefined;
@@ -97,7 +100,10 @@ interface LeasedKey {
   unsure: readonly Uint8Array[];
   /** Values of unanswered puts. Unlike renewals, they may still land after later writes. */
   unanswered: readonly Uint8Array[];
-  /** False while every put of the key has been refused or has given up. */
+  /**
+   * Whether the lease should keep the key. It is false while every put of it has been refused,
+   * timed out or been aborted.
+   */
   isWanted: boolean;
   /** When the last put or renewal that succeeded began; undefined before the first. */
   asked: Moment | undefined;
@@ -186,7 +192,10 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     await this.revoke();
   }
 
-  /** Earlier work in the queue may have dropped the key, which then joins the lease again. */
+  /**
+   * Runs a put after the key's earlier operations. If one of those has dropped the key, it is added
+   * to the lease again.
+   */
   #putInTurn<Result>(
     leased: LeasedKey,
     write: (leased: LeasedKey) => Promise<Result>,
@@ -233,8 +242,9 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
   }
 
   /**
-   * Removes what a failed put has stored, unless the program expects the lease to keep the key. Only
-   * the revision identifies that write, since anyone may store the same value. It needs no turn.
+   * Removes the value that a failed put has stored, unless the program expects the lease to keep
+   * the key. Only the revision identifies that write, since anyone may store the same value. It
+   * does not wait in the key's queue.
    */
   async #undoPut(
     leased: LeasedKey,

@@ -152,7 +152,10 @@ interface Taken {
   readonly leaseMs: number;
 }
 
-/** If another owner has the lock, says how long its lease lasts, which may be `Infinity`. */
+/**
+ * Tries to take the lock. If another owner has it, returns how long that owner's lease lasts, which
+ * may be `Infinity`.
+ */
 async function tryTake(
   { key, owner, ttlMs, cleanup }: Claim,
   scope: CallScope,
@@ -208,7 +211,7 @@ class Changes {
     void this.#follow();
     if (!this.#hasChanged) {
       const scope = this.#scope;
-      // A key with another use may live for longer than a timer can wait.
+      // If the key is not really a lock, its TTL may exceed a timer's maximum delay.
       const delayMs = Math.min(maxMs, this.#isBroken ? RETRY_MS : MAX_TIMER_MS);
       await waitFor(this.#deps.clock, delayMs, scope.signal, (wake) => {
         this.#wake = wake;
@@ -358,7 +361,7 @@ function newClaim(request: LockRequest, deps: LockDeps): Claim {
 }
 
 function waitError(scope: CallScope, cause?: unknown): unknown {
-  // Any other error of a call says more than that the wait has ended.
+  // Any other error of a call is more informative than the end of the wait, so it is passed on.
   if (isClientError(cause) && !ENDINGS.has(cause.code)) return cause;
   const init = { outcome: "unknown", cause: scope.end?.cause } as const;
   if (scope.end?.kind === "closed") return closedError(init);

@@ -1,7 +1,8 @@
 /**
- * `txn` and `cas`. The server evaluates conditions where it can. One that depends on a schema or a
- * codec, or on JSON that an older cluster refuses, is evaluated here on values that were read.
- * The chosen operations are then guarded by what was read, and all is repeated after a conflict.
+ * Implements `txn` and `cas`. The server evaluates conditions where it can. If a condition depends
+ * on a schema or a codec, or on a JSON comparison that an older cluster refuses, the client reads
+ * the values and evaluates it. It then sends the chosen operations with *guards*, conditions that
+ * verify what it read, and starts over after a conflict.
  */
 
 import {
@@ -53,7 +54,7 @@ export async function cas<V, K extends Key>(
   for (let attempt = message; conditions.length === 1; ) {
     const { answer } = await caller.call("compareAndSet", attempt, nextOptions());
     const { applied, current } = answer;
-    // Other bytes may stand for the same value.
+    // Different bytes may encode the same value, so the comparison is repeated here.
     const isEquivalent = (one: KeyCondition): boolean =>
       one.type === "value" && conditionHolds(one, current);
     if (applied || !conditions.every(isEquivalent)) return codec.casResult(answer);
@@ -86,7 +87,8 @@ class TxnCall {
       const needsCodec = conditions.some((one) => one.type === "value" && one.refine);
       return await (needsCodec ? this.#evaluateHere() : this.#send(conditions, then, otherwise));
     } catch (error) {
-      // Reading the entries of a failed transaction must not take it beyond the server's limits.
+      // If the extra reads of a local evaluation exceed the server's limits, let the server
+      // evaluate the conditions.
       if (isTooLarge(error) && this.#refinesOnlyEntries())
         return this.#send(conditions, then, otherwise);
       const usesJson = conditions.some((one) => one.type === "value" && one.json);
@@ -136,7 +138,10 @@ class TxnCall {
     return condition.refine === undefined || condition.operator === "equal";
   }
 
-  /** A condition for the server that holds only while `condition` has its result for `entry`. */
+  /**
+   * Builds a guard: a condition for the server that holds only while `condition` has the same
+   * result as it has for `entry`.
+   */
   #guard(condition: KeyCondition, entry: ReadEntry | undefined): KeyCondition {
     const { key } = condition;
     if (entry === undefined || condition.type === "exists") {
@@ -146,14 +151,16 @@ class TxnCall {
     if (isEntryValue(condition))
       return { key, type: "revision", operator: "equal", revision: entry.revision };
     const onBytes = { key, type: "value", operator: "equal", value: entry.value } as const;
-    // A server that rounds numbers could deny a relation forever.
+    // A server that rounds numbers could reject a JSON comparison on every retry, so the bytes are
+    // compared.
     if (
       condition.type === "value" &&
       condition.json &&
       entry.stored.once("long", needsExactNumbers)
     )
       return onBytes;
-    // A relation survives more concurrent writes than the exact bytes do.
+    // Prefer a comparison such as "less", which survives more concurrent writes than exact bytes
+    // do.
     const others = isOrdering(condition.operator)
       ? (["less", "greater"] as const)
       : (["not-equal"] as const);
@@ -209,7 +216,10 @@ function isTooLarge(error: unknown): boolean {
   return error.reason === "BATCH_TOO_LARGE" || error.reason === "RESPONSE_TOO_LARGE";
 }
 
-/** An older node sees a condition without a target; a newer one knows that it has older peers. */
+/**
+ * Whether the cluster refused a JSON condition. An older node reports that the condition has no
+ * target, and a newer one that the cluster has older nodes.
+ */
 function isJsonUnsupported(error: unknown): boolean {
   if (!isClientError(error) || error.outcome !== "not-applied") return false;
   return error.reason === "CLUSTER_STATE" || error.metadata["field"]?.endsWith(".target") === true;

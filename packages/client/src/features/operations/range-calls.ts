@@ -144,7 +144,10 @@ function toScanOptions(
   return all.limit === Number.POSITIVE_INFINITY ? { ...all, limit: undefined } : all;
 }
 
-/** A node up to release 0.3.0 sends the keys instead of their number. */
+/**
+ * Counts the keys of a range. Nodes up to release 0.3.0 send the keys instead of their number, so
+ * those are counted here.
+ */
 export async function count(view: RangeSource, given?: CountOptions): Promise<number> {
   checkOptions(given, COUNT_OPTIONS, "count()");
   const options = toScanOptions(given, true);

@@ -40,7 +40,10 @@ export async function update<V>(
   return result;
 }
 
-/** The server knows no schema or codec, so an increment that one may reject is an update. */
+/**
+ * The server knows no schema or codec, so if one could reject the sum, the increment runs as an
+ * `update`.
+ */
 export async function increment(
   { caller, codec, keyspace, updater }: View,
   key: Key,

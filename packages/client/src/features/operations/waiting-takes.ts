@@ -95,7 +95,7 @@ class WaitGroup {
     this.#wakeOne();
   }
 
-  /** If every member is making an attempt, the first makes another. */
+  /** Wakes one sleeping take. If all are already making an attempt, the first makes another. */
   #wakeOne(): void {
     for (const member of this.#members) if (member.isAsleep) return member.wake();
     const [first] = this.#members;

@@ -175,7 +175,7 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     return { siblings: count, context: context ? contextToText(context) : (sent.context ?? "") };
   }
 
-  /** An older server ignores quorum options. */
+  /** Throws if a response has no versions, since an older server ignores quorum options. */
   #require(versions: Versions | undefined, outcome: Outcome): Versions {
     if (versions === undefined) throw notQuorumKeyspace(this.#view.keyspace, outcome);
     return versions;

@@ -40,7 +40,7 @@ export class SnapshotHandle {
     return this.#released === undefined && this.lease.isOpen;
   }
 
-  /** Refuses a read that has nothing to send, if a real one would fail. */
+  /** Validates a read that needs no request, and throws if a real read would fail. */
   check(options: CallOptions | undefined): void {
     this.lease.caller.checkCallable(options);
     if (this.#released !== undefined) throw lostError("the snapshot was released");
@@ -79,7 +79,7 @@ export class SnapshotLease implements HeldLease {
   readonly snapshotId: Uint8Array;
   readonly takenAtMs: number;
   readonly growth: PageGrowth;
-  /** Once the snapshot is lost, it makes the error of each read. */
+  /** Set once the snapshot is lost. It creates the error for each later read. */
   loss: (() => ClientError) | undefined;
   readonly #leaseMs: number;
   readonly #handles = new Set<HandleRef>();
@@ -126,7 +126,10 @@ export class SnapshotLease implements HeldLease {
     return this.#end();
   }
 
-  /** Also repeats a release that closing the client has cut off. */
+  /**
+   * Releases the snapshot. It sends the release again if closing the client has interrupted an
+   * earlier one.
+   */
   giveBack(options: CallOptions): Promise<void> {
     this.#cancelRenewal?.();
     this.#released = this.#sendRelease(options);

@@ -44,10 +44,13 @@ const OPENS_AT_ONCE = 4;
 
 export class SnapshotOpener {
   readonly #caller: Caller;
-  /** By the name of the target. */
+  /** The callers that wait for the next request, by the name of their target. */
   readonly #waiting = new Map<string, Set<Waiter>>();
   #waiters = 0;
-  /** The requests in flight, by target, since those of one keyspace may be waiting for its quota. */
+  /**
+   * The number of requests in flight per target. They are counted separately, since one keyspace's
+   * requests may be waiting for its quota.
+   */
   readonly #opening = new Map<string, number>();
 
   constructor(caller: Caller) {

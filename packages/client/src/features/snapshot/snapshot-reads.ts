@@ -10,7 +10,7 @@ import type { SnapshotHandle } from "./snapshot-lease.js";
 
 const KEYS_PER_CALL = 1_000;
 const KEY_BYTES_PER_CALL = 128 * 1024;
-/** The number of calls of one `getMany` at a time. */
+/** How many requests one `getMany` sends concurrently. */
 const LANES = 4;
 /** Large values are fetched one after the other, so a batch stays small. */
 const KEYS_PER_BATCH = 64;
@@ -133,7 +133,7 @@ export async function* readPages(
     wanted -= entries.length;
     const isLast = wanted === 0 || cursor.length === 0;
     const ahead = isFirst || isLast ? undefined : fetchPage(cursor);
-    // The reader may leave before it gets there.
+    // The reader may stop before it awaits this page, which must not cause an unhandled rejection.
     ahead?.catch(nothing);
     if (entries.length > 0) yield entries;
     if (isLast) return;

@@ -57,12 +57,18 @@ const MARGIN_MS = 10;
 /** The last part of the deadline, in which a request may time out through no fault of its server. */
 const LATE_SHARE = 0.2;
 const LINEARIZABLE = { consistency: "linearizable" } as const;
-/** With a bound, the read waits for locks, and a leader that is cut off soon stops answering. */
+/**
+ * Options for a recent read. With a staleness bound, the read waits for locks, and a leader that is
+ * cut off soon stops answering.
+ */
 const RECENT = { consistency: "stale", maxStalenessMs: 1_000 } as const;
 const AT_LEADER = { ...READ, isForLeader: true };
 /** The share of the remaining time after which a read at the leader is repeated as a linearizable one. */
 const RECENT_SHARE = 0.25;
-/** With more reads or lost attempts than this, it is too likely that one of the reads is outdated. */
+/**
+ * An earlier attempt's reads are not reused beyond these numbers of reads or failed attempts, since
+ * one is then likely to be outdated.
+ */
 const MAX_REUSED = { reads: 32, attempts: 3 };
 
 /** What all transactions of a client share. */
@@ -107,7 +113,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     call: TransactionCall,
   ): RemoteTurn | undefined {
     const { caller, turns } = this.#deps;
-    // A wrong guess is no sign of contention.
+    // A conflict that results from a wrong guess does not indicate contention.
     if (mayGuess(call) && this.#expected?.has(toLatin1(key)) === true) return undefined;
     if (caller.context.clock.monotonicMs() < turns.askAgainMs) return undefined;
     const turn = new ClusterTurn(this.#deps, call, this.keyspace, key);
@@ -182,7 +188,8 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     const isInTurn = this.#turn?.held !== undefined && call.mayGiveWay === true;
     if (!mayGuess(call) && !isInTurn)
       return toRead(key, (await caller.call("get", request, options)).answer);
-    // A follower often lacks the caller's last write, so a node that may be one has to decide.
+    // The node may be a follower, which often lacks the caller's last write. So the node decides
+    // whether it can skip the confirmation.
     if (!caller.context.routes.reachesLeader(key)) {
       const { answer } = await caller.call("get", { ...request, allowUnconfirmed: true }, options);
       if (isSmall || answer.unconfirmed === true) this.guessingAttempt = call.attempt;
@@ -206,8 +213,10 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   }
 
   /**
-   * Without a pipeline, as in the fetch client, each get would be a request of its own.
-   * @returns `undefined` if the keys or their values do not fit one request, or a gateway refuses it
+   * Reads the keys in one request. Without a pipeline, as in the fetch client, each get would be a
+   * request of its own.
+   * @returns `undefined` if the keys or their values do not fit one request, or a gateway refuses
+   *   it
    */
   async #readTogether(
     keys: readonly Uint8Array[],

@@ -23,15 +23,18 @@ import { type Read, toRead } from "./reads.js";
 
 const MAX_IN_PIPELINE = { requests: 64, waitMs: Number.POSITIVE_INFINITY };
 /**
- * Each separate request may occupy one of a browser's six connections. After a longer silence, the fetch
- * client would also make its other calls probe the connection first.
+ * The limits without a pipeline. Each request may occupy one of a browser's six connections, and a
+ * longer wait would make the fetch client probe the connection before its other calls.
  */
 const MAX_SEPARATE = { requests: 3, waitMs: 200 };
 /** If answers keep coming without a turn, the client asks for none for this long. */
 const ASK_AGAIN_MS = 1_000;
 /** The share of the remaining time that a request may take beyond its wait. */
 const ANSWER_SHARE = 0.25;
-/** A callback that reads the key later than this reads it again, since plain writes take no turns. */
+/**
+ * The value that came with the turn is used only for this long, since plain writes bypass the
+ * queue.
+ */
 const FRESH_MS = 20;
 const LEAVE: TurnTerms = { waitMs: 0, holdMs: 0, seniorityMs: 0 };
 /** The timeout for giving up a turn. It is short, because the turn soon expires anyway. */
@@ -70,7 +73,7 @@ export class ClusterTurn implements RemoteTurn {
 
   /** Keeps the reads of an earlier attempt, since each read during a turn delays the whole queue. */
   reuse(reads: readonly Read[]): void {
-    // No commit validates the time that a key has left to live.
+    // Reads with a TTL are not reused, because the commit does not validate the remaining time.
     for (const read of reads)
       if (read.ttlMs === undefined) this.#reused.set(toLatin1(read.key), read);
   }
@@ -99,7 +102,8 @@ export class ClusterTurn implements RemoteTurn {
       const { answer } = await caller.call("get", request, bounds, POLL);
       const atMs = caller.context.clock.monotonicMs();
       this.#answered = { read: toRead(key, answer), atMs };
-      // A single such answer may only show a change of leader.
+      // Pause the requests only on a second response without a turn, since one may just mean that
+      // the leader changed.
       if (answer.turn === undefined && !turns.isConfirmed) turns.askAgainMs = atMs + ASK_AGAIN_MS;
       turns.isConfirmed = answer.turn !== undefined;
       if (answer.turn?.granted !== true) this.held = undefined;

@@ -19,7 +19,10 @@ import { toLatin1 } from "../../model/keys.js";
 import type { Clock } from "../../model/ports.js";
 import type { Read } from "./reads.js";
 
-/** With fewer requests in flight, a commit waits for no other, which may be stuck on a failed shard. */
+/**
+ * With fewer requests in flight than this, a commit never waits for another, since that one may be
+ * stuck on a failed shard.
+ */
 const BUSY_REQUESTS = 4;
 /** The share of its remaining time that a commit waits for another that writes its keys. */
 const MAX_WAIT_SHARE = 0.25;
@@ -92,8 +95,8 @@ export class CommitQueue {
   }
 
   /**
-   * A request that a much later one has overtaken was waiting for its own shard, locks or quota, so its
-   * duration says nothing about other commits.
+   * Updates the estimate of a commit's duration. A request that a much later one has overtaken is
+   * ignored, because it was waiting for its own shard, locks or quota.
    */
   #noteAnswer(sentMs: number): void {
     const tookMs = this.#clock.monotonicMs() - sentMs;

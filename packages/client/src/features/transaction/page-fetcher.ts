@@ -22,14 +22,17 @@ const MAX_PAUSES = 1024;
 
 export class PageFetcher {
   readonly #caller: Caller;
-  /** By keyspace and first key, when the pause ends. */
+  /** When each pause ends, indexed by keyspace and first key. */
   readonly #pauses = new Map<string, number>();
 
   constructor(caller: Caller) {
     this.#caller = caller;
   }
 
-  /** @returns undefined if a transaction has to read instead, which also reports undecodable data */
+  /**
+   * @returns undefined if the page must be read by a transaction instead. That includes undecodable
+   *   data, which the transaction then reports.
+   */
   async fetch(
     keyspace: string,
     {

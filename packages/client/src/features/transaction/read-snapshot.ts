@@ -24,7 +24,10 @@ export class ReadSnapshot {
   readonly #caller: Caller;
   readonly #keyspace: string;
   readonly #previous: CommitRequest<Read>;
-  /** Distinct and ascending. Ranges that overlap may have seen different keys. */
+  /**
+   * The keys found in the ranges, distinct and ascending. Overlapping ranges may have seen
+   * different keys.
+   */
   readonly #keysInRanges: readonly Uint8Array[];
   #found: Promise<Found | undefined> | undefined;
   #isTooLarge = false;

@@ -12,7 +12,10 @@ export interface Read extends KeyRead {
   readonly revision: number;
 }
 
-/** @param maxBytes that of the request, which nodes up to release 0.4.0 ignore */
+/**
+ * @param maxBytes the request's limit on the value's size, checked here because nodes up to release
+ *   0.4.0 ignore it
+ */
 export function toRead(key: Uint8Array, response: GetResponse, maxBytes: number = Infinity): Read {
   const { found, value, revision, ttlMs, valueOmitted } = response;
   // The limit applies only to a speculative first attempt, which is retried without it after this

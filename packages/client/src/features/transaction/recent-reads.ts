@@ -31,7 +31,7 @@ export class RecentReads {
   keep(keyspace: string, name: string, read: Read): void {
     if (this.#reads.size >= MAX_KEYS) this.#reads.clear();
     if (read.value === undefined || read.value.length > MAX_VALUE_BYTES) return;
-    // The value may be part of a large response.
+    // Copy the value, since a view would keep a large response in memory.
     const copy = { ...read, value: new Uint8Array(read.value) };
     const untilMs = this.#clock.monotonicMs() + KEEP_MS;
     this.#reads.set(nameInKeyspace(keyspace, name), { read: copy, untilMs });

@@ -1,4 +1,4 @@
-/** Builds what a client and its views share, whatever carries their calls. */
+/** Builds the state that a client and its views share, for any transport. */
 
 import { Caller } from "../../call/caller.js";
 import { Scanner } from "../../call/scanner.js";
@@ -35,8 +35,9 @@ export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
 }
 
 /**
- * Runs method calls on a new instance, so that they share its queues and counters only with those
- * of the same microtask. These belong to the same request, and so are dropped together if at all.
+ * Returns a proxy that creates a new instance for each microtask, for serverless runtimes. Calls
+ * then share queues and counters only within one incoming request, so if the runtime discards that
+ * request, they are all discarded together.
  */
 function perTurn<Part extends object>(create: () => Part): Part {
   let part: Part | undefined;

@@ -36,7 +36,7 @@ export interface Coding<V> {
 
 export const VIEW_OPTIONS = { values: true, keys: true, keyspace: true } as const;
 
-/** "" would mean the default keyspace, and hide a mistake. */
+/** Rejects an empty name, which would silently select the default keyspace. */
 export function checkKeyspaceName(name: string): string {
   if (typeof name !== "string" || name === "") throw new TypeError("a keyspace name is required");
   return name;

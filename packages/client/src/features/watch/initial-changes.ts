@@ -99,7 +99,7 @@ async function scanPart(
     range: { prefix: NO_BYTES, end: NO_BYTES, ...range, start },
     keyspace,
     keysOnly,
-    // The one key too many is where the next part starts.
+    // The extra key shows where the next part starts.
     limit: PART_KEYS + 1,
     reverse: false,
     cursor: NO_BYTES,
@@ -112,7 +112,7 @@ async function scanPart(
   return part;
 }
 
-/** Events name their shard, which the entries of a scan do not. */
+/** Reads the cluster map, because events must name their shard and the entries of a scan do not. */
 async function readMap(shared: Shared, bounds: WatchBounds, shards: WatchedShards): Promise<void> {
   const { signal } = bounds;
   const read = () => shared.caller.call("getClusterMap", WITHOUT_WAITING, { signal });

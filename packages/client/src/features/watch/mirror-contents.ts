@@ -115,7 +115,10 @@ function nameOf(key: Uint8Array): string {
   return Array.from(key, escape).join("");
 }
 
-/** All readers share one value. Instances of classes are left alone, as freezing may break them. */
+/**
+ * Deeply freezes a value, since all readers share it. Class instances are left alone, as freezing
+ * may break them.
+ */
 function freezePlainData(root: unknown): void {
   const found = new Set([root]);
   for (const value of found) {

@@ -23,7 +23,7 @@ export interface MirrorUpdaterDeps<V> extends Shared {
   readonly bounds: WatchBounds;
   readonly contents: MirrorContents<V>;
   readonly notify: (notices: readonly MirrorNotice<V>[]) => void;
-  /** Called whenever a load has come further than any before it. */
+  /** Called whenever a load has read more entries than any earlier load. */
   readonly onLoading: () => void;
 }
 
@@ -38,7 +38,7 @@ export class MirrorUpdater<V> {
   #required = 1;
   /** The position of the contents. The stream's own is ahead while a group is being handed over. */
   #applied = new HistoryPlaces([], "");
-  /** What the running check waits for. */
+  /** The revisions that the running check waits for. */
   #target: readonly ShardRevision[] | undefined;
   readonly #shards: WatchedShards;
   #stream = new AbortController();
@@ -133,7 +133,10 @@ export class MirrorUpdater<V> {
     }
   }
 
-  /** Returns when the stream's frequent progress is no longer needed. */
+  /**
+   * Applies the changes of one stream. A stream opened to catch up reports progress often, and ends
+   * when that is no longer needed.
+   */
   async #readStream(signal: AbortSignal): Promise<void> {
     const { watcher, request, contents, notify } = this.#deps;
     const isUrgent = this.#target !== undefined;
@@ -167,7 +170,8 @@ export class MirrorUpdater<V> {
   async #catchUp(target: readonly ShardRevision[], signal: AbortSignal): Promise<void> {
     const { caller, bounds } = this.#deps;
     this.#target = target;
-    // Writes to other keys show only in progress, which a new stream reports at once.
+    // Writes to other keys appear only in progress reports, so restart the stream, which sends one
+    // at once.
     this.#stream.abort();
     let isLate = false;
     const cancel = caller.context.clock.schedule(bounds.silenceMs, () => {

@@ -114,7 +114,7 @@ export class LiveMirror<V> implements Mirror<V> {
     try {
       mirror.#opening = view.caller.openScope(options);
       const release = view.watcher.reserve();
-      // Asked before the load begins, so that the load itself answers it.
+      // The sync is requested before the load begins, so that the load itself satisfies it.
       const loaded = mirror.#syncWithin(mirror.#opening);
       mirror.#running = mirror.#run().finally(release);
       await loaded;

@@ -92,7 +92,7 @@ export type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends
 export type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
-/** Moves places past one change. It may modify its argument. */
+/** Advances a position past one change. It may modify its argument. */
 type Advance = (places: HistoryPlaces | undefined) => HistoryPlaces | undefined;
 
 const NO_KEYS = { prefix: NO_BYTES, start: Uint8Array.of(0), end: Uint8Array.of(0) };
@@ -111,7 +111,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   readonly #options: WatchOptions;
   readonly #end = new AbortController();
   #taken: HistoryPlaces | undefined;
-  /** For the event being handled, which `#taken` does not include yet. */
+  /** Advances the position past the event being handled, which `#taken` does not include yet. */
   #advance: Advance | undefined;
   /** The deadline of `timeoutMs`, which runs until the first response. */
   #start: CallScope | undefined;
@@ -189,7 +189,8 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         taken.cluster = cluster;
         for (let at = 0; at < changes.length; at += 1) {
           const change = changes[at] as Change;
-          // The first change has waited for its group.
+          // `#deliver` needs a microtask's wait first. For the first change, awaiting the group was
+          // that wait.
           if (at > 0) await Promise.resolve();
           const event = this.#deliver(change, passing(change, changes[at + 1], progress));
           if (event !== undefined) yield event;
