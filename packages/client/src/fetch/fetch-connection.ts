@@ -1,6 +1,7 @@
 /**
  * The connection of the fetch client: each call is one gRPC-Web request to the same URL. It holds
- * no socket, so it is always up.
+ * no socket, so it is always up. A *probe* is a harmless request that tests the connection, and a
+ * *sweep* sends many probes to clear dead connections from the pool of `fetch` (see `liveness.ts`).
  */
 
 import { randomBytes } from "node:crypto";
@@ -55,10 +56,15 @@ interface Definition {
 const MEDIA_TYPE = /^application\/grpc-web(?:\+proto)?\s*(?:;|$)/i;
 /** Eight digits are all that `grpc-timeout` takes. */
 const MAX_TIMEOUT_MS = 99_999_999;
-/** With the stream of the watches, these leave calls three of a browser's six connections. */
+/**
+ * The most scans that keep a request open. With one more for the watches, three of a browser's six
+ * connections remain for calls.
+ */
 const STREAMED_SCANS = 2;
 const LARGE_BYTES = 64 * 1024;
-/** No map is this new, so a probe's answer has none. */
+/**
+ * A probe claims to know the highest possible epoch, so that its response contains no cluster map.
+ */
 const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
 const CLUSTER_ID = "titan-cluster-id";
 const PROMOTED_FROM = "titan-promoted-from";
@@ -66,7 +72,10 @@ const PROMOTED_FROM = "titan-promoted-from";
 const PREFLIGHT_MS = 30_000;
 const REQUEST_ID_BYTES = 16;
 
-/** The writes whose second copy is refused because of the first, and the read that shows them. */
+/**
+ * The administrative writes whose resent copy is refused if the first copy succeeded, each with the
+ * read that shows its effect.
+ */
 const SHOWN_BY: Partial<Record<Method, "listKeyspaces" | "getAccess">> = {
   createKeyspace: "listKeyspaces",
   createQuorumKeyspace: "listKeyspaces",
@@ -88,7 +97,10 @@ export class FetchConnection implements Connection {
   #streamedScans = 0;
   readonly #liveness: Liveness;
   readonly #answeredAtMs = new Map<Method, number>();
-  /** The cluster that answered first, or its promoted standby. Others refuse requests that name it. */
+  /**
+   * The ID of the cluster that answered first, or of its promoted standby. Requests carry it, so
+   * that other clusters refuse them.
+   */
   #clusterId: string | undefined;
   failovers = 0;
   /** How many calls are sending a large request, or have an answer that has begun to arrive. */
@@ -166,18 +178,21 @@ export class FetchConnection implements Connection {
     return true;
   }
 
-  /** Isolated calls may vanish without being counted down. */
+  /**
+   * Always false with `isolatesCalls`, since a call may then be discarded without decrementing the
+   * counter.
+   */
   isAnswering(): boolean {
     return this.#answering > 0 && this.#options.isolatesCalls !== true;
   }
 
-  /** Each request ends with the signal of its call. */
+  /** Does not abort requests, since each one ends with the signal of its call. */
   close(): void {
     this.#globalFetch.close();
   }
 
   /**
-   * Keeps a write back while nothing answers. Few failures of `fetch` say whether the request was
+   * Holds a write back while no node answers. `fetch` rarely says whether a failed request was
    * sent, so the write's own failure would have an unknown outcome, and could not be retried.
    */
   async #probe(signal: AbortSignal, endMs: number): Promise<void> {
@@ -203,8 +218,9 @@ export class FetchConnection implements Connection {
   }
 
   /**
-   * Chromium does not abort a preflight, so one on a dead connection would block that for minutes.
-   * These probes need no preflight, and any end of theirs will do.
+   * Clears dead connections before a request that needs a CORS preflight. Chromium does not abort a
+   * preflight, so one on a dead connection would block that connection for minutes. These probes
+   * need no preflight, and a failure counts as an answer too.
    */
   async #protectPreflight(method: Method, signal: AbortSignal): Promise<void> {
     const sinceMs = this.#clock.monotonicMs() - (this.#answeredAtMs.get(method) ?? -Infinity);
@@ -283,7 +299,7 @@ export class FetchConnection implements Connection {
     throw connectionLost("the server ended the scan without a page");
   }
 
-  /** A custom `fetch` may ignore the signal, but the call must still end with it. */
+  /** Makes a unary call. It ends with the signal even if a custom `fetch` ignores it. */
   #callOnce<M extends Method>(
     method: M,
     request: RequestOf<M>,
@@ -327,7 +343,8 @@ export class FetchConnection implements Connection {
       this.#answering += 1;
     };
     try {
-      // A second copy of a large request would only slow a slow link down further.
+      // A large request counts as being answered, so that it is not hedged. A second copy would
+      // only slow a slow link further.
       if (message.length > LARGE_BYTES) count();
       onSend?.();
       const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
@@ -336,7 +353,8 @@ export class FetchConnection implements Connection {
       let isFirst = true;
       const { maxMessageBytes } = this.#options;
       for await (const bytes of messagesOf(body, maxMessageBytes, signal, this.#clock)) {
-        // A stream that continues says nothing about the other connections.
+        // Only the first message counts as a sign of life, since later ones say nothing about the
+        // other connections.
         if (isFirst) this.#liveness.heard();
         isFirst = false;
         yield decode(responseType, bytes) as ResponseOf<M>;
@@ -350,7 +368,8 @@ export class FetchConnection implements Connection {
     } finally {
       this.#answering -= answering;
     }
-    // The promoted standby has refused a request that named its primary, whose sessions it lacks.
+    // The promoted standby has refused a request that named its former primary. Resend it, without
+    // extending one of the primary's sessions, which the standby lacks.
     const resent = method === "openSession" ? { ...request, extend: undefined } : request;
     yield* this.#stream(method, resent, signal, endMs);
   }

@@ -59,10 +59,10 @@ export interface ClientOptions<
 }
 
 export interface ResolvedFetchOptions extends ResolvedOptions {
-  /** Without a slash at its end. */
+  /** The base URL, without a trailing slash. */
   readonly url: string;
   readonly fetch: Fetch | undefined;
-  /** By their names in lower case. */
+  /** The extra headers, with lower-case names. */
   readonly headers: Readonly<Record<string, string>>;
   readonly token: ClientOptions["token"];
   readonly multiplexing: boolean;
@@ -133,8 +133,9 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
 }
 
 /**
- * Frameworks cache even `POST` requests. Next.js does so despite `no-store` in development and
- * under `force-cache`, and refuses `no-store` in static pages, but it passes an internal request on.
+ * Returns the request fields that disable caching, since frameworks cache even `POST` requests.
+ * Next.js ignores `no-store` in development and under `force-cache`, and refuses it in static
+ * pages. But it never caches a request that is marked as internal.
  */
 function uncachedInit(url: string): object {
   const next = { internal: true };
@@ -160,7 +161,8 @@ function parseUrl(given: unknown): URL {
   if (typeof given !== "string" && !(given instanceof URL)) {
     throw new TypeError(`url must be a string such as ${EXAMPLE}, not ${typeof given}`);
   }
-  // Anything else would be resolved too, and a forgotten scheme would lead to the page's server.
+  // Only explicit paths count as relative. Otherwise a URL without a scheme would resolve to the
+  // page's server.
   const isRelative = /^\.{0,2}\//.test(String(given));
   const page = Reflect.get(globalThis, "location") as { readonly href: string } | undefined;
   let url: URL | undefined;

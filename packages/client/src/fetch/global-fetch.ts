@@ -25,7 +25,10 @@ function globalDispatcher(version: 1 | 2): Dispatcher | undefined {
   return Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`)) as never;
 }
 
-/** It keeps the program's settings, such as a proxy. A polyfill's handlers have the old interface. */
+/**
+ * A dispatcher that forces HTTP/1.1. It delegates to the global one, which keeps the program's
+ * settings, such as a proxy. A polyfill's handlers use the old interface.
+ */
 const HTTP1: Dispatcher = {
   dispatch(options, handler) {
     const dispatcher = globalDispatcher("onRequestStart" in handler ? 2 : 1) as Dispatcher;
@@ -35,7 +38,9 @@ const HTTP1: Dispatcher = {
 
 export class GlobalFetch {
   #denoClient: { close(): void } | undefined;
-  /** False without TLS, which HTTP/2 needs, and for a gateway that speaks nothing else. */
+  /**
+   * False without TLS, where HTTP/2 is not used anyway, and for a gateway that speaks only HTTP/2.
+   */
   #prefersHttp1: boolean;
 
   constructor(url: string) {

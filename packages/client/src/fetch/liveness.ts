@@ -26,10 +26,13 @@ export class Liveness {
   readonly #options: ResolvedFetchOptions;
   readonly #clock: Clock;
   readonly #interruptible = new Set<AbortController>();
-  /** Slow calls can look like dead connections, so all must end between two interruptions. */
+  /**
+   * Whether a sweep may abort running calls. Slow calls can look like dead connections, so after
+   * one interruption, all calls must end before the next.
+   */
   #mayInterrupt = true;
   #heardAtMs: number | undefined;
-  /** The next three describe the time since the last answer. */
+  /** This field and the next two are reset by each answer. */
   #waitingSinceMs: number | undefined;
   #networkFailures = 0;
   #sweptAtMs = -Infinity;
@@ -40,13 +43,19 @@ export class Liveness {
     this.#clock = clock;
   }
 
-  /** A new client inherits the idle connections of the global `fetch`. */
+  /**
+   * Whether the connections may have been idle. That includes a new client on the global `fetch`,
+   * whose idle connections it inherits.
+   */
   get isIdle(): boolean {
     if (this.#heardAtMs === undefined) return this.#options.fetch === undefined;
     return this.#clock.monotonicMs() - this.#heardAtMs >= TRUST_MS;
   }
 
-  /** Whether requests seem to be meeting dead connections, unless a sweep has just not helped. */
+  /**
+   * Whether requests seem to be hitting dead connections. It is false for a while after a sweep
+   * that did not help.
+   */
   get needsSweep(): boolean {
     if (this.#waitingSinceMs === undefined) return false;
     const sinceSweepMs = this.#clock.monotonicMs() - this.#sweptAtMs;
@@ -73,7 +82,10 @@ export class Liveness {
     if (isNetworkFailure(failure)) this.#networkFailures += 1;
   }
 
-  /** Runs a request that will be retried. In a browser, probes may need its connection. */
+  /**
+   * Runs a request that is safe to retry. In a browser, a sweep may abort it to free its connection
+   * for probes.
+   */
   async interruptibly<T>(
     signal: AbortSignal,
     send: (signal: AbortSignal) => Promise<T>,
@@ -120,7 +132,7 @@ export class Liveness {
       });
       // An abort could close the connection that has just proved to work.
       stops.splice(stops.indexOf(stop), 1);
-      // The later probes delay each other.
+      // Only the first probe is timed, since the later ones delay each other.
       if (!isFirst) return;
       const tookMs = this.#clock.monotonicMs() - sentAtMs;
       this.#lateMs = Math.max(LATE_MS, Math.min(2 * LATE_MS, 2 * tookMs));

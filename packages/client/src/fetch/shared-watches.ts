@@ -121,7 +121,10 @@ export class SharedWatches {
     this.#remove(watch);
   }
 
-  /** A timer runs only after each reader has moved its position past the frames that it has taken. */
+  /**
+   * Schedules the replacement of the request. Even without a delay it uses a timer, so that each
+   * reader first advances its position past the frames that it has taken.
+   */
   #replaceIn(delayMs: number): void {
     const { clock } = this.#deps;
     const atMs = clock.monotonicMs() + delayMs;

@@ -61,7 +61,9 @@ export class CallScope extends Deadline {
   sentTo: string | undefined;
   /** The program's call, if this one is only a part of it. */
   whole: WholeCall | undefined;
-  /** The call's slot, which it gives up while it pauses for a quota. */
+  /**
+   * The call's unit of the concurrency limit, which it releases while it waits for a rate quota.
+   */
   slot: { pause(): void; acquire(scope: CallScope): Promise<void> } | undefined;
 
   constructor(
@@ -91,7 +93,7 @@ export class CallScope extends Deadline {
     return this.#end;
   }
 
-  /** The deadline that an error names. */
+  /** The timeout to state in an error message. */
   get statedTimeoutMs(): number {
     return this.whole?.statedTimeoutMs ?? this.timeoutMs;
   }
@@ -135,7 +137,7 @@ export class CallScope extends Deadline {
     this.#cancelTimer = undefined;
   }
 
-  /** Brings the next check forward if the call is waiting for the server at `address`. */
+  /** Runs the slow-call check at once if the call is waiting for the server at `address`. */
   suspect(address: string): void {
     const isWaiting = this.#cancelTimer !== undefined && this.#end === undefined;
     if (isWaiting && this.sentTo === address) this.onSlow?.();
@@ -238,9 +240,10 @@ export function wholeMs(leftMs: number): number {
 }
 
 /**
- * Calls `onEnd` when `end` comes. A scope has one listener at a time, and keeps it until the next.
+ * Calls `onEnd` when the scope ends or the signal aborts. A scope has only one listener, which
+ * stays until the next replaces it.
  * @returns a function that stops listening to a signal
- * @throws the reason of an end that has come already
+ * @throws the reason, if `end` has already ended
  */
 export function listenTo(end: CallEnd, onEnd: (reason: Error) => void): () => void {
   if (end instanceof CallScope) {
@@ -256,7 +259,9 @@ export function signalOf(end: CallEnd): AbortSignal {
   return end instanceof CallScope ? end.signal : end;
 }
 
-/** Settles as `Connection.call` would have, for a try that its pipeline has not answered. */
+/**
+ * Completes a pipelined attempt that has not succeeded. It settles as `Connection.call` would have.
+ */
 export type FinishTry = (end: CallEnd) => Promise<unknown>;
 
 /** This package's own connections take the scope, and make a signal only if they need one. */

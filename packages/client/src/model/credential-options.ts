@@ -103,7 +103,10 @@ export function toAuthorization(token: unknown, source: string): string {
   throw new RangeError(`${source} must be one word of 1 to 8192 printable ASCII characters`);
 }
 
-/** A key that was given in place of its path must not end up in an error message. */
+/**
+ * Rejects PEM content that was given in place of a path, so that a private key never ends up in an
+ * error message.
+ */
 function checkLine(value: unknown, name: string, noun: string = "path"): void {
   if (value === undefined || (typeof value === "string" && /^(?!-----).+$/.test(value))) return;
   throw new TypeError(`${name} must be a ${noun} on one line, not the content of a file`);
@@ -141,7 +144,8 @@ export function optionsFromEnv(
   const set = Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),
   );
-  // JSON keeps the token, since programs pass these options to other processes in that form.
+  // Secrets are hidden only from `inspect`. JSON keeps them, since programs pass these options to
+  // other processes that way.
   const hidden = {
     ...(options.token !== undefined && { token: HIDDEN }),
     ...(looksLikeSecret(options.tokenFile ?? "") && { tokenFile: HIDDEN }),

@@ -1,6 +1,7 @@
 /**
- * Lets entries, results, watch events and callers' own records serve as conditions. An entry that
- * the SDK returned stands for its revision. All else, its copies included, is recognised by its fields.
+ * Converts entries, results, watch events and callers' own records into conditions for `cas` and
+ * `txn`. An entry that the SDK returned is compared by its revision only. Any other object,
+ * including a copy of an entry, is interpreted by its fields.
  */
 import { constrainsCounters, type ResolvedCodec } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
@@ -21,7 +22,10 @@ const Itself = function (object: object): object {
   object: object,
 ) => object;
 
-/** The mark is invisible and is not copied. Unlike a `WeakSet`, it costs a scan almost nothing. */
+/**
+ * Marks the entries that the SDK returns with a private field, which is invisible and is not
+ * copied. Unlike a `WeakSet`, it adds almost no cost to a scan.
+ */
 export class ReturnedEntry extends Itself {
   readonly #isReturned = true;
 
@@ -67,8 +71,9 @@ export function asCondition(
 }
 
 /**
- * Whether `value` is no condition: in a watch event, in the result of an increment if the view has no
- * numbers, and in a copied entry that is written back, since callers edit its value first.
+ * Whether the `value` field should be ignored instead of compared. That is so in a watch event, in
+ * the result of an increment if the view cannot store numbers, and in a copied entry that is
+ * written back, since callers edit its value first.
  */
 function isResult(
   { key, value, type, shard }: Fields,

@@ -123,7 +123,10 @@ export interface StreamCall {
   readonly keyspace: string | undefined;
 }
 
-/** Scans and watches bypass interceptors, but the one for OpenTelemetry traces them by this. */
+/**
+ * The tracing hooks of the OpenTelemetry interceptor. They are needed because scans and watches
+ * bypass interceptors.
+ */
 export interface StreamTracer {
   /** Yields what `open` yields, within one span. */
   traceStream<Item, End>(

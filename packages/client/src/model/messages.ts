@@ -64,7 +64,9 @@ const OPERATORS = {
   greater: CompareOperator.GREATER,
 } as const;
 
-/** The last three are allowed so that what a read or watch gave can be written back. */
+/**
+ * The allowed fields of an entry. The last three let the result of a read or watch be written back.
+ */
 export const ENTRY_FIELDS = {
   key: true,
   value: true,

@@ -252,7 +252,7 @@ function resolveLogger(logger: Logger = () => {}): Logger {
   if (typeof logger !== "function") throw new TypeError("logger must be a function");
   const log = guardListener("the logger", logger);
   const logForClient = bindContext(log);
-  // Only a retry belongs to one call.
+  // A retry is logged in the async context of its call, and all other events in that of the client.
   return (entry) => (entry.event === "retry" ? log(entry) : logForClient(entry));
 }
 

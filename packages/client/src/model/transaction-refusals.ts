@@ -10,7 +10,10 @@ export function mayDependOnReads(error: unknown): boolean {
   return outcome === "not-applied" && REFUSALS.includes(kind);
 }
 
-/** These are reasons, since a wider `ClientErrorCode` would break programs that list its members. */
+/**
+ * Creates a transaction's error. Transaction-specific failures get a `reason` and no code of their
+ * own, since a new `ClientErrorCode` would break programs that list all codes.
+ */
 export function transactionError(
   reason: string,
   message: string,
@@ -23,7 +26,10 @@ export function transactionError(
   return notApplied(code, message, { ...details, reason });
 }
 
-/** @param feature the call as the user wrote it */
+/**
+ * Rewords an error that means that the keyspace or cluster does not support a feature.
+ * @param feature the call as the user wrote it
+ */
 export function explainUnsupported(error: unknown, feature: string, level = 6): unknown {
   if (!isClientError(error)) return error;
   if (error.reason === "NEEDS_CONSENSUS") {
@@ -36,7 +42,10 @@ export function explainUnsupported(error: unknown, feature: string, level = 6): 
   return reworded(error, message);
 }
 
-/** Also gives the server's size limits the reason that the client's own limits have. */
+/**
+ * Rewords a transaction's error. The server's size limits get the same `reason` as the client's own
+ * limits.
+ */
 export function transactionFailure(error: unknown): unknown {
   if (
     isClientError(error) &&
@@ -45,7 +54,7 @@ export function transactionFailure(error: unknown): unknown {
     const message = `the transaction reads and writes too much; split it (${error.message})`;
     return reworded(error, message, "TRANSACTION_TOO_LARGE");
   }
-  // An older node sees an operation of no kind.
+  // An older node does not know `putKeepingTtl`, and so sees an empty operation.
   if (isClientError(error) && error.metadata["field"]?.endsWith(".operation") === true) {
     return reworded(error, "keepTtl and initialTtlMs need feature level 7: upgrade all nodes");
   }

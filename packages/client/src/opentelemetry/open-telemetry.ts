@@ -104,7 +104,10 @@ function nameOf({ method, keyspace }: Operation): string {
   return keyspace === undefined ? method : `${method} ${keyspace}`;
 }
 
-/** Also sent for a span that is not sampled, so that the nodes follow that decision. */
+/**
+ * Returns the span's W3C trace context. It is sent even if the span is not sampled, so that the
+ * nodes follow that decision.
+ */
 function traceparentOf(span: Span): string | undefined {
   // The tracers that users write for their tests often leave this method out.
   const context = (span as Partial<Span>).spanContext?.();

@@ -20,7 +20,7 @@ export function builtIn<Name extends keyof BuiltIns>(name: Name): BuiltIns[Name]
   try {
     return host?.getBuiltinModule?.(name);
   } catch {
-    // Some edge runtimes have the function only to refuse it.
+    // Some edge runtimes define this function, but it throws.
     return undefined;
   }
 }

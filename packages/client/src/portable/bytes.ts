@@ -2,7 +2,9 @@
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** A call takes only so many arguments. */
+/**
+ * `String.fromCharCode` is called on chunks of this size, since the number of arguments is limited.
+ */
 const CHUNK_BYTES = 8_192;
 
 type Source = string | ArrayBuffer | ArrayLike<number>;

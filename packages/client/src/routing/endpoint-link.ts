@@ -65,7 +65,7 @@ export class EndpointLink {
   retryAtMs = Number.NEGATIVE_INFINITY;
   /** When a server was last heard to answer on this link, in monotonic milliseconds. */
   heardAtMs = Number.NEGATIVE_INFINITY;
-  /** What `NodeHealth` has found, and when it last found the node fit. */
+  /** The node's health as `NodeHealth` has determined it, and when it last found the node fit. */
   health: Health = "fit";
   checkedAtMs = Number.NEGATIVE_INFINITY;
   /** Since when calls have been waiting without any answer. */
@@ -148,7 +148,10 @@ export class EndpointLink {
     this.#waitingSinceMs ??= nowMs;
   }
 
-  /** Whether a call should go elsewhere. Ask once per call, since a `false` may be the probe. */
+  /**
+   * Whether a call should go elsewhere. Call it only once per call, since it returns `false` once
+   * per interval to let a trial call through.
+   */
   isSilent(): boolean {
     if (this.#waitingSinceMs === undefined) return false;
     const nowMs = this.#ports.clock.monotonicMs();
@@ -166,7 +169,10 @@ export class EndpointLink {
     this.heardAtMs = this.#ports.clock.monotonicMs();
   }
 
-  /** Drops a broken connection and backs off. Of all calls that fail with it, the first counts. */
+  /**
+   * Drops a broken connection and backs off. If several calls fail on one connection, only the
+   * first failure counts.
+   */
   broke(connection: Connection, problem: string): void {
     if (this.isBalanced) return;
     if (connection !== this.#connection) {

@@ -22,7 +22,10 @@ export class MapPoll {
   readonly #pool: EndpointPool;
   readonly #health: NodeHealth;
   readonly #clock: Clock;
-  /** A poll may ask for a token, long after the call that started polling has ended. */
+  /**
+   * Polls run in the client's async context, since one may call the token function long after the
+   * call that started polling has ended.
+   */
   readonly #inClientContext: InContext = captureContext();
   #isRunning = false;
   #isActive = false;

@@ -44,7 +44,10 @@ export class NodeHealth {
   #standIn: Promise<void> | undefined;
   #recheckAtMs = Number.NEGATIVE_INFINITY;
   #probeMs = 0;
-  /** The addresses that the majority has lost, by its latest report. */
+  /**
+   * The addresses of the failed nodes, according to the latest report from the cluster's majority
+   * side.
+   */
   #failed: readonly string[] = [];
 
   /** @param send sends a probe within a bounded time, and passes its answer to {@link report} */
@@ -89,7 +92,10 @@ export class NodeHealth {
     return this.#failed.length > 0;
   }
 
-  /** Finds a replica of a shard that a partition has left with the minority of the nodes. */
+  /**
+   * If most replicas of a shard are cut off from the cluster's majority, returns a route to one of
+   * them.
+   */
   strandedRoute(replicas: readonly string[], besides: readonly string[]): Route | undefined {
     const all = [...new Set(replicas)];
     const lost = all.filter((address) => this.#failed.includes(address));
@@ -101,7 +107,7 @@ export class NodeHealth {
     return undefined;
   }
 
-  /** Takes what the node at `address` says about itself and the others. */
+  /** Applies the health report of the node at `address`, about itself and the other nodes. */
   report(address: string, health: ClusterHealth | undefined): void {
     this.isReported ||= health !== undefined;
     const own = this.#pool.find(address);
@@ -159,7 +165,8 @@ export class NodeHealth {
     const wasFit = link.health === "fit";
     try {
       await this.#send(route);
-      // The time that a node took to wake up says nothing about the network.
+      // An unfit node's response time may include its recovery, so it is not used to estimate the
+      // network latency.
       if (wasFit) this.#probeMs = Math.min(LATE_MS, link.checkedAtMs - sentAtMs);
       return true;
     } catch (error) {

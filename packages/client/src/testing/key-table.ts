@@ -32,7 +32,7 @@ export interface FrozenTable {
   release(): void;
 }
 
-/** What the keys that have changed since a moment were before. */
+/** The earlier entries of the keys that have changed since the table was frozen. */
 interface Changes {
   readonly before: Map<string, StoredEntry | undefined>;
   readonly order: SortedMap<string, string>;
@@ -64,7 +64,7 @@ export class KeyTable {
     this.#holds.release(name);
   }
 
-  /** Has takes pass over a key until this time, or until it is written. */
+  /** Makes `take` skip a key until this time, or until the key is written. */
   hold(key: Uint8Array, untilMs: number): void {
     this.#holds.hold(toLatin1(key), untilMs);
   }

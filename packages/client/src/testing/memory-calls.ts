@@ -275,7 +275,7 @@ function checkNode(nodeId: string): void {
   throw new Refusal("NODE_UNKNOWN", message, { node_id: nodeId });
 }
 
-/** A single node is never behind itself: a stale read is as fresh as any. */
+/** Validates the read options. They have no effect, since a single node is never stale. */
 function checkRead(read: ReadOptions | undefined): void {
   const known: readonly number[] = Object.values(Consistency);
   if (read === undefined || known.includes(read.consistency)) return;

@@ -49,7 +49,7 @@ export function take(state: MemoryState, request: TakeRequest): TakeResponse {
     else for (const entry of entries) table.hold(entry.key, nowMs + holdMs);
     return entries;
   };
-  // All shards change in the same turn here, so one of them can remember the whole answer.
+  // All shards change synchronously here, so one of them can remember the whole answer for a retry.
   const taken = store.sessions.once(store.shardOf(span.from).number, writeId, run);
   return { entries: taken.map((entry) => fromEntry(entry.key, entry, nowMs)) };
 }
