@@ -12,7 +12,7 @@ const PORT_SIGNS = [
 
 /** All stores share this clock, because job queues identify their process by its clock. */
 const SYSTEM_CLOCK = new SystemClock();
-// Queues isolate their jobs together on all clocks with this mark.
+// Job queues treat all clocks with this mark as belonging to the same process.
 Object.defineProperty(SYSTEM_CLOCK, Symbol.for("titan.systemClock"), { value: true });
 
 /**

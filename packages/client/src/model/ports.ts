@@ -167,7 +167,7 @@ export const systemClock: Clock = {
   schedule: (delayMs, callback) => schedule(delayMs, callback, true),
   scheduleIdle: (delayMs, callback) => schedule(delayMs, callback, false),
 };
-// Queues isolate their jobs together on all clocks with this mark.
+// Job queues treat all clocks with this mark as belonging to the same process.
 Object.defineProperty(systemClock, Symbol.for("titan.systemClock"), { value: true });
 
 /** Lock owners must be unique, which rules out `Math.random`: programs seed and replace it. */

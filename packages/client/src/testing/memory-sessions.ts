@@ -41,7 +41,10 @@ export class MemorySessions {
     this.#sessions.clear();
   }
 
-  /** Names the request whose handler runs next, for comparison with others under its write ID. */
+  /**
+   * Records the request whose handler runs next, so that reusing a write ID for a different request
+   * can be detected.
+   */
   begin(method: string, request: object): void {
     const keyspace: unknown = Reflect.get(request, "keyspace") || "default";
     this.#request = { ...request, method, keyspace, writeId: undefined };

@@ -23,7 +23,9 @@ import { checkKey, invalidField, Refusal, type RequestLimits } from "./refusal.j
 
 const LEASE_MS = 30_000;
 const MAX_AGE_MS = 3_600_000;
-/** Snapshots of one instant count as one, up to {@link PER_INSTANT} of them. */
+/**
+ * The most open snapshots. Up to {@link PER_INSTANT} snapshots of the same revisions count as one.
+ */
 const MAX_OPEN = 64;
 const PER_INSTANT = 64;
 const TOTAL_BYTES = 4;

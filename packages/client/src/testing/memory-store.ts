@@ -102,8 +102,8 @@ export class MemoryStore {
   }
 
   /**
-   * Does a write as the next revision of the shards of all `parts`. As in a cluster, the highest of
-   * them is the home, which remembers the write id.
+   * Runs a write as the next revision of every shard that `parts` touch. As in a cluster, the shard
+   * with the highest number is the *home* shard, which remembers the write ID.
    */
   writeTogether<Result>(
     parts: readonly { readonly key: Uint8Array }[],

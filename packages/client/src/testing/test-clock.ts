@@ -64,7 +64,7 @@ export class TestClock implements Clock {
     timer.cancel();
     const leftMs = Math.max(0, timer.atMs - this.monotonicMs());
     timer.cancel = this.#base.schedule(Math.min(MAX_TIMER_MS, leftMs), () => {
-      // One that waits for longer than a timer can is armed again.
+      // A delay beyond the base timer's maximum needs another timer.
       if (timer.atMs - this.monotonicMs() > 1) this.#arm(timer);
       else this.#fire(timer);
     });

@@ -15,7 +15,9 @@ import { MemorySnapshots } from "./memory-snapshots.js";
 import { type MemoryState, MemoryStore } from "./memory-store.js";
 import { RUNNING, STOPPED, TestClock } from "./test-clock.js";
 
-/** Settings of a test server. Those that a node has, too, have its names and its defaults. */
+/**
+ * The settings of a test server. Those that a real node also has use the same names and defaults.
+ */
 export interface TestServerOptions {
   /**
    * The time of the server and its clients. `"stopped"` passes only by {@link TestServer.advance},
@@ -178,7 +180,8 @@ class MemoryServer implements TestServer {
     const clients = [...this.#clients];
     this.#clients.clear();
     const closing = Promise.all(clients.map((client) => client[Symbol.asyncDispose]()));
-    // They do wait to give back locks and snapshots, forever if the clock stands still.
+    // The clients still wait to release locks and snapshots, which would take forever on a stopped
+    // clock.
     const isWaiting = (await Promise.race([closing, this.#clock.advance(0)])) === undefined;
     if (isWaiting) await this.#clock.advance(CLOSING_MS);
     await closing;

@@ -44,7 +44,10 @@ export class Credentials {
     return this.#authorization;
   }
 
-  /** This is another object whenever the certificates have changed; undefined without TLS. */
+  /**
+   * The TLS context, or undefined without TLS. It is a new object whenever the certificates have
+   * changed.
+   */
   get context(): SecureContext | undefined {
     return this.#context;
   }
@@ -107,7 +110,8 @@ export class Credentials {
     try {
       this.#loadCertificates();
     } catch {
-      // Files are replaced one at a time. Until they fit together again, the previous ones serve.
+      // Files are replaced one at a time, so the previous certificates stay in use until the new
+      // files match.
     }
   }
 

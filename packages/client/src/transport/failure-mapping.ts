@@ -108,7 +108,8 @@ export function classifyFailure(failure: RpcFailure, policy: RetryPolicy): Verdi
     retry: safe && isTemporary(failure),
     endpoint: endpointOf(failure),
   };
-  // A retry only takes the place of the refused copy, but the first may have been applied.
+  // If the runtime has resent the request, only the copy was refused, and the first may have been
+  // applied. A retry just replaces that copy, so it stays allowed.
   return policy.writes && failure.mayBeOfCopy ? { ...verdict, outcome: "unknown" } : verdict;
 }
 

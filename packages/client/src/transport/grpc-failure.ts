@@ -11,8 +11,9 @@ import { RpcFailure } from "../model/ports.js";
 import { NEVER_BEGUN } from "./grpc-internals.js";
 
 /**
- * Leaves an abort as it is, and leaves out details that cannot be decoded.
- * @param isBegun whether the server has sent its headers, whatever the failure says
+ * Converts a gRPC error, omitting details that cannot be decoded. Other errors, such as an abort,
+ * are returned unchanged.
+ * @param isBegun whether the server has sent its headers, which proves that it has begun the call
  */
 export async function toRpcFailure(
   error: unknown,

@@ -11,10 +11,10 @@ import type { Channel } from "nice-grpc";
 import { Status } from "nice-grpc-common";
 
 /**
- * How grpc-js words the failures of calls that no server has begun: there was no connection to send
- * or resend on, the server refused the stream (RFC 9113, 8.7), the request is over this side's
- * limit, or the server lacks the method. Only the wording tells. If it changes, such writes safely
- * count as "unknown".
+ * The messages of grpc-js for calls that no server has begun: there was no connection to send or
+ * resend on, the server refused the stream (RFC 9113, 8.7), the request is over this side's limit,
+ * or the server lacks the method. Only the text identifies these cases. If it changes, such writes
+ * safely count as "unknown".
  */
 export const NEVER_BEGUN: ReadonlyMap<Status, RegExp> = new Map([
   [
@@ -32,7 +32,10 @@ export const ANSWER_TOO_LARGE = /^Received message .*larger than/;
 /** grpc-js says this when a proxy refuses the size of a request (RFC 9110, status 413). */
 export const BODY_TOO_LARGE = /HTTP status code 413/;
 
-/** A few small responses must not hide that the server receives nothing. */
+/**
+ * How much received data counts as the answer to a ping. A few small responses must not hide that
+ * the server receives nothing.
+ */
 const PING_ANSWER_BYTES = 64 * 1024;
 
 type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) => void;

@@ -76,7 +76,10 @@ const NEVER_RECONNECT_MS = 3_600_000;
  * turns. With several pages, the server reads the next ones while the client decodes.
  */
 const RECEIVE_WINDOW_BYTES = 512 * 1024;
-/** The connections of a client share this for the wider windows of large transfers. */
+/**
+ * The memory that a client's connections share for widening their receive windows during large
+ * transfers.
+ */
 const WINDOW_POOL_BYTES = 48 * 1024 * 1024;
 
 /** With a lower limit, one large frame of answers could break the stream for all its calls. */
@@ -86,10 +89,12 @@ const MIN_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
 /**
- * A connection is replaced from `worn` on, and takes nothing more from `max` on.
+ * Limits on the calls and stream resets of one connection. At `worn` a replacement is opened, and
+ * at `max` the connection takes no more calls.
  *
- * Proxies end a connection after many calls, leaving the last in doubt (nginx: 1,000). Servers drop
- * one with many resets as an attack (CVE-2023-44487; Node: 1,000 at once).
+ * Proxies close a connection after many calls (nginx: 1,000), which leaves the outcome of the last
+ * ones unknown. Servers treat many resets as an attack, and drop the connection (CVE-2023-44487;
+ * Node: 1,000 at once).
  */
 const WEAR = { calls: { worn: 700, max: 950 }, resets: { worn: 400, max: 600 } } as const;
 
@@ -314,7 +319,7 @@ class GrpcConnection implements Connection {
       }) as Promise<ScanResponse | undefined>;
   }
 
-  /** The answer to a probe also says what the node's pipelines carry. */
+  /** Requests the cluster map. The response also says whether the node's pipelines accept scans. */
   async #askForMap(request: unknown, signal: AbortSignal, timeLeftMs: number) {
     const asked = request as UnaryCalls["getClusterMap"][0];
     const map = await this.#callUnary("getClusterMap", asked, signal, timeLeftMs);
@@ -362,9 +367,10 @@ class GrpcConnection implements Connection {
   }
 
   /**
-   * Yields what a server streams.
-   * @param isEndless counts the stream as reset from the start. So thousands of watches spread over
-   *   connections, each of which survives the end of all its streams at once.
+   * Yields the messages of a server stream.
+   * @param isEndless counts the stream as reset from the start, since it can only end that way.
+   *   Thousands of watches thus spread over several connections, and each connection survives if
+   *   all its streams are cancelled at once.
    */
   async *#frames<Frame>(
     request: object,
@@ -476,7 +482,8 @@ class GrpcConnection implements Connection {
     if (this.#closed) return;
     this.#closed = true;
     this.#pipeline?.close();
-    // grpc-js drops a closed channel, with all that is in flight, when its next keepalive is due.
+    // Close the channel only when it is idle. grpc-js drops a closed channel, with its calls in
+    // flight, when the next keepalive is due.
     if (this.#inFlight === 0) this.#channel.close();
   }
 

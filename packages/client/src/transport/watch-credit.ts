@@ -26,7 +26,10 @@ export class WatchCredit {
   #surplusBytes = 0;
   #owedBytes = 0;
   #readBytes = 0;
-  /** Undefined during the first window, which one large change can fill. */
+  /**
+   * When the reader began the current window. It is undefined during the first window, which is not
+   * timed because one large change can fill it.
+   */
   #sinceMs: number | undefined;
   #hasWaited = false;
   #isReleased = false;
@@ -65,7 +68,7 @@ export class WatchCredit {
     const { clock, freeBytes } = this.#shared;
     const nowMs = clock.monotonicMs();
     const elapsedMs = nowMs - (this.#sinceMs ?? Number.NEGATIVE_INFINITY);
-    // A watch leaves the others at least as much as it has.
+    // A watch borrows only so much that at least as much stays free for the others.
     const mostBytes = Math.max(0, Math.floor((freeBytes - this.#extraBytes) / 2));
     if (elapsedMs > 2 * WINDOW_MS) this.#surplusBytes = Math.ceil(this.#extraBytes / 2);
     else if (elapsedMs < WINDOW_MS && this.#hasWaited)
@@ -75,7 +78,7 @@ export class WatchCredit {
     this.#hasWaited = false;
   }
 
-  /** A negative amount gives back. */
+  /** Borrows from the shared credit, or returns credit if `bytes` is negative. */
   #borrow(bytes: number): void {
     this.#shared.freeBytes -= bytes;
     this.#extraBytes += bytes;

@@ -1,7 +1,7 @@
 /**
- * Carries the watches of one connection over one stream. The stream is always read,
- * and each watch queues its own frames. The server sends a watch only as much as it has credit for,
- * so a slow reader holds up nobody else and its queue stays bounded.
+ * Multiplexes the watches of one connection over one stream. The stream is always read, and each
+ * watch queues its own frames. The server sends a watch only as many bytes as the watch has
+ * allowed, its *credit*. So a slow reader blocks no other, and its queue stays bounded.
  */
 
 import { isError, nextTick, onAbort } from "@titan/platform";
@@ -102,7 +102,10 @@ export class WatchStream {
     return true;
   }
 
-  /** @returns the request of this tick, to add `bytes` to; undefined if the stream has ended */
+  /**
+   * @returns this tick's request, to which the caller adds about `bytes`; undefined if the stream
+   *   has ended
+   */
   #send(bytes: number): WatchManyRequest | undefined {
     this.#requestBytes += bytes;
     if (this.#requestBytes >= REQUEST_BYTES.max) this.#close((watch) => watch.end());

@@ -1,7 +1,7 @@
 /** Maps of clusters whose nodes are reached at `n1:7420`, `n2:7420` and so on. */
 import { type GetClusterMapResponse, NodeState } from "@titan/proto";
 
-/** @param leaders numbers of nodes, by shard; the shards are of the same size */
+/** @param leaders the node number of each shard's leader. All shards have the same size. */
 export function clusterMap({
   leaders,
   nodes = [1, 2, 3],

@@ -30,27 +30,27 @@ export class FakeNode {
   readonly #server: ReturnType<typeof createServer>;
   /** Calls that arrived, by method. */
   readonly calls: string[] = [];
-  /** What the cluster was ordered to do. */
+  /** The administrative commands that the node has received. */
   readonly orders: string[] = [];
-  /** What the node says of its cluster. */
+  /** The cluster status that `getStatus` returns. */
   cluster: ClusterStatus | undefined;
   /** Highest number of unary calls in progress at once. */
   peak = 0;
   /** Scan streams open now. */
   openScans = 0;
-  /** Frames of pipelines that arrived, as numbers of calls. */
+  /** The number of calls in each pipeline frame that has arrived. */
   readonly frames: number[] = [];
-  /** Says to the clients that it is stopping: refuses what comes then. */
+  /** Aborting it makes the pipelines announce a shutdown and refuse later calls. */
   readonly stopping = new AbortController();
   misbehave: Misbehaviour = () => {};
-  /** Runs when the work is done: the answer may be lost. */
+  /** Runs after each call has taken effect, so that a test can lose the answer. */
   misbehaveAfter: Misbehaviour = () => {};
   /** The ids of the open sessions, in hex. */
   readonly sessions = new Set<string>();
   /** Runs before each page of a scan, with its number in the stream. */
   beforePage: (page: number) => Promise<void> | void = () => {};
   pageSize = 3;
-  /** Positions in the answer to a batch: many make it a large one. */
+  /** How often a batch's response repeats its revisions. A high number makes the response large. */
   batchPositions = 1;
   readonly #memory: Connection;
   #running = 0;
@@ -68,7 +68,7 @@ export class FakeNode {
     return `127.0.0.1:${this.port}`;
   }
 
-  /** @param pipelines false: as a server that knows none */
+  /** @param pipelines false to act as a server without the pipeline service */
   static async start(port = 0, pipelines = true): Promise<FakeNode> {
     const { ports, endpoint: address } = createTestServer({
       clock: "stopped",
@@ -95,7 +95,7 @@ export class FakeNode {
     this.#server.forceShutdown();
   }
 
-  /** Stops as a server should: finishes what it has begun, takes nothing new. */
+  /** Shuts down gracefully: finishes the running calls, and accepts no new ones. */
   async stop(): Promise<void> {
     await this.#server.shutdown();
   }

@@ -1,4 +1,4 @@
-/** Pipelines of a fake node, over its unary calls. */
+/** The pipeline service of a fake node, implemented with its unary handlers. */
 import {
   ERROR_DOMAIN,
   type KvServiceImplementation,
@@ -11,13 +11,13 @@ import { RichServerError } from "nice-grpc-error-details";
 import { titanError } from "./titan-error.js";
 
 export interface PipelineNode {
-  /** Frames that arrived, as numbers of calls. */
+  /** The number of calls in each frame that has arrived. */
   readonly frames: number[];
-  /** Says to the clients that it is stopping: refuses what comes then. */
+  /** Aborting it makes the pipelines announce a shutdown and refuse later calls. */
   readonly stopping: AbortController;
 }
 
-/** Pipelines over the same calls. */
+/** Creates a pipeline handler that passes each call to `kv`. */
 export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode) {
   return async function* pipeline(
     requests: AsyncIterable<PipelineRequest>,
@@ -74,7 +74,7 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
   };
 }
 
-/** What a unary call would have failed with. */
+/** Converts the error of a unary handler into a pipeline's failure answer. */
 function failureAnswer(id: number, error: unknown): PipelineAnswer {
   if (!(error instanceof ServerError)) throw error;
   const extra = error instanceof RichServerError ? error.extra : [];

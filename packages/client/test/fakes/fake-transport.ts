@@ -38,12 +38,12 @@ export class FakeTransport implements Transport {
   readonly reach = new Map<string, Reachability>();
   /** Addresses in the order in which they were asked for the cluster's map. */
   readonly askedForMap: string[] = [];
-  /** The map; a server of old has none. */
+  /** Returns the cluster map. By default it fails as unimplemented, like an old server. */
   map: (address: string) => GetClusterMapResponse = () => {
     throw failure(12);
   };
   reply: (address: string) => Reply = () => ({ found: false });
-  /** What a server tells a watch. */
+  /** Returns the frames that a server sends to a watch. */
   frames: (address: string, request: WatchRequest, signal: AbortSignal) => Frames = () => [];
   /** What a server answers to a scan. */
   pages: (address: string, signal: AbortSignal) => AsyncIterable<ScanResponse> = () => noPages();
@@ -79,12 +79,12 @@ export class FakeTransport implements Transport {
     return this.#connections.size;
   }
 
-  /** A server says who leads a shard. */
+  /** Simulates a server's notice of which node leads a shard. */
   hint(shard: number, node: number): void {
     for (const listener of this.#listeners) listener(shard, node);
   }
 
-  /** Cuts the connections to `address`, and refuses others. */
+  /** Breaks the connections to `address`, and refuses new ones. */
   cut(address: string): void {
     this.reach.set(address, "refused");
     for (const each of this.#connections) if (each.address === address) each.up = false;

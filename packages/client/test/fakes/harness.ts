@@ -1,4 +1,6 @@
-/** What tests against real sockets share: nodes and clients that are taken down after each test. */
+/**
+ * Helpers for tests against real sockets. Their nodes and clients are shut down after each test.
+ */
 import { freeAddress } from "@titan/platform";
 import { afterEach } from "vitest";
 import {
@@ -12,7 +14,7 @@ import { FakeNode } from "./fake-node.js";
 
 /** Retries without long waits. */
 export const FAST = { maxAttempts: 10, baseDelayMs: 1, maxDelayMs: 5 };
-/** By the real clock, a busy machine exceeds the default deadline. */
+/** The default timeout is too short for a busy machine when the real clock is used. */
 const LONG_TIMEOUT = { timeoutMs: 60_000 };
 
 const cleanups: (() => Promise<void> | void)[] = [];
@@ -26,14 +28,19 @@ export function afterTest(cleanup: () => Promise<void> | void): void {
   cleanups.push(cleanup);
 }
 
-/** Its port stays free when it stops, so that a test can start another there. */
+/**
+ * Starts a fake node. Its port stays free after it stops, so that a test can start another there.
+ */
 export async function startNode(port?: number): Promise<FakeNode> {
   const node = await FakeNode.start(port ?? Number((await freeAddress()).split(":")[1]));
   afterTest(() => node.kill());
   return node;
 }
 
-/** With a `clock`, deadlines pass when the test says so, however slow the machine. */
+/**
+ * Creates a client. With a `clock` in `ports`, the test controls its deadlines, however slow the
+ * machine is.
+ */
 export function clientOf(
   endpoints: string[],
   options: ClientOptions<"string", "string"> = {},
@@ -45,7 +52,7 @@ export function clientOf(
   return client;
 }
 
-/** The error that a call must end with. */
+/** Returns the `ClientError` with which `call` rejects, and throws if it ends in any other way. */
 export async function failureOf(call: Promise<unknown>): Promise<ClientError> {
   const error: unknown = await call.then(
     () => new Error("the call should have failed"),
@@ -64,7 +71,7 @@ export function gate(): { opened: Promise<void>; open: () => void } {
   return { opened, open };
 }
 
-/** Makes the node swallow puts; resolves when the first has arrived. */
+/** Makes the node never answer puts, and resolves when the first has arrived. */
 export function hang(node: FakeNode): Promise<void> {
   const arrived = gate();
   node.misbehave = (method) => {

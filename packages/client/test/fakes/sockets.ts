@@ -1,4 +1,7 @@
-/** Servers that are none, and ports where nobody is. */
+/**
+ * Servers that are not Titan nodes, and a proxy that can go silent, for tests of connection
+ * failures.
+ */
 import { createServer as createHttpServer } from "node:http";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
@@ -39,12 +42,12 @@ export async function openHttpServer(): Promise<Stranger> {
   };
 }
 
-/** A way to a port that can go silent. What was sent into the silence is lost. */
+/** A TCP proxy that can go silent. Data that is sent meanwhile is lost. */
 export interface Proxy {
   readonly endpoint: string;
-  /** From now on nothing passes, on connections old and new. */
+  /** Stops forwarding data, on existing and new connections. */
   freeze(): void;
-  /** New connections pass again; those from before stay dead. */
+  /** Forwards new connections again. Earlier ones stay dead. */
   thaw(): void;
   close(): Promise<void>;
 }

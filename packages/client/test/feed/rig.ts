@@ -1,4 +1,7 @@
-/** A cluster of one shard that answers a follower's calls from a log, on a virtual clock. */
+/**
+ * A fake cluster of one shard for tests of continuous backups. It answers the backup follower's
+ * calls from an in-memory log, on a virtual clock.
+ */
 
 import { ManualClock } from "@titan/platform/testing";
 import {
@@ -46,9 +49,9 @@ export class Rig {
   cuts = 0;
   openSnapshots = 0;
   epoch = 1;
-  /** The epochs by which the node that describes the cluster is behind. */
+  /** By how many epochs the returned cluster map lags behind `epoch`. */
   mapLag = 0;
-  /** A rollback changes it. */
+  /** Identifies the shard's history. A test changes it to simulate a rollback. */
   era = 1;
   readonly reports: NonNullable<ReportBackupRequest["feed"]>[] = [];
   /** Keys that begin with this are in the quorum keyspace 2, which a test has to add. */
@@ -57,7 +60,10 @@ export class Rig {
   keyspaces: { name: string; id: number; defaultTtlMs: number; quorum?: object }[] = [
     { name: "default", id: 1, defaultTtlMs: 0 },
   ];
-  /** An entry's revision is its place, from 1. Cuts and pins are entries without a key. */
+  /**
+   * The shard's log. An entry's revision is its index plus 1. Cuts and pins (views for a backup)
+   * add entries without a key.
+   */
   readonly log: { key?: string; value?: string | undefined }[] = [];
   #draws = 0;
   #reportedMs = 0;

@@ -1,28 +1,35 @@
 /**
- * What a program sees of a single node, case by case. The same cases run against the server for tests and against a real node
- * (apps/node/test/client-behaviours.long.test.ts): neither can come to differ from the other unnoticed.
+ * Test cases for the behaviour that a program sees from a single node. The same cases run against
+ * the in-memory test server and against a real node
+ * (apps/node/test/client-behaviours.long.test.ts), so that the two cannot diverge unnoticed.
  *
- * Only types are imported, as the files here belong to the tests of two packages.
+ * Only types are imported, because these files belong to the tests of two packages.
  */
 import type { TitanClient } from "../../../src/index.js";
 
 /** Where a case runs. */
 export interface Rig {
   readonly client: TitanClient;
-  /** For names and keys: no two cases of a server have the same. Keys with it in braces are on one shard. */
+  /**
+   * A prefix for names and keys that is unique to this case. In braces it is a hash tag, which puts
+   * keys on one shard.
+   */
   readonly prefix: string;
-  /** Lets time pass on the server, unless it does so by itself while the case waits for what is to come. */
+  /**
+   * Advances the server's time. It need not do anything where time passes by itself while the case
+   * waits.
+   */
   readonly passTime: (ms: number) => Promise<void>;
 }
 
-/** A case, and what it comes to on every server. */
+/** A test case, and the result that it must give on every server. */
 export interface Behaviour {
   readonly title: string;
   readonly run: (rig: Rig) => Promise<unknown>;
   readonly gives: unknown;
 }
 
-/** What a call gives, or what it fails with as far as servers agree on that. */
+/** Returns a call's result, or those fields of its error on which all servers agree. */
 export async function endOf(call: Promise<unknown>): Promise<unknown> {
   try {
     return await call;
@@ -42,7 +49,7 @@ export function refused(
   return { code, reason, outcome, metadata: { ...metadata, outcome }, attempts: 1 };
 }
 
-/** As {@link refused}, of a read: of those there is no outcome to tell. */
+/** As {@link refused}, for a read, whose metadata has no outcome. */
 export function readRefused(
   code: string,
   reason: string,
