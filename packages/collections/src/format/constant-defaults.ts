@@ -2,12 +2,15 @@
 import { attempt, contentOf, defaultReaders, type StandardSchema } from "@titan/kv-common";
 import { stepsOf } from "./defaults.js";
 
-/** zod hides whether a default is a function, so a default counts as constant after so many equal reads. */
+/**
+ * zod hides whether a default is a function, so a default counts as constant if this many reads
+ * give the same value.
+ */
 const READS = 100;
 
 /**
- * Whether a record that lacks `path` gets a constant there, for which `holds` is true. The result
- * is false if the value may depend on the record, as under a transform of the enclosing object.
+ * Whether the schema's default at `path` is a constant that satisfies `holds`. The result is false
+ * if the value may depend on the record, as under a transform of the enclosing object.
  */
 export function hasConstantDefault(
   schema: StandardSchema,

@@ -7,7 +7,7 @@ import { isRecord } from "@titan/platform";
 
 type Fields = Record<string, unknown>;
 
-/** The paths of fields and of all that encloses them: `a.b[].c` gives `a`, `a.b` and `a.b[].c`. */
+/** The paths of the fields and of all their ancestors: `a.b[].c` gives `a`, `a.b` and `a.b[].c`. */
 export function pathsAlong(fields: readonly string[]): string[] {
   const along = (path: string): string[] =>
     Array.from(path.matchAll(/[^.[\]]+/g), (name) => path.slice(0, name.index + name[0].length));
@@ -35,7 +35,8 @@ export function lacks(data: unknown, path: string): boolean {
 }
 
 /**
- * Copies the values at `path` that `data` lacks from `asRead`, the schema's output for it.
+ * Where `data` lacks the value at `path`, copies it from `asRead`, which is the schema's output for
+ * `data`.
  * @returns whether `data` has changed
  */
 export function fillDefault(data: unknown, asRead: unknown, path: string): boolean {

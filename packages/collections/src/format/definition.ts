@@ -28,8 +28,9 @@ export interface StoredDefinition extends StoredMigrations, StoredDeclarations {
   /** The IDs of dropped indexes whose entries may not all be deleted yet. */
   readonly dropped: readonly string[];
   /**
-   * Whether records may have markers (see `records/context/markers.ts`). It is set with the first
-   * marker, and cleared when a build or query finds none.
+   * Whether records may have *markers*, keys that say that a record still needs a migration or
+   * default (see `records/context/markers.ts`). It is set with the first marker, and cleared when a
+   * build or query finds none.
    */
   readonly hasMarkers?: true | undefined;
   /** The highest version of the records that were copied from a collection with more migrations. */

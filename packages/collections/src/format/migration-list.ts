@@ -25,8 +25,9 @@ export interface StoredDeclarations {
   /** The declaration of each migration, in list order, up to the last one that has a name. */
   readonly declarations?: readonly Declaration[];
   /**
-   * The position, from 1, of the last bare function that was seen to change its own result.
-   * Programs without it must not rewrite migrated records; see `records/guesses/repeatability.ts`.
+   * The position, from 1, of the last bare function that was seen to change a record again when it
+   * ran twice. Programs without it must not rewrite migrated records; see
+   * `records/guesses/repeatability.ts`.
    */
   readonly oldestWriter?: number | undefined;
 }
@@ -121,9 +122,10 @@ export function withDeclarations<Stored extends StoredDeclarations>(
 }
 
 /**
- * The number of migrations that a program needs in order to replace a record that has had them. If
- * the function at `oldestWriter` has been given a name since, its `olderVersions` decides instead.
- * The nearest bare function before it then counts, since that may be unrepeatable too.
+ * The number of migrations that a program needs in order to overwrite a migrated record. Normally
+ * this is `oldestWriter`. If that function has since been given a name, its `olderVersions` decides
+ * for it, and the result is the position of the nearest bare function before it, which may also be
+ * unsafe to run twice.
  */
 export function oldestWriterOf({
   declarations = [],

@@ -1,14 +1,16 @@
 /**
- * How far a collection's migrations have come. A *version* is the number of a program's migrations,
- * and the definition has an entry for each version that has been deployed. It passes three states:
+ * The progress of a collection's migrations. A *version* is the number of a program's migrations,
+ * and the definition has an entry for each version that has been deployed. An entry passes through
+ * three states:
  *
  * - `checking`: the migrations are being tried on all records, and may still be withdrawn.
- * - `building`: they are part of the collection, and a sweep stores their results.
- * - `ready`: every record has had them, or has a marker.
+ * - `building`: they are part of the collection, and a *sweep*, a pass over all records, stores
+ *   their results.
+ * - `ready`: every record has been migrated, or has a *marker*, a key that says that it still has
+ *   to be.
  *
- * In each state, older programs mark the records that they write.
- *
- * docs/internals/collections.md defines sweeps, markers and claims.
+ * In each state, older programs add a marker for each record that they write. A *claim* is a key by
+ * which a check reserves a unique value. See docs/internals/collections.md.
  */
 import type { StoredIndex } from "./layout.js";
 
@@ -16,7 +18,7 @@ export interface StoredMigration {
   /** The version as text. The keys of its markers contain this ID. */
   readonly id: string;
   /**
-   * The number of migrations, or 0 for a sweep that only stores defaults. It is less by 0.5 in the
+   * The number of migrations, or 0 for a sweep that only stores defaults. It is 0.5 lower in the
    * state `checking`; see {@link checkingEntry}.
    */
   readonly version: number;
@@ -30,7 +32,9 @@ export interface StoredMigration {
 export interface StoredCheck {
   /** A hash of the migrations and indexes. Programs with the same ID share the check's progress. */
   readonly id: string;
-  /** Tells this check from an earlier one with the same ID, which has failed. */
+  /**
+   * The start time, which distinguishes this check from an earlier, failed one with the same ID.
+   */
   readonly startedMs: number;
   /** The IDs of earlier checks of the same version, whose results `unchanged` includes. */
   readonly repeats?: readonly string[];
@@ -45,9 +49,9 @@ export interface StoredMigrations {
 }
 
 /**
- * The entry of a version that is being checked, such as 1.5 for version 2. Release 0.4.0 would take
- * an entry with version 2 as proof of a finished check. Half a version less avoids that, and still
- * makes that release mark the records that lack the migrations.
+ * Creates the entry of a version that is being checked. It stores half a version less, such as 1.5
+ * for version 2, because release 0.4.0 would take version 2 as proof of a finished check. With 1.5,
+ * that release still marks the records that lack the migrations.
  */
 export function checkingEntry(version: number, check: StoredCheck): StoredMigration {
   return { id: `${version}`, version: version - 0.5, state: "checking", check };

@@ -147,7 +147,10 @@ class MarkedQuery {
   readonly #skipped = new Set<string>();
   #index: IndexLayout | undefined;
   #isWritable = true;
-  /** The omitted records in the read's snapshot. `onError` may write, so it gets them later. */
+  /**
+   * The omitted records in the read's snapshot. They are passed to `onError` only after the read,
+   * since it may write.
+   */
   #omitted: Omitted[] = [];
 
   constructor(context: Context, name: string, plan: QueryPlan) {

@@ -1,10 +1,10 @@
 /**
- * Brings a stored collection to what the program declares. Each step is skipped if it is done, so
- * opening a collection in which nothing has changed only reads its definition.
+ * Updates a stored collection to match what the program declares. Each step is skipped if it is
+ * done, so opening a collection in which nothing has changed only reads its definition.
  *
- * 1. New migrations are checked.
- * 2. They enter the definition, together with their names and the new indexes.
- * 3. Their results and the indexed defaults are stored.
+ * 1. New migrations are *checked*: tried on all records without changing any.
+ * 2. They are added to the definition, together with their names and the new indexes.
+ * 3. Their results and the defaults of indexed fields are stored.
  * 4. The new indexes are built.
  */
 import { type Definition, OLDEST_FORMAT, type StoredDefinition } from "../format/definition.js";
@@ -47,10 +47,15 @@ import {
 import { migrate } from "./migrations.js";
 import { exceedsLimit, retrying } from "./sweep.js";
 
-/** A check begins again if a process that shared it has found a problem. */
+/**
+ * The limit on restarts of a check. It restarts if another process that shared it has found a
+ * problem.
+ */
 const CHECK_ATTEMPTS = 100;
 
-/** What `openCollection` does, after it has read the definition. */
+/**
+ * Deploys the program's declarations for `openCollection`, which has already read the definition.
+ */
 export async function deployOnOpen(
   context: Context,
   build: boolean,
@@ -78,7 +83,8 @@ export async function deployOnOpen(
       return;
     }
     stored = await migrate(context, stored, options);
-    // Nothing depends on these keys being gone, and the next open tries again.
+    // A failure is ignored, since nothing depends on these keys being gone and the next open tries
+    // again.
     await deleteDropped(context, stored, call).catch(() => undefined);
     await buildIndexes(context, stored, declared, options);
   } catch (error) {
@@ -89,7 +95,7 @@ export async function deployOnOpen(
   }
 }
 
-/** What `build()` does. It also completes the indexes that the program does not declare. */
+/** Implements `build()`. It also completes the indexes that the program does not declare. */
 export async function deployAll(context: Context, options: BuildOptions): Promise<void> {
   const { store, layout, definitions } = context;
   const { onProgress: _, ...call } = options;
@@ -104,7 +110,10 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   await buildIndexes(context, stored, stored.indexes, options);
 }
 
-/** @param servesEarly whether the program runs queries before its migrations are complete */
+/**
+ * Checks new migrations, and adds them and the new indexes to the definition.
+ * @param servesEarly whether the program runs queries before its migrations are complete
+ */
 async function register(
   context: Context,
   definition: Definition | undefined,

@@ -41,8 +41,9 @@ export async function deleteDropped(
 }
 
 /**
- * Deletes the checkpoint and claims of a check, to make room in a keyspace that has reached its
- * quota. Without the claims, duplicates are still found when the records are migrated.
+ * Deletes the checkpoint of a check and its claims (reservations of unique values), to make room in
+ * a keyspace that has reached its quota. Without the claims, duplicates are still found when the
+ * records are migrated.
  */
 export async function deleteCheckKeys(
   { store, layout }: Context,

@@ -1,7 +1,8 @@
 /**
- * An index holds only stored values, so a default of an indexed field has to be stored. The definition
- * lists its path with the index. From then on programs without the default mark the records that they
- * write, and the sweep of a migration adds it to those that existed.
+ * Finds and registers the schema's defaults for indexed fields. An index holds only stored values,
+ * so such a default has to be stored in the records. The definition lists its path with the index.
+ * A migration's sweep then adds the default to the existing records, and programs without it mark
+ * the records that they write as outdated.
  */
 import {
   type CallOptions,
@@ -26,8 +27,8 @@ const ALL = Number.POSITIVE_INFINITY;
 export interface Defaults {
   readonly paths: readonly string[];
   /**
-   * Whether the schema may fill in further paths: its structure does not tell, and there was no
-   * record to try it on.
+   * Whether the schema may fill in further paths: that cannot be seen from its structure, and there
+   * was no record to test it with.
    */
   readonly isUnknown: boolean;
   /** Whether a record was found that lacks a default. Release 0.3.0 does not mark such records. */
@@ -35,8 +36,9 @@ export interface Defaults {
 }
 
 /**
- * Finds the indexed paths that the schema fills in, and notes them in `context.indexed`. It asks
- * the schema's structure first, and tries the schema on stored records where that does not tell.
+ * Finds the indexed paths that the schema fills in, and notes them in `context.indexed`. It
+ * inspects the schema's structure first, and where that is inconclusive, applies the schema to
+ * stored records.
  * @param search when to search all records: never, only if the program declares a new index, or
  *   always. Opening must not take longer as a collection grows, unless it has to build an index
  *   anyway.
@@ -148,8 +150,8 @@ export async function noteUnstoredDefaults(
     (path) => isSweeping || !indexes.some(({ defaults }) => defaults?.includes(path)),
   );
   const search = searches.of(db, `${layout.name} ${paths.join()}`, codec.schema);
-  // Only an empty result is reused. A record that lacked a default may have been replaced since,
-  // and if it has not, the new search ends there.
+  // Only an empty result is reused, since a record that lacked a default may have been replaced. If
+  // it has not, the new search stops at that record.
   if (search.unstored?.length !== 0)
     search.unstored = await retrying(() => findUnstored(context, paths, ALL, options));
   indexed.unstored = search.unstored;

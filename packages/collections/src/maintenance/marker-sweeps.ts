@@ -1,7 +1,7 @@
 /**
- * Brings marked records up to date, and notes in the definition when none is left.
- *
- * `records/context/markers.ts` explains markers.
+ * Brings marked records up to date, which is called *settling* them, and notes in the definition
+ * when none is left. A *marker* is a key that says that a record lacks a migration or default,
+ * usually because an older program wrote it (see `records/context/markers.ts`).
  */
 import type { CallOptions } from "@titan/kv-common";
 import type { Definition, StoredDefinition } from "../format/definition.js";
@@ -16,7 +16,10 @@ import { migrateRecords, type Unmigrated } from "../records/writes/writes.js";
 import { SharedSweep } from "./shared-sweep.js";
 import { lastKey, sweep } from "./sweep.js";
 
-/** It must not run code of the program, since other calls may be waiting for the sweep. */
+/**
+ * Receives the records that could not be updated. It must not run the application's code, since
+ * other calls may be waiting for the sweep.
+ */
 type OnProblems = (problems: Unmigrated[]) => void;
 
 const MAX_QUIET_QUERIES = 64;
@@ -61,7 +64,8 @@ export async function settleMarkers(
     };
     const shared = sharedSweepOf(context, reason);
     if (shared.isRunning) {
-      // Without markers there is nothing to wait for, and in an outage this fails in the call's own time.
+      // Check for markers before waiting for the running sweep. Without any there is nothing to
+      // wait for, and in an outage this read fails within the call's own timeout.
       if ((await lastKey(context, job)) === undefined) continue;
       hasFound = true;
     }

@@ -1,6 +1,8 @@
 /**
- * Tries migrations on all records before any is stored, so that a faulty one changes nothing. The check
- * is listed in the definition, so it can be resumed, and older programs mark what they write behind it.
+ * Tries migrations on all records before any result is stored, so that a faulty migration changes
+ * nothing. This *check* is listed in the definition, so that it can be resumed. While it is listed,
+ * older programs mark the records that they write, since the check may already have passed those
+ * keys.
  */
 
 import type { CallOptions } from "@titan/kv-common";
@@ -46,7 +48,9 @@ const MARKED = ".marked";
 /** If a check is still unfinished after this time, other programs assume that its deploy was given up. */
 const ABANDONED_MS = 24 * 3_600_000;
 
-/** Whether the program's migrations are unfinished, and have not been checked as it has them. */
+/**
+ * Whether the program's migrations are unfinished, and have not been checked in their current form.
+ */
 export function isUnchecked({ codec, check: own }: Context, stored: StoredDefinition): boolean {
   const check = entryOf(stored, codec.version)?.check;
   const isChecked = checkIdsOf(check).includes(own.id);
@@ -92,14 +96,15 @@ export async function checkMigrations(
     },
   );
   if (examples[0] === undefined) return check;
-  // If this fails, the check only counts as interrupted. The reason for its failure matters more.
+  // A failure to withdraw is ignored, since the check's own error matters more. The check then
+  // merely counts as interrupted.
   await withdraw(context, check, options).catch(() => undefined);
   throw notBegun(context, examples[0], examples);
 }
 
 /**
- * Checks the migrations where the limit on values leaves no room to list the check in the definition.
- * Such a check keeps its state in memory, so it begins again after an interruption.
+ * Checks the migrations when the limit on value sizes leaves no room to list the check in the
+ * definition. Such a check keeps its state in memory, so it begins again after an interruption.
  * @throws CollectionError as {@link checkMigrations} does
  */
 export async function checkUnlisted(context: Context, options: CallOptions): Promise<void> {
@@ -140,10 +145,11 @@ async function findProblems(
 ): Promise<Problem[]> {
   const { layout, codec } = context;
   const isResumed = (await retrying(() => context.store.get(build.key, options))) !== undefined;
-  // A changed schema leaves the check's ID as it is, but usually fails on the first records already.
+  // A schema change does not change the check's ID, so a resumed check repeats the first records. A
+  // faulty schema usually fails on those.
   let examples = isResumed ? await checkFirst(context, build, REPEATED_RECORDS, options) : [];
   if (examples.length === 0) examples = await runBuild(context, build, options, onProgress);
-  // Older programs have marked what they wrote behind the check.
+  // Also check the marked records, which older programs wrote while the check was running.
   if (examples.length === 0 && context.definitions.last?.stored.hasMarkers) {
     const markers = layout.markerPrefix(`${codec.version}`);
     examples = await runBuild(
@@ -179,7 +185,10 @@ async function checkFirst(
   return [];
 }
 
-/** A program that may only read finds out by itself which indexes a migration without a check changes. */
+/**
+ * Finds out in memory which indexes the migrations change, when no check is stored and the program
+ * cannot store one.
+ */
 export async function checkWithoutWriting(context: Context, options: CallOptions): Promise<void> {
   const { layout, codec, definitions } = context;
   const { stored, indexes } = definitions.last as Definition;
@@ -201,7 +210,10 @@ export async function checkWithoutWriting(context: Context, options: CallOptions
   context.check.unchanged = unchanged.map((index) => index.stored.id);
 }
 
-/** Removes the checks of deploys that were given up, for which the running version would mark its writes forever. */
+/**
+ * Removes the checks of abandoned deploys. Otherwise the running version would keep marking its
+ * writes forever.
+ */
 export async function abandonOldChecks(
   context: Context,
   stored: StoredDefinition,
@@ -301,7 +313,7 @@ function without(old: StoredDefinition, check: StoredCheck): StoredDefinition {
   return withEndedCheck({ ...old, migrations: others.length > 0 ? others : undefined });
 }
 
-/** Removes every trace of a check that has failed. */
+/** Removes a failed check from the definition, and deletes its keys. */
 async function withdraw(
   context: Context,
   check: StoredCheck,

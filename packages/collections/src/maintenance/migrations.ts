@@ -98,7 +98,7 @@ async function migrateStep(
       tx,
       problems.filter(({ type }) => type === "duplicate").map(markerOf),
     );
-  // The problem of a marked record is due to an older program, and does not stop the migration.
+  // A problem with a marked record was caused by an older program, and does not stop the migration.
   const markers = await tx.getMany(problems.map(markerOf));
   return problems.filter((_, at) => markers[at] === undefined);
 }

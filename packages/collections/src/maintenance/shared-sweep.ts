@@ -1,10 +1,12 @@
 /**
- * Lets concurrent calls share a sweep of markers. One call, the *leader*, sweeps with its own deadline
- * and signal. The others follow it, and are done once a sweep that began after their call has left
- * nothing. So no call sees more than two sweeps finish, however many records are marked meanwhile.
+ * Lets concurrent calls share one *sweep*, a pass that updates the records that are marked as
+ * outdated. One call, the *leader*, sweeps with its own deadline and signal. The others wait, and
+ * are done once a sweep that began after their call has completed without problems. So no call
+ * waits for more than two sweeps, however many records are marked meanwhile.
  *
  * No error passes from one call to another. If the leader gives up, the next call takes its place.
- * If the sweep fails, stalls or leaves records with problems, each call sweeps what is left by itself.
+ * If the sweep fails, stalls or leaves records with problems, each call sweeps the remaining
+ * records by itself.
  */
 import { type CallOptions, classifyError } from "@titan/kv-common";
 import { type Timers, waitFor } from "@titan/platform";
@@ -25,7 +27,7 @@ export class SharedSweep {
   #isRunning = false;
   /** How many sweeps have begun, which is also the number of the latest. */
   #begun = 0;
-  /** The number of the last sweep that has left nothing. */
+  /** The number of the last sweep that completed without problems. */
   #lastComplete = 0;
   /** How many sweeps have failed or met problems. */
   #setbacks = 0;

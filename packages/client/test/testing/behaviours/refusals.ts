@@ -1,4 +1,7 @@
-/** Requests that are not done: limits, keyspaces, orders to a cluster that is none. */
+/**
+ * Requests that a single node refuses: those over a limit, and invalid keyspace or cluster
+ * commands.
+ */
 import { type Behaviour, endOf, readRefused, refused } from "./behaviour.js";
 
 const INVALID = "CLIENT_INVALID_ARGUMENT";

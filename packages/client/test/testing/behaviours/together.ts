@@ -1,7 +1,7 @@
-/** Calls on several keys at one moment. */
+/** Atomic calls on several keys. */
 import { type Behaviour, endOf, gather, readRefused, refused } from "./behaviour.js";
 
-/** Keys, and the shards of sixteen that they are on in every cluster. */
+/** Keys on different shards, and the numbers of those shards in any cluster that has sixteen. */
 const APART = ["a", "b", "c", "d"];
 const APART_SHARDS = { shards: "5, 7, 10, 13" };
 

@@ -1,10 +1,13 @@
-/** Watches, and locks, which rest on them. */
+/** Watches, and the locks that are built on them. */
 import type { Watch, WatchEvent } from "../../../src/index.js";
 import { type Behaviour, endOf, readRefused } from "./behaviour.js";
 
 type Events = Watch<WatchEvent<string>>;
 
-/** The next event that is one of a key, as text: its type, what is behind the prefix of its key, its value. */
+/**
+ * Returns the next event other than progress as text: its type, its key without `prefix`, and its
+ * value.
+ */
 async function nextOf(watch: Events, prefix: string): Promise<string> {
   for (;;) {
     const { value: event } = await watch.next();
