@@ -31,7 +31,8 @@ export async function verifyByCounting(
     snapshot = store.snapshot();
     return await count(context, snapshot, options);
   } catch {
-    // The sweep needs no lasting snapshot. It meets any other failure again, and reports it.
+    // Fall back to the sweep, which needs no long-lived snapshot. If the failure has another cause,
+    // the sweep fails too and reports it.
     return undefined;
   } finally {
     snapshot?.release();
@@ -52,7 +53,8 @@ async function count(
   const uniqueStarts = indexes
     .filter((index) => index.stored.unique)
     .map(({ prefix }) => prefix + SEPARATOR);
-  // The value of an entry is checked in the scan if its key ends with the ID, and else here.
+  // The entry of a unique index must have the record's ID as its value. For other entries, the key
+  // ends with the ID, and the scan below checks the value.
   const exists = ({ key, id, index }: Entry): boolean =>
     index.stored.unique ? snapshot.getSync(key) === id : snapshot.hasSync(key);
   const check = { context, mode: "verify" } as const;

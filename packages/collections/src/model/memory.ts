@@ -1,6 +1,7 @@
 /**
- * What a process remembers of its collections. A server may open a collection for each request, so
- * whatever should happen only once cannot be noted in the open collection.
+ * Per-process state about collections. A server may open a collection for each request, so the flag
+ * for something that should happen only once, such as a warning, cannot be kept in the collection
+ * object.
  */
 
 const MAX_NAMES = 10_000;

@@ -1,18 +1,26 @@
 /**
- * Decides what follows from a due job's key. An attempt is *interrupted* if its lease expires. Unless the
- * job was running alone, another may have crashed its worker, so the attempt is *excused*: it does not count.
+ * Decides from the key of a due job whether it runs again, runs alone, or becomes a dead letter.
+ *
+ * An attempt is *interrupted* if its lease expires. Unless the job was running alone, another job
+ * may have crashed the worker, so the attempt is *excused*: it does not count towards the limit.
  */
 import type { QueueContext } from "./queue-context.js";
 import { type JobFields, MAX_EXCUSED } from "./queue-keys.js";
 
 export const UNFINISHED = "the last attempt did not finish: its worker ended or lost its lease";
-/** One interruption is routine, as in a deploy, and should not cost the workers their concurrency. */
+/**
+ * After this many excused attempts, a job runs alone. A single interruption is routine, as in a
+ * deploy, and should not reduce the workers' concurrency.
+ */
 const EXCUSED_BEFORE_ISOLATION = 2;
 
 export interface AttemptPlan {
   /** How many of the earlier attempts do not count. */
   readonly excused: number;
-  /** For how many leases other jobs wait for this attempt. It is 0 if the job need not run alone. */
+  /**
+   * How long other jobs wait for this attempt, in lease durations. It is 0 if the job need not run
+   * alone.
+   */
   readonly isolationLeases: number;
   /** If it is set, the job becomes a dead letter with this error, without running. */
   readonly refusal?: string;
@@ -21,7 +29,8 @@ export interface AttemptPlan {
 export function planAttempt({ backoffMs }: QueueContext, job: JobFields): AttemptPlan {
   const allowed = backoffMs.length + 1;
   const isExhausted = job.attempts - job.excused >= allowed;
-  // Release 0.5.0 stores no state, but leaves a job without attempts only by an interruption.
+  // Release 0.5.0 stores no state. In that release, only an interruption can leave a job in the
+  // queue with no attempts remaining.
   const state = job.state ?? (isExhausted ? "shared" : "waiting");
   const ordinary = { excused: job.excused, isolationLeases: 0 };
   if (state === "waiting") {
@@ -38,6 +47,7 @@ export function planAttempt({ backoffMs }: QueueContext, job: JobFields): Attemp
   }
   const excused = job.excused + (isExcused ? 1 : 0);
   const isIsolated = excused >= EXCUSED_BEFORE_ISOLATION || job.attempts + 1 >= allowed;
-  // The time doubles, so that a job that crashes late is eventually alone when it does.
+  // The isolation time doubles with each excused attempt, so that even a job that crashes late in
+  // its run is eventually alone when it crashes.
   return { excused, isolationLeases: isIsolated ? 2 ** Math.max(0, excused - 1) : 0 };
 }

@@ -1,4 +1,6 @@
-/** Lists, corrects and removes dead letters. */
+/**
+ * Lists, corrects and removes dead letters, which are the jobs that have failed all their attempts.
+ */
 import { attempt, type CallOptions, type Key, type Transaction } from "@titan/kv-common";
 import type { DeadLetter } from "./api.js";
 import { UNFINISHED } from "./attempts.js";
@@ -11,7 +13,8 @@ export async function* listDeadLetters(
   { store, keys, codec }: QueueContext,
   options: CallOptions | undefined,
 ): AsyncIterableIterator<DeadLetter<unknown>> {
-  // A letter is yielded when the next one begins, because its error follows it in a key of its own.
+  // A dead letter's error is stored in a separate key that follows it, so each letter is yielded
+  // only when the next one begins.
   let letter: DeadLetter<unknown> | undefined;
   let errorKey = "";
   const range = { ...options, prefix: keys.deadPrefix, consistent: false } as const;

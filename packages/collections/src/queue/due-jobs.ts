@@ -1,6 +1,9 @@
 /**
- * Finds the jobs that are due, without polling. A worker sleeps only after a take has found nothing while
- * a watch was running. It then reads the next due time, and the watch reports any earlier one.
+ * Finds the jobs that are due, without polling. The store's `take` returns due jobs and *holds*
+ * them, which hides them from other workers' takes for a short time.
+ *
+ * A worker sleeps only after a take has found nothing while a watch was running. It then reads the
+ * next due time, and the watch wakes it if a job with an earlier time is written.
  */
 import {
   COLLECTION,
@@ -15,11 +18,17 @@ import { WITHOUT_RESUMING } from "../model/store-failures.js";
 import type { QueueContext } from "./queue-context.js";
 import { toText } from "./queue-keys.js";
 
-/** A hold only keeps workers from competing for the same jobs. The claim decides who runs one. */
+/**
+ * The longest hold. A hold only keeps workers from competing for the same jobs. The write that
+ * claims a job decides which worker runs it.
+ */
 const MAX_HOLD_MS = 2_000;
-/** Timers miss jumps of the wall clock, so a sleeping worker reads that clock again, without any call. */
+/**
+ * Timers do not notice jumps of the wall clock, so a sleeping worker rereads the clock at this
+ * interval. That needs no call to the store.
+ */
 const MAX_SLEEP_MS = 10_000;
-/** A busy worker needs no watch, and ends it after so many changes. */
+/** A busy worker needs no watch, so it ends the watch after this many changes. */
 const MAX_UNNEEDED_CHANGES = 256;
 /** The pause after a watch has lost its connection. */
 const RECONNECT_MS = 100;
@@ -28,13 +37,13 @@ export class DueJobs {
   readonly #context: QueueContext;
   readonly #stopping: AbortSignal;
   readonly #holdMs: number;
-  /** It is set while a watch runs, and ends that watch. */
+  /** Ends the running watch. It is undefined while no watch runs. */
   #watching: AbortController | undefined;
   #watchFailure: { readonly error: unknown } | undefined;
   #unneededChanges = 0;
   /** The earliest time at which another take may find something. */
   #nextDueMs = Number.POSITIVE_INFINITY;
-  /** It is set while the worker sleeps. */
+  /** Wakes the sleeping worker. It is undefined while the worker is awake. */
   #wake: (() => void) | undefined;
 
   constructor(context: QueueContext, stopping: AbortSignal) {
@@ -44,7 +53,10 @@ export class DueJobs {
     onAbort(stopping, () => this.#endWatch());
   }
 
-  /** Returns up to `limit` jobs. If there are none, it returns nothing once there may be some. */
+  /**
+   * Returns up to `limit` due jobs. If there are none, it waits until some may be due and returns
+   * an empty array, so that the caller tries again.
+   */
   async take(limit: number): Promise<StoredEntry<Uint8Array, Uint8Array>[]> {
     const { store, keys } = this.#context;
     const bound = keys.dueBound();
@@ -67,7 +79,8 @@ export class DueJobs {
     if (this.#nextDueMs <= clock.wallMs()) return;
     let key = await this.#keyAfter(keys.jobPrefix);
     if (key !== undefined && toText(key) < bound) {
-      // The take has skipped this job, so a worker holds it. That worker may die before its claim.
+      // This job is due but `take` skipped it, so another worker holds it. That worker may die
+      // before claiming it, so look again when the hold expires.
       this.#expect(clock.wallMs() + this.#holdMs);
       key = await this.#keyAfter(bound);
     }

@@ -17,13 +17,19 @@ export function isOversized(error: unknown): boolean {
   return kind === "too-large" || kind === "invalid-argument";
 }
 
-/** Whether a smaller write could succeed. */
+/**
+ * Whether a write failed because of a size limit or a lack of space, so that a smaller one could
+ * succeed.
+ */
 export function lacksRoom(error: unknown): boolean {
   const { reason } = Object(error) as { reason?: string };
   return isOversized(error) || (classifyError(error).kind === "full" && reason !== "RATE_LIMITED");
 }
 
-/** The pause after so many failed calls in a row. It leaves time for several renewals in a lease. */
+/**
+ * Returns the pause after `failures` failed calls in a row. It is short enough to allow several
+ * renewal attempts within one lease.
+ */
 export function retryPauseMs(failures: number, leaseMs: number): number {
   return backoffMs(failures, { baseMs: 25, maxMs: Math.min(leaseMs / 4, 2_000) });
 }
@@ -38,7 +44,10 @@ export function shorten(text: string, length: number): string {
   return text.length > length ? `${text.slice(0, length - 1)}…` : text;
 }
 
-/** Some errors, such as those of `fetch`, say what has happened only in their cause. */
+/**
+ * Describes an error together with its cause. Some errors, such as those of `fetch`, explain the
+ * failure only there.
+ */
 function withCause(thrown: unknown): string {
   const { cause } = Object(thrown) as { cause?: unknown };
   const text = describe(thrown);
@@ -57,7 +66,10 @@ function describe(value: unknown): string {
   return json === undefined || json === "{}" ? JSON.stringify(simpleFieldsOf(value)) : json;
 }
 
-/** It includes inherited getters, such as the status of a `Response`, and follows no reference. */
+/**
+ * Collects an object's string, number and boolean fields, including inherited getters such as the
+ * status of a `Response`. Nested objects are skipped.
+ */
 function simpleFieldsOf(value: object): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   for (const name in value) {

@@ -1,21 +1,24 @@
 /**
- * Lets a job run alone, so that a crash can be attributed to it. A crash ends the jobs of all queues, so
- * their workers share one instance. Jobs wait here in order of arrival, before they are claimed.
+ * Lets a job run alone in its process, so that a crash can be attributed to it. A crash ends the
+ * jobs of all queues, so the workers of all queues share one `Isolation`. Jobs wait here in order
+ * of arrival, before they are claimed.
  *
- * No job waits for another that has run for longer than the isolation time of both. So a handler that
- * hangs, or that awaits another job, causes no deadlock.
+ * The wait is bounded: a job stops waiting for a running job once that has run for longer than the
+ * `isolationMs` of both. So a handler that hangs, or that awaits another job, causes no deadlock.
  */
 import { waitFor } from "@titan/platform";
 import type { QueueClock } from "./ports.js";
 
 export interface IsolatedRun {
-  /** It is 0 for a job that may run beside others. */
+  /** How long the job should run alone. It is 0 for a job that may run beside others. */
   readonly isolationMs: number;
   /** How often `reserve` must be called while the run waits. */
   readonly reserveEveryMs: number;
   /** Keeps other processes from waiting for the same job. @returns false if one has taken it */
   reserve(): Promise<boolean>;
-  /** Reports that `staysAlone` may no longer hold. */
+  /**
+   * Called when a worker is added to the process, after which `staysAlone` may no longer be true.
+   */
   onWorkerAdded(): void;
 }
 
@@ -24,13 +27,19 @@ interface WorkerSettings {
   readonly leaseMs: number;
 }
 
-/** Stores and clients have different default clocks, which both have this property. */
+/**
+ * Marks a real clock. Stores and clients have different default clocks, and both have this
+ * property.
+ */
 const SYSTEM_CLOCK = Symbol.for("titan.systemClock");
 const THIS_PROCESS = {};
 
 const instances = new WeakMap<object, Isolation>();
 
-/** A clock stands for a process, so the simulated processes of a test do not affect each other. */
+/**
+ * Returns the `Isolation` of the process that uses `clock`. Each fake clock counts as a separate
+ * process, so the simulated processes of a test do not affect each other.
+ */
 export function isolationOf(clock: QueueClock): Isolation {
   const owner = SYSTEM_CLOCK in clock ? THIS_PROCESS : clock;
   const isolation = instances.get(owner) ?? new Isolation(clock);
@@ -40,9 +49,9 @@ export function isolationOf(clock: QueueClock): Isolation {
 
 export class Isolation {
   readonly #clock: QueueClock;
-  /** The monotonic time at which each run has entered. */
+  /** The admitted runs, each with the monotonic time of its admission. */
   readonly #running = new Map<IsolatedRun, number>();
-  /** At most one run of each worker, with the function that wakes it. */
+  /** The waiting runs, at most one per worker, each with the function that wakes it. */
   readonly #waiting = new Map<IsolatedRun, () => void>();
   #isolated: { readonly run: IsolatedRun; readonly untilMs: number } | undefined;
   /** Runs that have lost their lease. No job waits for them, but they can still crash the process. */
@@ -60,7 +69,10 @@ export class Isolation {
     return () => void this.#workers.delete(worker);
   }
 
-  /** The unit of isolation times, so that a queue with a long lease does not stall the others. */
+  /**
+   * The shortest lease among the workers. Isolation times are multiples of it, so that a queue with
+   * a long lease does not stall the others.
+   */
   get shortestLeaseMs(): number {
     return Math.min(...Array.from(this.#workers, ({ leaseMs }) => leaseMs));
   }
@@ -115,7 +127,10 @@ export class Isolation {
     return isolated?.run === run && isolated.untilMs >= this.#clock.monotonicMs() + durationMs;
   }
 
-  /** @returns the time for which the first of the remaining runs has to wait */
+  /**
+   * Admits waiting runs in order, until one has to wait longer.
+   * @returns how long that run still has to wait, or 0 if all were admitted
+   */
   #admitWaiting(): number {
     for (const [run, wake] of this.#waiting) {
       const delayMs = this.#delayMs(run);

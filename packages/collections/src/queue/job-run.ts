@@ -1,6 +1,8 @@
 /**
- * One attempt of a job: claim it, renew its lease while the handler runs, and store the outcome. A lease is
- * only a later due time, so the job of a worker that dies or gives up becomes due by itself.
+ * One attempt of a job: claim it, renew its lease while the handler runs, and store the outcome.
+ * Each of these writes is a *move*, which replaces the job's key (see `moves.ts`). A lease is only
+ * a later due time in that key, so if a worker dies or gives up, its job becomes due again by
+ * itself.
  *
  * Invariant: a move begins only after the outcome of the previous one is known.
  */
@@ -23,7 +25,10 @@ import type { QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, type JobStatus, toText } from "./queue-keys.js";
 
 const RENEWALS_PER_LEASE = 3;
-/** A reservation is short, since it delays the job if its worker stops. */
+/**
+ * The longest reservation (see `reserve`). It is short, because it delays the job if the worker
+ * stops.
+ */
 const MAX_RESERVATION_MS = 6_000;
 const SHORT_ERROR_LENGTH = 60;
 
@@ -43,9 +48,12 @@ export class JobRun implements IsolatedRun {
   readonly #value: Uint8Array;
   readonly #attempt: number;
   readonly #plan: AttemptPlan;
-  /** The status with which the job was found, if it was interrupted. */
+  /** The job's status before this attempt. `reserve` keeps it in the key of an interrupted job. */
   readonly #interrupted: JobStatus;
-  /** It replaces the lease as the unit of time while the job is isolated. */
+  /**
+   * While the job runs alone, isolation and renewal times are based on this duration instead of
+   * `leaseMs`.
+   */
   readonly #isolationUnitMs: number;
   readonly #lost = new AbortController();
   #key: Key;
@@ -85,7 +93,10 @@ export class JobRun implements IsolatedRun {
     return Math.floor(Math.min(this.#context.leaseMs, MAX_RESERVATION_MS) / RENEWALS_PER_LEASE);
   }
 
-  /** Postpones the job without using an attempt. One that need not run alone is left to any worker. */
+  /**
+   * Postpones the job's due time while the run waits to run alone. This does not use up an attempt.
+   * A job that need not run alone is not reserved, so any worker may take it.
+   */
   async reserve(): Promise<boolean> {
     const { clock, keys } = this.#context;
     const nowMs = clock.monotonicMs();
@@ -102,7 +113,7 @@ export class JobRun implements IsolatedRun {
     if (this.#isStoredAsAlone) this.#wakeRenewals?.();
   }
 
-  /** Whether the job is still this run's, if it is stored under `key`. */
+  /** Whether `key` is a key that this run holds or is about to write for its job. */
   owns(key: Key): boolean {
     return [this.#key, this.#nextKey].includes(toText(key));
   }
@@ -112,12 +123,15 @@ export class JobRun implements IsolatedRun {
     if (!this.#hasHandled) this.#lost.abort(reason);
   }
 
-  /** It rejects with an error of the store that has left the job to a later attempt. */
+  /**
+   * Runs the attempt. If a store error prevents finishing it, the promise rejects with that error
+   * and the job is left for a later attempt.
+   */
   async run(): Promise<void> {
     const { backoffMs, leaseMs } = this.#context;
     if (this.#plan.refusal !== undefined) return this.#reject(this.#plan.refusal);
     if (!(await this.#lease())) return;
-    // A claim that has waited through an outage has little or nothing of its lease left.
+    // If an outage delayed the claim, little or none of the lease is left, so renew it first.
     if (this.#leaseAgeMs() > leaseMs / 2 && !(await this.#lease())) return;
 
     this.#isHandling = true;
@@ -171,7 +185,8 @@ export class JobRun implements IsolatedRun {
       this.#wakeRenewals = wake;
     };
     while (this.#isHandling) {
-      // A stored state that is no longer true is corrected at once.
+      // If the key says "alone" but the job may no longer be, renew without waiting to correct the
+      // key.
       if (!this.#isStoredAsAlone || this.#staysAlone()) {
         const periodMs = this.#isStoredAsAlone ? this.#isolationUnitMs : leaseMs;
         await waitFor(clock, untilAge(periodMs / RENEWALS_PER_LEASE), undefined, listen, true);
@@ -201,7 +216,7 @@ export class JobRun implements IsolatedRun {
     this.#owner.report(error, { id: this.id, attempt: this.#attempt });
   }
 
-  /** The answer has to stay true until the next renewal is stored. */
+  /** Whether the job will be alone in the process until the next renewal is stored. */
   #staysAlone(): boolean {
     return this.#context.isolation.staysAlone(this, this.#isolationUnitMs / 2);
   }
@@ -238,7 +253,10 @@ export class JobRun implements IsolatedRun {
     }
   }
 
-  /** If a limit or a quota leaves no room for the error, it is shortened, and then left out. */
+  /**
+   * Makes the job a dead letter. If a size limit or a quota leaves no room for the error text, the
+   * text is shortened, and omitted if it still does not fit.
+   */
   async #bury(error: string, attempts: number): Promise<boolean> {
     const counted = attempts - this.#plan.excused;
     const letter = { key: this.#context.keys.newDeadKey(this.id, counted), value: this.#value };
@@ -255,8 +273,9 @@ export class JobRun implements IsolatedRun {
 
   /**
    * Repeats a move until its outcome is known.
-   * @param destination is called for each try until one may have been applied. A lease that was
-   *   refused during an outage therefore counts from the end of that outage.
+   * @param destination computes the new entries. It is called again for each try, until a try may
+   *   have been applied. So a lease that was refused during an outage counts from the end of that
+   *   outage.
    */
   #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
     let inDoubt: Move["to"] | undefined;
@@ -271,7 +290,10 @@ export class JobRun implements IsolatedRun {
     }, isFinal);
   }
 
-  /** Repeats a call until it succeeds, or until the worker waits only for it to stop. */
+  /**
+   * Retries a call until it succeeds or fails with a fatal or `isFinal` error. If the worker is
+   * stopping and the handler is not running, the next try is the last.
+   */
   async #repeat<R>(call: () => Promise<R>, isFinal: (error: unknown) => boolean): Promise<R> {
     const { clock, leaseMs } = this.#context;
     const { stopping } = this.#owner;

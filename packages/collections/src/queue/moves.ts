@@ -1,6 +1,7 @@
 /**
- * The one write that workers make: replacing a job's key, if it still exists. A key never returns once it
- * is gone, so a move applies at most once, and one with an unknown outcome can be repeated to learn it.
+ * A *move* is the only kind of write that workers make: it replaces a job's key, provided that the
+ * key still exists. A deleted key is never written again, so a move applies at most once. If the
+ * outcome of a move is unknown, repeating it reveals the outcome.
  */
 import type { Key, KeyValueStore, TxnRequest } from "@titan/kv-common";
 import { lacksRoom } from "./failures.js";
@@ -9,15 +10,21 @@ export type ByteStore = KeyValueStore<Uint8Array, Uint8Array>;
 
 export interface Move {
   readonly from: Key;
-  /** The job's new entry comes first. A job that has succeeded has none. */
+  /**
+   * The entries to write, with the job's new entry first. The list is empty for a job that has
+   * succeeded.
+   */
   readonly to: readonly { readonly key: string; readonly value: Uint8Array }[];
-  /** Whether an earlier try may have been applied. If not, another worker wrote any equal key. */
+  /**
+   * Whether an earlier try may have been applied. If not, an existing destination key must have
+   * been written by another worker.
+   */
   readonly isInDoubt: boolean;
 }
 
 interface Group {
   readonly moves: Move[];
-  /** False if nothing was written, so that each move has to be tried by itself. */
+  /** Resolves to false if the group wrote nothing. Each move then has to be tried separately. */
   readonly isApplied: Promise<boolean>;
 }
 
@@ -44,7 +51,8 @@ export class Mover {
     const request = { ...requestOf([move]), otherwise };
     const { succeeded, answers } = await this.#store.txn(request).catch(async (error: unknown) => {
       if (!lacksRoom(error)) throw error;
-      // A full quota refuses the move of a key that is gone, because its deletion would free no room.
+      // A full quota also refuses a move whose source key is gone, since deleting that key would
+      // free no room. So check the condition alone to tell the two cases apart.
       const result = await this.#store.txn({ ...request, then: [] });
       if (result.succeeded) throw error;
       return result;
@@ -63,7 +71,8 @@ export class Mover {
 
   async #applyGroup(moves: readonly Move[]): Promise<boolean> {
     if (this.#group?.moves === moves) this.#group = undefined;
-    // Two workers can claim one job if its hold has expired. Both would pass a common condition.
+    // Two workers of this process can claim the same job if its hold has expired. In one shared
+    // transaction, both claims would pass the condition.
     const sources = new Set(moves.map(({ from }) => String(from)));
     if (moves.length === 1 || sources.size < moves.length) return false;
     try {

@@ -77,7 +77,10 @@ export async function openQueue(
   return createQueue(context);
 }
 
-/** A queue that exists can be opened without the right to write. */
+/**
+ * Checks the store and the queue's format key, and creates that key if it is missing. An existing
+ * queue can be opened without write permission.
+ */
 async function prepareStore(context: QueueContext, call: CallOptions): Promise<void> {
   const { store, defaultTtl } = context;
   const key = context.keys.formatKey;

@@ -24,7 +24,10 @@ function randomToken(): string {
   return word.toString(16).padStart(8, "0");
 }
 
-/** A queue follows the store's own clock if that tells the date, so that tests can advance both. */
+/**
+ * Uses the store's own clock if it has wall time and timers, so that a test can advance the store
+ * and the queue together.
+ */
 export function portsOf(store: object): QueuePorts {
   const origin = Reflect.get(store, ORIGIN) as { clock?: Partial<QueueClock> } | undefined;
   const isComplete = origin?.clock?.wallMs !== undefined && origin.clock.schedule !== undefined;

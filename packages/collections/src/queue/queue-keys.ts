@@ -19,7 +19,10 @@ export const MAX_EXCUSED = 7;
 
 const JOB_FIELDS = /^(?<time>\d{15})#(?<id>[\da-f]{32})#(?<attempts>\d{4})#[\da-f]{8}$/;
 const DEAD_FIELDS = /^(?<id>[\da-f]{32})#(?<time>\d{15})#(?<attempts>\d{4})$/;
-/** The first half of a token that a worker wrote is this marker, a state and the excused attempts. */
+/**
+ * When a worker writes a key, the first four digits of its token are this marker, the job's state
+ * and the number of excused attempts. The other four are random.
+ */
 const MARKER = "e5";
 const STATES = ["waiting", "shared", "alone"] as const;
 const MARKED_TOKEN = new RegExp(`#${MARKER}(?<state>[0-2])(?<excused>[0-${MAX_EXCUSED}])\\w{4}$`);
@@ -35,18 +38,23 @@ export interface KeyFields {
 export interface JobStatus {
   /** Whether the job waits for a retry, may be running beside others, or is running alone. */
   readonly state: (typeof STATES)[number];
-  /** How many of its attempts do not count. */
+  /** How many attempts do not count towards the limit (see `attempts.ts`). */
   readonly excused: number;
 }
 
 export interface JobFields extends KeyFields, Pick<JobStatus, "excused"> {
-  /** It is undefined for a new job, and after a move by release 0.5.0. */
+  /**
+   * The state is undefined for a new job, and for one whose key was last written by release 0.5.0.
+   */
   readonly state: JobStatus["state"] | undefined;
 }
 
 const decoder = new TextDecoder();
 
-/** These order the jobs that this process adds within one millisecond, through any handle. */
+/**
+ * The time and sequence number of the last ID. They order the jobs that this process adds within
+ * one millisecond, across all queue objects.
+ */
 let lastIdMs = 0;
 let sequence = 0;
 
@@ -78,7 +86,10 @@ export class QueueKeys {
     return digits(nowMs, 11, 16) + digits(sequence, 5, 16) + randomToken() + randomToken();
   }
 
-  /** The token makes each key new, so a worker that finds this key knows that it wrote it. */
+  /**
+   * Builds a job's key. The random token makes it unique, so a worker that later finds this key
+   * knows that its own write was applied.
+   */
   newJobKey(id: string, attempts: number, delayMs: number, status?: JobStatus): string {
     const due = digits(this.#nowMs() + Math.ceil(delayMs), 15);
     const head = status ? `${MARKER}${STATES.indexOf(status.state)}${status.excused}` : "";
@@ -101,7 +112,8 @@ export class QueueKeys {
     const fields = parseFields(JOB_FIELDS, text);
     if (fields === undefined) return undefined;
     const { state, excused } = MARKED_TOKEN.exec(text)?.groups ?? {};
-    // A random token can begin with the marker. The latest attempt is never among the excused ones.
+    // A fully random token can begin with the marker by chance. A real status always has fewer
+    // excused attempts than attempts, since the latest one is never excused.
     if (state === undefined || Number(excused) >= fields.attempts) {
       return { ...fields, state: undefined, excused: 0 };
     }

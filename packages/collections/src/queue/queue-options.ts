@@ -8,7 +8,7 @@ import type { QueueContext } from "./queue-context.js";
 /** No name contains `~` or `#`, so the keys of one queue never begin with the prefix of another. */
 const QUEUE_NAME = /^(\{[\p{L}\p{N}_.:/@-]{1,128}\})?[\p{L}\p{N}_.:/@-]{1,128}$/u;
 const DAY_MS = 86_400_000;
-/** This is ten years, so that a timestamp in the place of a delay is refused. */
+/** The limit is ten years, so that a timestamp passed as a delay by mistake is refused. */
 const MAX_DELAY_MS = 3_653 * DAY_MS;
 const MIN_LEASE_MS = 100;
 const MAX_RETRIES = 1_000;

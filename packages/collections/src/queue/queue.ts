@@ -25,7 +25,7 @@ const WRITE_OPTIONS: OptionNames<RecordOptions> = { ...CALL_OPTIONS, independent
 const ADD_OPTIONS: OptionNames<AddOptions> = { delayMs: true, ...WRITE_OPTIONS };
 
 export function createQueue(context: QueueContext): StoredQueue {
-  // All jobs of one transaction share a check.
+  // `checkWritable` runs once per transaction, however many jobs it adds.
   const checks = new WeakMap<object, Promise<void>>();
   return {
     name: context.name,
@@ -44,7 +44,8 @@ export function createQueue(context: QueueContext): StoredQueue {
         async add(job, options) {
           checkOptions(options, { delayMs: true }, "in(tx).add()");
           const { id, key, value } = newJob(context, job, options);
-          // The put comes first, so that no commit lacks a job whose call was not awaited.
+          // Put the job before the first `await`, so that the commit includes it even if the caller
+          // does not await this call.
           tx.put(key, value);
           if (!checks.has(given)) checks.set(given, checkWritable(context, tx));
           try {
@@ -109,7 +110,10 @@ function newJob(
   return { id, key: keys.newJobKey(id, 0, toDelayMs(options)), value: codec.encode(job) };
 }
 
-/** Unlike a plain write, a transaction waits its turn in a burst, and is refused within another one. */
+/**
+ * Runs a write in a transaction. Unlike a plain write, a transaction is queued during a burst of
+ * calls, and is refused within another transaction.
+ */
 async function transact<R>(
   context: QueueContext,
   options: RecordOptions | undefined,
@@ -135,8 +139,9 @@ async function checkWritable(context: QueueContext, tx: ByteTransaction): Promis
 }
 
 /**
- * A callback may run again, which would start a second worker. An empty transaction finds out whether
- * one is running. The worker's own calls deal with any other failure.
+ * Refuses `work()` within a transaction's callback, because a retry of the callback would start a
+ * second worker. It detects that case by starting an empty transaction. Other failures are ignored
+ * here, since the worker's own calls handle them.
  */
 async function checkOutsideTransaction({ store, keys }: QueueContext): Promise<void> {
   const call: RunOptions = { [COLLECTION]: `${keys.root}#work` };

@@ -9,7 +9,10 @@ import { describeFailure, isFatal, retryPauseMs } from "./failures.js";
 import { JobRun, type RunOwner } from "./job-run.js";
 import { checkDefaultTtl, explainDenial, type QueueContext } from "./queue-context.js";
 
-/** An embedded store can answer without yielding to the event loop, so the worker does at these limits. */
+/**
+ * An embedded store can answer without yielding to the event loop, so the worker yields by itself
+ * after this much time or this many takes.
+ */
 const MAX_BUSY_MS = 10;
 const MAX_BUSY_TAKES = 256;
 
@@ -19,7 +22,10 @@ export class Worker implements RunOwner {
   readonly #options: WorkOptions;
   readonly #stop = new AbortController();
   readonly #runs = new Set<JobRun>();
-  /** A job has two runs if the first has lost its lease and its handler continues. */
+  /**
+   * The latest run of each job, by job ID. A job can have two runs if the first has lost its lease
+   * while its handler is still running.
+   */
   readonly #latestRuns = new Map<string, JobRun>();
   #onRunEnd: (() => void) | undefined;
   #fatal: { readonly error: unknown } | undefined;
@@ -101,7 +107,8 @@ export class Worker implements RunOwner {
     const { isolation } = this.#context;
     const runs = entries.flatMap((entry) => {
       const run = new JobRun(this.#context, this, entry);
-      // After an outage or a pause, this worker's own jobs are due. Their runs are about to move them.
+      // After an outage or a pause, jobs that this worker is still running become due again. Skip
+      // them, since their existing runs are about to update their keys.
       return this.#latestRuns.get(run.id)?.owns(entry.key) === true ? [] : run;
     });
     for (const run of runs) {

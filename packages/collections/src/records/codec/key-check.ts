@@ -1,13 +1,17 @@
 /**
- * Warns if the schema reads a stored primary key as another one, as `z.coerce.number()` does with an
- * older record's "7". A `put` of what was read would add a record instead of replacing this one.
+ * Warns if the schema changes a stored primary key on reading. For example, `z.coerce.number()`
+ * reads an older record's "7" as 7. Writing that record back with `put` would add a second record
+ * instead of replacing the first.
  */
 import { attempt } from "@titan/kv-common";
 import { keyOf, type Layout } from "../../format/layout.js";
 import { show } from "../../model/errors.js";
 import { toJsonData } from "./json-data.js";
 
-/** Encoding a record is slow, so the check ends after this many that would not get another key. */
+/**
+ * Encoding a record is slow, so the check stops after encoding this many records without finding a
+ * changed key.
+ */
 const MAX_TRIALS = 100;
 
 interface KeyWriter {
@@ -33,7 +37,9 @@ export class KeyCheck {
     return attempt(() => this.#layout.keyField.valueIn(record));
   }
 
-  /** @param record the schema's output for the record `id`, whose data has `storedKey` */
+  /**
+   * @param record the schema's output for the record `id`, whose stored primary key is `storedKey`
+   */
   check(id: string, storedKey: unknown, record: unknown): void {
     const key = this.keyIn(record);
     if (key === storedKey || this.#trialsLeft === 0) return;

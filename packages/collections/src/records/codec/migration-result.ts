@@ -17,7 +17,11 @@ export interface Combining {
   readonly mayLoseFields: boolean;
 }
 
-/** @throws TypeError if fields would be lost */
+/**
+ * Merges the schema's `output` into the value that a migration `returned`, following the rules in
+ * `how`.
+ * @throws TypeError if fields would be lost
+ */
 export function combine(
   returned: unknown,
   output: unknown,

@@ -15,7 +15,7 @@ export function strippedFields(data: unknown, output: unknown, path: JsonPath = 
   );
 }
 
-/** A path as an index writes it: `["items", 2, "sku"]` gives `items[].sku`. */
+/** Converts a path to the notation of index fields: `["items", 2, "sku"]` gives `items[].sku`. */
 export function toFieldPath(path: JsonPath): string {
   return path
     .map((step) => (typeof step === "number" ? "[]" : `.${step}`))

@@ -20,8 +20,8 @@ export class BoundedReader {
   readonly #largestRead: number;
   #size: number;
   /**
-   * The number of keys in the next read, if the store can be told to withhold large values. It is 0
-   * after a large record.
+   * The number of keys in the next read when `read` is given `expectSmall`. It is reset to 0 after
+   * a large record.
    */
   #smallSize = 0;
 
@@ -55,7 +55,8 @@ export class BoundedReader {
       }
       this.#size = Math.min(4 * this.#size, this.#largestRead, Math.ceil(READ_BYTES / largest));
       const areSmall = largest * LARGEST_STEP <= READ_BYTES;
-      // The extra key is the definition, which a step reads together with its records.
+      // The `+ 1` is for the collection's definition key, which a step reads together with its
+      // records.
       this.#smallSize = areSmall ? Math.min(SMALL_GROWTH * size, LARGEST_STEP + 1) : 0;
     }
     return texts;

@@ -10,7 +10,7 @@ export type Invoke = <T>(change: () => T) => T;
 
 /** Orders the calls on one collection. */
 export class CallOrder {
-  /** Resolves when a call that has to follow all earlier ones may start. */
+  /** Resolves when all earlier calls have ended or stopped blocking later ones. */
   #all: Promise<unknown> = Promise.resolve();
   /**
    * The last call that is not an `update`. An update waits only for this call and for updates of
@@ -38,8 +38,8 @@ export class CallOrder {
     const released = new Promise<void>((resolve) => (release = resolve));
     const invoke: Invoke = (change) => {
       const next = change();
-      // An asynchronous function may be waiting for a later call, so later calls stop waiting for
-      // its update.
+      // An asynchronous update function may await a later call. To avoid a deadlock, later calls
+      // stop waiting for this update.
       if (isThenable(next)) release();
       return next;
     };

@@ -60,7 +60,7 @@ export class DefaultTtlCheck {
       { type: "get", key },
       { type: "delete", key },
     ] as const;
-    // If the probe cannot write, the write that it guards reports why.
+    // A failed probe is ignored here. The write that follows it will report the cause.
     const answer = (await this.#store.txn({ then }, options).catch(() => undefined))?.answers[1];
     if (answer?.type !== "get") return undefined;
     this.observe(answer.entry);
