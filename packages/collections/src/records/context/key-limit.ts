@@ -43,7 +43,10 @@ export class KeyLimit {
     return (NOT_ASCII.test(key) ? encoder.encode(key).length : key.length) > this.#acceptedBytes;
   }
 
-  /** Runs `work` with a reader whose `getMany` finds nothing for those of `keys` that are too long. */
+  /**
+   * Runs `work` with a reader whose `getMany` returns `undefined` for any of `keys` that is too
+   * long.
+   */
   lookUp<Source extends Reader, R>(
     source: Source,
     keys: readonly string[],
@@ -60,7 +63,7 @@ export class KeyLimit {
     });
   }
 
-  /** Reads `keys`, of which those that are too long count as missing. */
+  /** Reads `keys`. A key that is too long reads as missing. */
   read(source: Reader, keys: string[]): Promise<Texts> {
     return this.lookUp(source, keys, (reader) => reader.getMany(keys));
   }

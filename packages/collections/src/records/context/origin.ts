@@ -1,9 +1,11 @@
-/** The store or client behind a collection, which all handles of that collection have in common. */
+/** Finds the store or client behind a collection. All handles of that collection share it. */
 import { ORIGIN, type Origin } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";
 import type { Context } from "./context.js";
 
-/** For wrappers and earlier releases, which do not reveal their clock. */
+/**
+ * The fallback timers, for wrappers and stores of earlier releases that do not expose their clock.
+ */
 const HOST_TIMERS: Timers = {
   monotonicMs: () => performance.now(),
   schedule(delayMs, callback) {
@@ -20,7 +22,10 @@ export function timersOf(context: Context): Timers {
   return originOf(context)?.clock ?? HOST_TIMERS;
 }
 
-/** The open store or client, and a name that tells the collection from its others. */
+/**
+ * Identifies a collection by its open store or client, and by a name that is unique among that
+ * owner's collections.
+ */
 export function identityOf(context: Context): { readonly owner: object; readonly name: string } {
   const origin = originOf(context);
   return {

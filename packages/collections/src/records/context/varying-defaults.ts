@@ -22,7 +22,10 @@ interface Example {
 
 export interface SeenDefaults {
   reads: number;
-  /** By path, the first value that a default has given, or `null` after the warning. */
+  /**
+   * Maps each field path to the first default value seen there, or to `null` once the warning has
+   * been given.
+   */
   readonly examples: Map<string, Example | null>;
 }
 
@@ -63,7 +66,7 @@ function isSame(data: unknown, value: unknown): boolean {
   return isSameJson(data, JSON.parse(JSON.stringify(value ?? null)));
 }
 
-/** By path, the values of `read` that `stored` lacks. */
+/** Collects the values that `read` has and `stored` lacks, keyed by their path. */
 function addedValues(
   stored: unknown,
   read: unknown,

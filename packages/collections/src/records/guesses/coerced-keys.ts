@@ -26,7 +26,10 @@ type Sample =
   | { readonly data: unknown; readonly text?: string; readonly complete?: () => unknown }
   | undefined;
 
-/** Gives the schema's output for values of fields, if it is indexable. */
+/**
+ * Runs the schema on one value per field. It returns the outputs, or `undefined` if they are
+ * invalid or cannot be indexed.
+ */
 type Probe = (values: readonly unknown[]) => unknown[] | undefined;
 
 /** A value that no schema converts to a key, so any key that results from it is a fallback. */
@@ -46,7 +49,7 @@ export function keepAsSample(context: Context, record: EncodedRecord): EncodedRe
 
 type OnMiss<R> = (key: unknown, options: RecordOptions | undefined) => Promise<R>;
 
-/** What reads and writes do about a primary key that has no record. */
+/** Returns the handlers that reads and writes call when a primary key finds no record. */
 export function coercedKeys(
   context: Context,
   scope: Scope,
@@ -82,7 +85,10 @@ export function coercedKeys(
   };
 }
 
-/** Refuses to watch a key that has no record, and that the schema would never store as it is. */
+/**
+ * Refuses to watch a key that has no record and that the schema would always convert to another
+ * form, since such a watch would never fire.
+ */
 export async function checkWatchedKey(
   context: Context,
   scope: Scope,
@@ -124,8 +130,9 @@ function conversion(outputOf: Probe, values: readonly unknown[]): unknown[] | un
   const output = outputOf(values);
   const text = JSON.stringify(output);
   if (output === undefined || text === JSON.stringify(values)) return undefined;
-  // An output is a form of the given value only if another value gives another output. That rules
-  // out fallbacks, and values that the schema derives from other fields.
+  // The output counts as a conversion of the given value only if a different input gives a
+  // different output. That rules out fallbacks, and values that the schema derives from other
+  // fields.
   const follows = (value: unknown, at: number): boolean => {
     if (JSON.stringify(value) === JSON.stringify(output[at])) return true;
     const next = typeof value === "number" ? value + 1 : `1${String(value)}`;

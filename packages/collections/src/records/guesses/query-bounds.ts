@@ -3,8 +3,9 @@
  * before all numbers, and those before all strings. So `lt: "5"` on a numeric field would match
  * every record. A date in another format than the stored one sorts wrongly too.
  *
- * A *type* here is the tag of a key's part, such as `#n:`. The positions that the query has matched
- * (see `plans/query-plan.ts`) usually show the field's type, so most checks read nothing.
+ * A *part* is a value as encoded in a key, and its *type* is the tag at its start, such as `#n:`
+ * for numbers. The keys that the query has matched (its *positions*; see `plans/query-plan.ts`)
+ * usually show the field's type, so most checks need no extra read.
  */
 import type { Field } from "../../format/field-paths.js";
 import {
@@ -25,11 +26,17 @@ const TYPES = new Map([
   ["#n:", "numbers"],
   ["#s:", "strings or dates"],
 ]);
-/** How many entries of the whole index are searched for a type that the query's prefix lacks. */
+/**
+ * If no entry within the query's prefix has the bound's type, this many entries of the whole index
+ * are searched for it.
+ */
 const SAMPLE = 1000;
 const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
 const DATE_TEXT = /\d{4}-\d\d|\d\d:\d\d|\d[./]\d{4}|\d \d{4}/;
-/** What `toISOString` gives or its beginning, possibly followed by a character that sorts after all of it. */
+/**
+ * Matches an ISO timestamp or a prefix of one, optionally followed by high characters such as `~`
+ * that make it an upper bound.
+ */
 const ISO_BOUND =
   /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
 
@@ -126,8 +133,9 @@ function isOpenEnd(name: string, value: unknown): boolean {
 }
 
 /**
- * Whether a stored date next to a bound is on one side of it as text, and on the other in time.
- * A deletion refuses another form even if it is not, since records are written while it runs.
+ * Whether a date bound sorts wrongly: a neighbouring stored date is before it as text but after it
+ * in time, or the reverse. For a deletion, a bound in another format than the stored dates also
+ * counts, because records may be written while the deletion runs.
  */
 async function misplacesDate(
   querying: Querying,
@@ -166,7 +174,8 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
   let other = "";
   for (const [at, value] of meant.entries()) {
     const [field, type] = [target.fields[at] as Field, typeOf(value)];
-    // Another number, such as a rounded one, is another value and not another form.
+    // If the schema turns a number into another number, as by rounding, that is a different value
+    // and not a different form. Keep the given one.
     if (type === "#n:" && typeof values[at] === "number") meant[at] = values[at];
     const isKnown = type === "" || typesOf(field).has(type);
     if (!isKnown && typeOf(await outputAt(querying, plan, at, value)) !== type) {
@@ -185,7 +194,10 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
   throw refusal(querying, message);
 }
 
-/** The same value in another type, if it has such a form. An exact form of 7 is "7", but not "007". */
+/**
+ * Converts a value to `type`, or returns undefined if it has no such form. With `isExact`, "7"
+ * converts to 7 but "007" does not.
+ */
 function converted(value: unknown, type: string, isExact = false): unknown {
   const text = String(jsonOf(value));
   if (type === "#s:") return text;
@@ -203,7 +215,7 @@ function typeOf(value: unknown): string {
   return value === undefined || value === null ? "" : typeAt(encodeLookup(value, ""), "");
 }
 
-/** What the schema makes of a value in the field at position `at`. */
+/** Returns the schema's output for a value in the field at position `at`. */
 async function outputAt(
   querying: Querying,
   plan: QueryPlan,

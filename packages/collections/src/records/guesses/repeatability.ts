@@ -1,7 +1,8 @@
 /**
- * A migration that is a bare function does not say whether older programs may write beside it. Such a
- * program can read a result and put it back as an old record, which is then migrated again. So the
- * function is tried on each of its own results, and counts as *unrepeatable* if it changes one.
+ * Detects migrations that are not idempotent. A *bare* migration is a plain function, so it does
+ * not declare whether older programs may still write to the collection. Such a program can read a
+ * migrated record and put it back as an old one, which is then migrated again. So the function is
+ * tried on each of its own results, and counts as *unrepeatable* if it changes one.
  *
  * For example, a function that multiplies a price by 100 is unrepeatable. The definition's
  * `oldestWriter` then keeps older programs from writing such records.
@@ -13,7 +14,10 @@ import { Memory } from "../../model/memory.js";
 import { toJsonData } from "../codec/json-data.js";
 
 interface Probe {
-  /** How many extra calls remain for written records. Writes never end, so they need a bound. */
+  /**
+   * How many more times the function may be tried on written records. The budget keeps the test
+   * from slowing every write forever.
+   */
   writes: number;
   isUnrepeatable: boolean;
 }
@@ -58,7 +62,7 @@ export class Repeatability {
           probe.writes -= 1;
           probe.isUnrepeatable ||= !leavesUnchanged(up, result);
         } catch {
-          // A function that refuses the record cannot change it unnoticed.
+          // If the function throws, it cannot change the record silently, so the record is skipped.
         }
       }
       if (probe.isUnrepeatable) last = at + 1;

@@ -21,7 +21,10 @@ export interface Sampling {
   readonly searched: readonly string[];
 }
 
-/** @returns the paths that the schema has filled in, or `undefined` if there is no record to tell from */
+/**
+ * @returns the paths that the schema has filled in, or `undefined` if the collection has no records
+ *   to sample
+ */
 export async function sampleDefaults(
   context: Context,
   { tried, searched }: Sampling,

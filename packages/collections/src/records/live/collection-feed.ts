@@ -1,6 +1,7 @@
 /**
- * The one watch that serves all live queries of a collection, and the line in which they wait to read.
- * A read starts only after the watch has begun, so every change that it misses arrives as an event.
+ * One watch serves all live queries of a collection. This file runs that watch, and the queue in
+ * which outdated queries wait to read their page again. A read starts only after the watch has
+ * begun, so every change that the read misses arrives as an event.
  */
 import { attempt, COLLECTION, type KeyWatchEvent, type Watch } from "@titan/kv-common";
 import { SEPARATOR } from "../../format/key-values.js";
@@ -14,18 +15,26 @@ import { isTemporary, Retries } from "./retries.js";
 /** Thousands of reads at once would delay the program's own calls, or exceed its `maxWaitMs`. */
 const MAX_READS = 32;
 const QUOTA_PAUSE_MS = 1000;
-/** A watch that lasts this long ends a series of failures, even if it has no events. */
+/**
+ * Once a watch has lasted this long, the count of failures is reset, even if it has had no events.
+ */
 const STABLE_MS = 500;
 
 export interface Subscriber extends Dependent {
-  /** Whether a view has joined since the last read began. A first page waits for no rest. */
+  /**
+   * Whether a view has joined since the last read began. Its first page is read without the pause
+   * of `rests.ts`.
+   */
   readonly hasNewViewer: boolean;
   /** Reads the page again, and resolves to whether that has succeeded. It never rejects. */
   refresh(): Promise<boolean>;
   fail(error: unknown): void;
 }
 
-/** By store or client, and then by collection and keyspace. A feed exists only while it has queries. */
+/**
+ * The feeds, keyed by store or client and then by collection and keyspace. A feed exists only while
+ * it has queries.
+ */
 const feeds = new WeakMap<object, Map<string, CollectionFeed>>();
 
 export function feedOf(context: Context): CollectionFeed {
@@ -47,7 +56,10 @@ export class CollectionFeed {
   /** The queries that wait to read, the oldest first. */
   readonly #line = new Set<Subscriber>();
   readonly #rests: Rests<Subscriber>;
-  /** Each write needs a turn, and Node's scheduler is much cheaper than the channel of `yieldToEventLoop`. */
+  /**
+   * Each write causes a yield to the event loop, and Node's scheduler does that much more cheaply
+   * than `yieldToEventLoop`.
+   */
   readonly #scheduler = attempt(() => host?.getBuiltinModule?.("timers/promises").scheduler);
   #following: Promise<void> | undefined;
   #isWatching = false;
@@ -55,7 +67,7 @@ export class CollectionFeed {
   #reads = 0;
   /** How many reads may run at once. After a pause, it grows again by one with each read. */
   #maxReads = MAX_READS;
-  /** It is set while the reads pause for a rate quota. */
+  /** Cancels the pause's timer. It is set only while reads are paused because of a rate quota. */
   #cancelPause: (() => void) | undefined;
 
   constructor(context: Context, onEnd: () => void) {
@@ -74,7 +86,7 @@ export class CollectionFeed {
     });
   }
 
-  /** For the last query, it resolves when the watch has ended. */
+  /** Removes a query. If it was the last one, the promise resolves when the watch has ended. */
   async delete(query: Subscriber): Promise<void> {
     this.#queries.delete(query);
     this.#line.delete(query);
@@ -92,7 +104,10 @@ export class CollectionFeed {
     this.#schedule();
   }
 
-  /** Views can skip states, so they leave an exhausted rate quota to the program's own calls. */
+  /**
+   * Pauses all reads when a rate quota is exhausted. Views may skip states, so the program's own
+   * calls get the quota.
+   */
   onThrottled(): void {
     if (this.#end.signal.aborted) return;
     this.#cancelPause?.();
@@ -133,13 +148,16 @@ export class CollectionFeed {
       [COLLECTION]: layout.name,
       keysOnly: true,
       signal: this.#end.signal,
-      // A key that is not text is none of the collection's.
+      // Ignore keys that are not text, since they cannot belong to the collection.
       onError: () => undefined,
     } as const;
     return store.watch(options);
   }
 
-  /** Anything may have changed while there was no watch. */
+  /**
+   * Invalidates all queries when a watch begins, since anything may have changed while there was
+   * none.
+   */
   #onBegin(): void {
     this.#isWatching = true;
     this.readSets.invalidateAll();
@@ -150,7 +168,10 @@ export class CollectionFeed {
     return this.#isWatching && this.#cancelPause === undefined && this.#reads < this.#maxReads;
   }
 
-  /** Waiting for a turn lets the events of one commit cause one read, and other work run between reads. */
+  /**
+   * Starts the queued reads in the next turn of the event loop. The events of one commit then cause
+   * a single read, and other work can run between reads.
+   */
   #schedule(): void {
     if (this.#isScheduled || this.#line.size === 0 || !this.#canRead) return;
     this.#isScheduled = true;

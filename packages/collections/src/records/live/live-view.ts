@@ -64,22 +64,25 @@ function planLiveQuery({ target }: Querying, query: AnyQuery | undefined): Query
   return plan;
 }
 
-/** Not a generator, since `close()` has to end a `next()` that waits. */
+/**
+ * Yields the pages of one view. It is not a generator, because `close()` has to end a pending
+ * `next()`.
+ */
 class PageStream implements Viewer {
   readonly inContext = captureContext();
   readonly #querying: Querying;
   readonly #plan: QueryPlan;
   readonly #share: (plan: QueryPlan) => SharedQuery;
-  /** Set from the first `next()` until the end. */
+  /** The query behind this view. It is set from the first `next()` until the view ends. */
   #query: SharedQuery | undefined;
   #shown: Rows | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
   #wake: ((result: Rows | undefined) => void) | undefined;
   #stopListening: (() => void) | undefined;
   #cancelDeadline: (() => void) | undefined;
-  /** Set at the end. It resolves when all resources are released. */
+  /** This is set when the view ends, and resolves when all its resources are released. */
   #ended: Promise<void> | undefined;
-  /** Throws the error that has ended the view, which one `next()` reports. */
+  /** Throws the error that ended the view. Only one `next()` reports it. */
   #raise: (() => Promise<void>) | undefined;
 
   constructor(querying: Querying, plan: QueryPlan, share: (plan: QueryPlan) => SharedQuery) {
@@ -149,7 +152,10 @@ class PageStream implements Viewer {
     this.#query.join(this);
   }
 
-  /** A wait whose limits are exhausted gives the store's own error for an abort or a timeout. */
+  /**
+   * Ends the view with the store's own abort or timeout error. It gets that error by starting a
+   * wait with an aborted signal or a 1 ms deadline, and then replaces the message.
+   */
   #interrupt(problem: string, limits: RecordOptions): void {
     const { scope, target } = this.#querying;
     const message = `the live query of ${target.label} ${problem}`;

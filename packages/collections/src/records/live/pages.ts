@@ -1,4 +1,4 @@
-/** Turns the rows that several views share into the page of one. */
+/** Turns the rows of a query, which several views share, into a separate page for each view. */
 import { isDate } from "@titan/kv-common";
 import type { Page } from "../../model/api.js";
 import type { Context } from "../context/context.js";
@@ -21,7 +21,10 @@ export function toPage(
   return { items, cursor: last && cursorAt(target, plan, last) };
 }
 
-/** Different texts can give equal records, as after a migration or with a field that the schema strips. */
+/**
+ * Whether two results would show the same page. Differing texts are decoded and compared, because
+ * they can give equal records, as after a migration or with a field that the schema strips.
+ */
 export function isSamePage({ codec }: Context, before: Rows, after: Rows): boolean {
   if (before.last !== after.last || before.rows.length !== after.rows.length) return false;
   return before.rows.every(({ id, text }, at) => {
@@ -34,7 +37,10 @@ export function isSamePage({ codec }: Context, before: Rows, after: Rows): boole
 /** A schema may return cycles, so values that are nested more deeply count as different. */
 const MAX_DEPTH = 64;
 
-/** Instances of classes count as different, since their state may be private. */
+/**
+ * Compares values deeply. Two instances of a class other than `Date` count as different, since
+ * their state may be private.
+ */
 function isSameValue(a: unknown, b: unknown, depth: number = 0): boolean {
   if (Object.is(a, b)) return true;
   if (isDate(a) && isDate(b)) return a.getTime() === b.getTime();

@@ -1,7 +1,8 @@
 /**
- * Keeps live queries from reading all the time while writes keep coming. A query that is outdated
- * again soon after a read *rests* before its next one. The queries of a collection rest together,
- * and each makes the rest longer, so that their share of the time does not grow with their number.
+ * Throttles live queries while writes keep coming. A query that becomes outdated again soon after a
+ * read pauses, or *rests*, before its next read. The queries of a collection share one rest, and
+ * each query lengthens it. So the fraction of time spent on reading does not grow with the number
+ * of queries.
  */
 import { type Timers, waitFor } from "@titan/platform";
 import { scheduleInRealTime } from "../context/context.js";
@@ -13,7 +14,7 @@ const MAX_REST_MS = 1000;
 interface LastRead {
   /** From this time on, the query may read without a rest. */
   readonly restedAtMs: number;
-  /** The part of the read's duration that no overlapping read has counted. */
+  /** The read's duration, minus any overlap with the read that ended before it. */
   readonly costMs: number;
 }
 
@@ -66,7 +67,8 @@ export class Rests<Query> {
   async #rest(): Promise<void> {
     for (let restedMs = 0; restedMs < this.#restMs; ) {
       const delayMs = Math.ceil(this.#restMs - restedMs);
-      // The store's clock may be that of a test, which expects its page without advancing it.
+      // Also wake in real time, because a test with a fake store clock expects its page without
+      // advancing that clock.
       const inRealTime = (wake: () => void): (() => void) => scheduleInRealTime(delayMs, wake);
       await waitFor(this.#timers, delayMs, this.#signal, inRealTime, true);
       restedMs += delayMs;

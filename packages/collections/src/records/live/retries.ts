@@ -1,4 +1,4 @@
-/** Which failures a live query outlasts, and how long it pauses after them. */
+/** Decides which failures a live query retries, and how long it pauses after them. */
 import { classifyError, type ErrorKind } from "@titan/kv-common";
 import { type BackoffBounds, backoffMs, waitFor } from "@titan/platform";
 import { messageOf } from "../../model/errors.js";
@@ -27,7 +27,10 @@ function isDiskFull(error: unknown): boolean {
   return code === "BITCASK_DISK_FULL" || reason === "DISK_FULL";
 }
 
-/** A reader cannot tell a view that waits from one without changes, so the process is told. */
+/**
+ * Emits a process warning, because the reader of a view cannot tell a delayed query from one
+ * without changes.
+ */
 export function warnOfWait(context: Context, error: unknown): void {
   const { code } = Object(error) as { code?: string };
   const message = `a live query of ${context.layout.name} is delayed, and continues when it can: ${messageOf(error)}`;

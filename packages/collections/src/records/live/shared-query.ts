@@ -1,6 +1,7 @@
 /**
- * Repeats one query for all views that show it. It reads only while it is outdated and a view waits,
- * and one read at a time, so its results never go back.
+ * Runs one live query on behalf of all views with the same parameters. It reads only when its
+ * result is outdated and a view is waiting for a page. Reads never overlap, so a result is never
+ * older than the previous one.
  */
 
 import { ON_THROTTLED } from "@titan/kv-common";
@@ -17,7 +18,7 @@ export interface Viewer {
   readonly inContext: InContext;
   /** Answers a call of `request`. */
   receive(result: Rows): void;
-  /** The viewer has to leave. */
+  /** Reports a fatal error. The viewer must then call `leave`. */
   fail(error: unknown): void;
 }
 
@@ -54,7 +55,10 @@ export class SharedQuery implements Subscriber {
     this.#feed.add(this);
   }
 
-  /** A first page needs a new read, since the events of earlier writes may still be on their way. */
+  /**
+   * Adds a viewer. Its first page needs a fresh read, since the events of earlier writes may not
+   * have arrived yet.
+   */
   join(viewer: Viewer): void {
     this.#viewers.set(viewer, this.#readNumber);
     this.hasNewViewer = true;
@@ -87,7 +91,8 @@ export class SharedQuery implements Subscriber {
     const last = this.#result?.last;
     const direction = this.plan.reverse ? -1 : 1;
     const isAfterPage = last !== undefined && compareKeys(position, last) * direction > 0;
-    // A deletion after the page can make it the last one, which has no cursor.
+    // A put after the page does not change it. A deletion there can make it the last page, which
+    // has no cursor.
     if (!isAfterPage || !isPut) this.invalidate();
   }
 
@@ -112,7 +117,8 @@ export class SharedQuery implements Subscriber {
     try {
       this.#result = await first.inContext(() => this.#read());
       this.#feed.readRetries.reset();
-      // Even a result that is outdated already is shown, or steady writes would starve the views.
+      // Deliver the result even if it is already outdated. Otherwise steady writes would starve the
+      // views.
       for (const viewer of this.#waiting) this.#offer(viewer);
     } catch (error) {
       await this.#recover(error);

@@ -1,6 +1,7 @@
 /**
- * Decides whether a query can do without a default that is not stored yet. If `plan` has the new
- * default "free", a query for "pro" has the same result before and after that default is stored.
+ * Decides whether a query can run before a new default has been stored in the records. For example,
+ * if a field gets the default "free", a query for "pro" has the same result before and after that
+ * default is stored.
  */
 import { hasConstantDefault } from "../../format/constant-defaults.js";
 import { pathsAlong, stepsOf } from "../../format/defaults.js";
@@ -36,7 +37,9 @@ function recordWith(path: string, value: unknown): unknown {
   );
 }
 
-/** The parts of keys that a field has with the default, and without it. */
+/**
+ * Returns the encoded values that a field has in index keys, both with the default and without it.
+ */
 function changedParts(field: Field, record: unknown): string[] {
   const before = field.includesMissing ? [NULL_PART] : [];
   if (field.isArray) return [...before, ...field.partsIn(record)];

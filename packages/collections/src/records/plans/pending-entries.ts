@@ -1,15 +1,16 @@
 /**
- * An older program can write a record just before the instant of a query, too late for the query to
- * migrate it. The query then reads the index as it will be once that record is migrated.
+ * A program that lacks a migration can write a record just before a query's snapshot, too late for
+ * the query to migrate that record. The query then reads the index as it will be once the record is
+ * migrated. The differences from the stored index are the *pending entries*.
  *
- * This file merges those *pending entries* into a scan. `maintenance/current-reads.ts` finds them.
+ * This file merges them into a scan. `maintenance/current-reads.ts` finds them.
  */
 import type { Key, TransactionRange } from "@titan/kv-common";
 import { compareKeys } from "../../format/key-values.js";
 import type { IndexLayout } from "../../format/layout.js";
 import { type TextTransaction, textOf } from "../context/context.js";
 
-/** How the marked records change the range of a query. */
+/** The index entries that migrating such records will add to and remove from a query's range. */
 export interface PendingEntries {
   /**
    * The entries that the index lacks, from key to record ID, in the query's order. A record with

@@ -38,7 +38,7 @@ export interface QueryTarget {
   readonly label: string;
   readonly index?: DeclaredIndex;
   readonly fields: readonly Field[];
-  /** Gives a value for the field at position `at` the form that its codec stores. */
+  /** Converts a value for the field at position `at` to the form that the field's codec stores. */
   readonly toStored: ((at: number, value: unknown, isBound: boolean) => unknown) | undefined;
   /** Stores the index's new defaults, if opening has left that to the first query. */
   storeDefaults?(scope: Scope, plan: QueryPlan): Promise<void>;
@@ -63,7 +63,7 @@ export interface Querying {
 interface Bound {
   readonly name: string;
   readonly value: unknown;
-  /** The tag with which the parts of the value's type begin, such as `#n:`. */
+  /** The tag at the start of the encoded value, such as `#n:` for a number. */
   readonly type: string;
 }
 
@@ -129,7 +129,7 @@ export function planQuery(
   }
   let base = "";
   for (const [at, value] of values.entries()) base += (fields[at] as Field).lookupOf(value);
-  // The fields are named one by one, because a spread would cost a twentieth of a short query.
+  // The fields are named one by one, because a spread would add about 5% to a short query.
   const { prefix, from, to, bounds } = rangeOf(base, fields[values.length], query);
   const isFirstPage = cursor === undefined || cursor === null || cursor === "";
   return {
@@ -192,7 +192,7 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Bound
   return { prefix, from, to, bounds };
 }
 
-/** The type of the part that follows `base`. */
+/** Returns the type tag, such as `#n:`, of the encoded value that follows `base`. */
 export function typeAt(position: string, base: string): string {
   return position.slice(base.length, base.length + 3);
 }

@@ -54,9 +54,12 @@ export const DEFAULT_LIMIT = 100;
 const SETTLE_ATTEMPTS = 4;
 /** The pages of an iteration grow, because many loops end after a few records. */
 const FIRST_PAGE = 50;
-/** Bounds the memory of a long read, and how long it keeps the event loop. */
+/** Limits the memory of a long read, and how long it blocks the event loop. */
 const LARGEST_PAGE = 800;
-/** A caller may rely on a full page, so a page that would exhaust a usual heap is refused. */
+/**
+ * The most bytes of one page. A larger page is refused instead of shortened, because a caller may
+ * rely on a full page.
+ */
 const PAGE_BYTES = 2 ** 30;
 
 interface Counted {
@@ -148,7 +151,10 @@ async function count(querying: Querying, query: AnyQuery | undefined): Promise<n
   }
 }
 
-/** A page comes from one read, which bounds its work. A short read is tried first. */
+/**
+ * Implements `list` with `filter` or `onError`. A page comes from a single read, which bounds its
+ * work. A short read is tried first, and a full-size one if that does not fill the page.
+ */
 async function listSelected(
   { context, target }: Querying,
   plan: QueryPlan,
@@ -181,14 +187,15 @@ async function* iterate(
 ): AsyncGenerator {
   const plan = planQuery(target, query, "iterate()");
   let { after, limit: left = Number.POSITIVE_INFINITY } = plan;
-  // A loop that changes the indexed value of a record would otherwise meet it again.
+  // Skip records that were already yielded. A loop that changes a record's indexed value would
+  // otherwise get that record again.
   const seen = target.index && yieldedRecords(scope.isShared);
   const errors: Error[] = [];
   for (let size = FIRST_PAGE; ; size = Math.min(4 * size, LARGEST_PAGE)) {
     const limit = isSelective(plan) ? size : Math.min(size, left);
     const { rows, last } = await read(plan, { after, limit, kind: "part" });
     for (const row of rows) {
-      // The store refuses this read with its own error for an aborted call.
+      // Make a read with the aborted signal, so that the store throws its own abort error.
       if (plan.options.signal?.aborted === true)
         await scope.snapshot((tx) => readDefinition(context, tx), plan.options);
       const record = select(context, plan, row, errors);
@@ -239,7 +246,7 @@ export function pageReader(context: Context, scope: Scope, target: QueryTarget):
         read(plan, wanted, findPending),
       );
       const provisional = markProvisional(context, found.rows);
-      // An older program may write further records meanwhile.
+      // Limit the attempts, because an older program may keep writing outdated records.
       if (provisional.length === 0 || attempt === SETTLE_ATTEMPTS) break;
       if (await storeRows({ context, scope, target }, plan, provisional)) break;
     }
@@ -270,7 +277,8 @@ async function readPage(reading: Reading, limit: number): Promise<Rows> {
   let { after } = reading.plan;
   const rows: Row[] = [];
   const reader = new BoundedReader(LARGEST_READ);
-  // If records repeat, only a further row tells that this is not the last page.
+  // If a record can match several times, one extra row is needed to know whether another page
+  // follows.
   for (let [size, left] = [mayRepeat ? limit + 1 : limit, PAGE_BYTES]; left > 0; ) {
     const part = await readPart(reading, after, Math.min(size, MAX_ROWS), left, reader);
     rows.push(...part.rows);

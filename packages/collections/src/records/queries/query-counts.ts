@@ -48,7 +48,10 @@ export async function countInStore(
   return count === limit ? undefined : { count, ends: [first, await endOf(source, tx, "last")] };
 }
 
-/** How the number of entries will change once the marked records are migrated. */
+/**
+ * Returns the change in the count that will result from migrating the records that older programs
+ * have written.
+ */
 async function pendingChange(
   { context, plan, start, pending }: Source,
   tx: TextTransaction,

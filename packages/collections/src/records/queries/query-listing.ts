@@ -1,4 +1,7 @@
-/** Lists the keys of a query without their records, for a deletion that examines those itself. */
+/**
+ * Lists the keys of a query without their records. Deletions use this, and read the records
+ * themselves.
+ */
 import { scanAndFetchOf, type TransactionRange } from "@titan/kv-common";
 import type { Definition } from "../../format/definition.js";
 import { readDefinition, type TextTransaction, textOf } from "../context/context.js";
@@ -17,8 +20,8 @@ export function listRange(
   const { options } = plan;
   if (!index || ownReasons(context, (definitions.last as Definition).stored).length === 0)
     return scope.scan(range, options, !index);
-  // An older program's write can take a record out of the index and leave a marker instead. So the
-  // index and the markers have to be read at one instant.
+  // A write by an older program can remove a record from the index and leave only a marker, which
+  // flags the record as outdated. So the index and the markers have to be read in one snapshot.
   const inSnapshot = async (tx: TextTransaction, findPending?: FindPending): Promise<Listed[]> => {
     await readDefinition(context, tx);
     const entries = entriesWith(

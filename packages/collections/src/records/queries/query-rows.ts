@@ -119,10 +119,13 @@ export function firstOfEachRecord({ plan }: Source, entries: readonly Entry[]): 
   return entries.filter(({ value: id }) => !ids.has(id) && ids.add(id));
 }
 
-/** What `select` gives for a record that the query leaves out. */
+/** The value that `select` returns for a record that the query leaves out. */
 export const SKIPPED = Symbol("skipped");
 
-/** The record, if it passes the filter. With `onError`, one that cannot be read adds to `errors`. */
+/**
+ * Decodes a row, and returns the record if it passes the filter, or else `SKIPPED`. With `onError`,
+ * an unreadable record is skipped and its error is added to `errors`.
+ */
 export function select(
   context: Context,
   { filter, onError }: QueryPlan,

@@ -39,7 +39,7 @@ export async function readUnique(reading: Reading, target: QueryTarget): Promise
   return { rows: toRows(reading, [{ key, value, fetched }]), last: undefined };
 }
 
-/** The record that will get the value from the migration. */
+/** Follows the stored claims to the record that will get the value from the migration. */
 async function claimant(
   reading: Reading,
   stored: StoredDefinition,

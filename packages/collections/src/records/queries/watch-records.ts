@@ -15,7 +15,10 @@ const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = KEY_WATCH_OPTIONS;
 type Source = Pick<Watch<WatchEvent<string>>, "position" | "handledPosition" | "next" | "return">;
 type Event = CollectionEvent<unknown, string | number>;
 
-/** Not a generator, since `return()` has to end a watch that is waiting for its next event. */
+/**
+ * Watches a collection's records. It is not a generator, because `return()` has to end a watch that
+ * is waiting for its next event.
+ */
 export function watchRecords(
   context: Context,
   options?: CollectionWatchOptions<unknown>,
@@ -62,7 +65,8 @@ export function watchRecords(
       return source.position;
     },
     get handledPosition() {
-      // A store cannot resume. It refuses its `position`, but would take `undefined` as "from now".
+      // An embedded store cannot resume a watch. Fall back to its `position`, which it refuses,
+      // since it would take `undefined` as "from now".
       return source.handledPosition ?? source.position;
     },
     next() {
@@ -78,7 +82,11 @@ export function watchRecords(
   return watch;
 }
 
-/** A key that is too long has no changes. A store says so at the call, and a node in its first answer. */
+/**
+ * Watches one record. A key that is too long can never change, so a key that never exists is
+ * watched instead. An embedded store reports the excess length at the call, and a node in its first
+ * answer.
+ */
 function watchKey(
   context: Context,
   key: unknown,

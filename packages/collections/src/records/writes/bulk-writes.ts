@@ -140,7 +140,8 @@ class Load {
     const batch = this.#batch;
     if (scope.isShared) this.#stepSize = batch.length;
     let isAtomic = isLast && this.#written === 0 && batch.length <= this.#stepSize;
-    // The last record has overfilled the step, so it stays for the next batch unless none follows.
+    // The last record made the batch exceed one step, so keep it for the next batch, unless it is
+    // the only record or the source has ended.
     const end = isLast || batch.length === 1 ? batch.length : batch.length - 1;
     while (this.#done < end) {
       let bytes = 0;
@@ -169,8 +170,8 @@ class Load {
   }
 
   /**
-   * The error of the whole call. A step's own error is passed on only if no other step has stored
-   * records, since its outcome would otherwise be misleading.
+   * Builds the error for the whole call. A step's own error is passed on only if no other step has
+   * stored records, since its `outcome` would otherwise be misleading.
    */
   failure(call: string, cause: unknown, isInMemory: boolean): unknown {
     const [written, inDoubt, { mustBeNew }] = [this.#written, this.#inDoubt, this.#mode];
@@ -194,9 +195,9 @@ class Load {
       remaining: { value: remaining },
       stored: { value: mustBeNew ? this.stored : undefined },
     };
-    // If nothing was written, the details are added to the original error, which keeps its code. An
-    // error that has another call's details, as the reason of a shared signal can, is wrapped
-    // instead.
+    // If nothing was written, the details are added to the original error, which keeps its code. If
+    // that error already has another call's details, as the reason of a shared abort signal can, it
+    // is wrapped instead.
     if (
       isUnwritten &&
       cause instanceof Error &&

@@ -18,7 +18,7 @@ export class PendingWrite {
   previous: PendingWrite | undefined;
   next: PendingWrite | undefined;
   #storedCount = 0;
-  /** By ID, the position of each record's last change. */
+  /** Maps each record's ID to the position of its last change in `changes`. */
   #positions: ReadonlyMap<string, number> | undefined;
   /** The promises that other calls wait for, by the number of changes that must be stored first. */
   #milestones: Map<number, Milestone> | undefined;
@@ -30,7 +30,9 @@ export class PendingWrite {
     readonly lastDeletion: number,
   ) {}
 
-  /** How many of the first changes a bulk call has stored. No other call waits for those. */
+  /**
+   * How many leading changes a bulk call has stored so far. Other calls no longer wait for those.
+   */
   get storedCount(): number {
     return this.#storedCount;
   }

@@ -102,7 +102,10 @@ function toPatch(id: string, given: unknown): Edit {
   return { id, change, patched };
 }
 
-/** Warns of a name with a dot, unless it is a stored field that cannot be mistaken for a path. */
+/**
+ * Warns that a patched name with a dot is not treated as a path. There is no warning if the record
+ * has a field with exactly that name, and the name cannot be mistaken for a path.
+ */
 function warnOfPaths(context: Context, patched: readonly string[], record: Fields): void {
   for (const name of patched) {
     if (!name.includes(".")) continue;
@@ -159,8 +162,8 @@ async function updateRecord(
     const unmigratable = text === undefined ? undefined : codec.unmigratable(text, id);
     const old = unmigratable ?? (text === undefined ? undefined : codec.decode(text, id));
     const before = fingerprintOf(old);
-    // If the decoded record has the stored text as its JSON, the schema has hidden nothing that
-    // would have to be merged back.
+    // If the decoded record serializes to the stored text, the schema has stripped nothing, so
+    // nothing has to be merged back.
     const needsMerge = codec.hasSchema && patched === undefined && before !== text;
     const shown = needsMerge ? attempt(() => JSON.stringify(codec.toData(old))) : text;
     const places = needsMerge ? placesIn(old) : undefined;
@@ -194,9 +197,9 @@ async function updateRecord(
       } catch (error) {
         const isDuplicate = isCollectionError(error) && error.code === "COLLECTION_DUPLICATE";
         if (!isDuplicate || !update?.shown || !encoded) throw error;
-        // The schema may have normalized a value that the update did not touch into that of another
-        // record, such as "Ada" into "ada". The write is repeated with such values as they are
-        // stored.
+        // The schema may have normalized a value that the update did not touch, such as "Ada" to
+        // "ada", so that it now collides with another record. Retry with the untouched values in
+        // their stored form.
         const kept = untouchedFields(
           context,
           JSON.parse(update.shown),

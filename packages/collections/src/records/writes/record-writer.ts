@@ -248,7 +248,8 @@ export class RecordWriter {
     call: (transact: Transact, release: Release) => Promise<R>,
   ): Promise<R> {
     const { layout, definitions } = this.#context;
-    // The call has to release the keys that it has named, even if the indexes change meanwhile.
+    // Capture the indexes now, because the call must release the same keys that it was ordered by,
+    // even if the indexes change meanwhile.
     const indexes = definitions.last?.indexes ?? [];
     const order: RecordWrite = {
       group: layout.name,
@@ -290,9 +291,9 @@ export class RecordWriter {
   }
 
   /**
-   * Wraps `work` so that earlier deletions are first applied to its records, and after a duplicate
-   * to the owners. This happens within the transaction, so the call keeps its place in the order,
-   * its deadline and its signal.
+   * Wraps `work` so that earlier deletions are first applied to its records. If `work` fails with a
+   * duplicate, they are also applied to the records that own the unique values. This happens within
+   * the transaction, so the call keeps its place in the order, its deadline and its signal.
    */
   #afterDeletions<R>(
     ahead: EarlierDeletions | undefined,
@@ -324,8 +325,8 @@ export class RecordWriter {
       number <= ahead.last && !ahead.running.some((one) => one.number === number);
     const [context, { isShared }] = [this.#context, this.#scope];
     // A caller's transaction would conflict with the deletion of a record that it has read, so the
-    // records are read outside it. The store does not order it either, so it waits for earlier
-    // writes.
+    // records are read outside it. The store does not order such a transaction after earlier
+    // writes, so it waits for them here.
     const reader = isShared ? context.store : tx;
     if (isShared && ahead.hasQueued && !ahead.isIndependent) {
       const earlier = this.calls.writes.before(ahead.last);

@@ -36,7 +36,10 @@ export function unstoredPaths(
   );
 }
 
-/** Those of `paths` that one of the first `limit` records lacks, and that the schema fills in. */
+/**
+ * Returns the `paths` that the schema fills in and that are missing from one of the first `limit`
+ * records.
+ */
 export function findUnstored(
   context: Context,
   paths: readonly string[],
