@@ -1,4 +1,7 @@
-/** The calls that programs make, each with the rule for its answer. */
+/**
+ * The calls that the simulated programs make. Each has a rule that checks its answer against the
+ * model's states during the call.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Records, UniqueIndex } from "../../src/index.js";
 import { type Instant, matches, type Selection, select, shownTo, upgraded } from "./model.js";
@@ -17,7 +20,7 @@ export interface Call<Answer = unknown> extends Intent {
   isRight(answer: Answer, during: readonly Instant[], applied: readonly number[]): boolean;
 }
 
-/** There are so few that calls collide. */
+/** The record IDs in use. There are few, so that calls often touch the same record. */
 export const IDS: readonly number[] = [0, 1, 2, 3, 4, 6, 7, 8];
 const EMAILS = 24;
 
@@ -129,7 +132,10 @@ function count(release: Release, selection: Selection): Call {
   };
 }
 
-/** Each page has its own instant, so only a record that keeps its position is certain to appear. */
+/**
+ * Each page is read at a different instant, so only a record that keeps its position throughout is
+ * certain to appear.
+ */
 function iterate(release: Release, selection: Selection): Call<Item[]> {
   return {
     ...describe("iterate", selection),
@@ -154,7 +160,8 @@ function iterate(release: Release, selection: Selection): Call<Item[]> {
 
 function deleteMany(world: World, release: Release, selection: Selection): Call {
   const filter = ({ id }: Item): boolean => id !== PINNED_ID;
-  // The pinned record has a price of its own, so a purge by price needs no filter to spare it.
+  // The pinned record must survive. No other record has its price, so a deletion by price needs no
+  // filter to skip it.
   const hasFilter = selection.index !== "price" || world.random.oneIn(3);
   const query = { ...queryOf(selection), ...(hasFilter && { filter }) };
   return {

@@ -1,6 +1,7 @@
 /**
- * The calls that collections make to a store, on a map. A real store orders the transactions of one
- * process by timers. Here each connection is a process of its own, which can stop before any call or commit.
+ * A fake store, backed by a map, with only the calls that collections make. A real store orders the
+ * transactions of one process by timers. Here each connection acts as a separate process, which can
+ * be paused before any call or commit.
  */
 import {
   fillPage,
@@ -26,7 +27,10 @@ export interface Link {
   pause(): Promise<void>;
   /** The most rows of a one-call query, or 0 if the store offers none. */
   readonly rowsPerCall: number;
-  /** A step of a sweep that reads more records is too large, so a few records take several steps. */
+  /**
+   * A sweep's transaction fails as too large if it reads more records than this. That makes even a
+   * small collection take several steps.
+   */
   readonly recordsPerStep: number;
 }
 
@@ -142,7 +146,8 @@ export class Connection {
     work: (tx: { view(): never }) => Promise<R>,
     { readOnly = false, maxAttempts }: TransactionOptions = {},
   ): Promise<R> {
-    // Only the steps that a sweep can halve have `maxAttempts`.
+    // Apply the limit only to transactions with `maxAttempts`, since those are the steps that a
+    // sweep can halve and retry.
     const maxRecords = maxAttempts === undefined ? Infinity : this.#link.recordsPerStep;
     for (let count = 1; count <= (maxAttempts ?? Infinity); count++) {
       const { tx, writes, isValid } = beginAttempt(await this.#read(), count, readOnly, maxRecords);

@@ -1,4 +1,7 @@
-/** The plain model: records with their versions, and what each release has to see of them. */
+/**
+ * The reference model of the deploy tests: the records with their versions, and how each release of
+ * the application must see them.
+ */
 import type { StoredDefinition } from "../../src/format/definition.js";
 import { type Item, migrated, type Release, UNIQUE } from "./releases.js";
 
@@ -11,11 +14,17 @@ export interface Versioned {
 /** The collection between two commits. */
 export interface Instant {
   readonly records: ReadonlyMap<number, Versioned>;
-  /** It only tells whether a refusal is justified, and never what an answer should be. */
+  /**
+   * The stored definition. The model uses it only to judge whether a refusal is justified, never to
+   * compute an expected answer.
+   */
   readonly definition: StoredDefinition | undefined;
 }
 
-/** The records with one value of a field, or all of them in the order of that field. */
+/**
+ * Selects the records whose field `index` has `value`. Without a value, it selects all records,
+ * ordered by that field.
+ */
 export interface Selection {
   readonly index: string;
   readonly value: Item[string] | undefined;
@@ -57,7 +66,10 @@ export function collides(release: Release, { records }: Instant, item: Item): bo
   );
 }
 
-/** An older release can write values that become duplicates only through a migration. */
+/**
+ * Returns the records that would share a unique value once migrated. An older release can write
+ * values that become duplicates only through a migration.
+ */
 export function duplicatesAt(release: Release, instant: Instant): Item[] {
   return Array.from(instant.records.values(), (record) => upgraded(release, record).item).filter(
     (item) => collides(release, instant, item),
@@ -71,7 +83,9 @@ export function hasOutdatedRecords(release: Release, { records }: Instant): bool
   );
 }
 
-/** Whether a record is stored with another value of the field than the release has to see. */
+/**
+ * Whether any record's stored value of `field` differs from the value that the release must see.
+ */
 export function hasOutdatedValues(release: Release, { records }: Instant, field: string): boolean {
   return [...records.values()].some((one) => one.item[field] !== shownTo(release, one)[field]);
 }

@@ -1,4 +1,7 @@
-/** One process of a release. It makes one call at a time, and checks each answer and each refusal. */
+/**
+ * One simulated process that runs a release of the application. It makes one call at a time, and
+ * checks each answer and each error against the model.
+ */
 import { type Collection, isCollectionError, openCollection } from "../../src/index.js";
 import { type Call, IDS } from "./calls.js";
 import { Connection } from "./memory-store.js";
@@ -48,7 +51,7 @@ export class Program implements Writer {
     return this.stepsLeft >= 0;
   }
 
-  /** Like the other calls, it resolves to whether it has succeeded. */
+  /** Opens the collection. Like the other methods, it resolves to whether it succeeded. */
   open(build: boolean): Promise<boolean> {
     const { release } = this;
     const world = this.#world;
@@ -111,8 +114,10 @@ export class Program implements Writer {
   }
 
   /**
-   * Whether an answer has a record with a migration that has refused this release from the start. A read
-   * by primary key consults the definition only for a new version, so it can miss a later "refuse".
+   * Whether the answer contains a record that this release must not read, because the record has
+   * had a migration that was first registered with `olderVersions: "refuse"`. A "refuse" that was
+   * added later does not count: a read by primary key consults the definition only when it sees a
+   * new version, so it can miss that change.
    */
   #showsRefused(answer: unknown, during: readonly Instant[]): boolean {
     const isRefusedAt = ({ records }: Instant, id: number): boolean => {
@@ -143,7 +148,8 @@ export class Program implements Writer {
     const excuseWrite: Excuse = (code, instant) => {
       if (code === "COLLECTION_INDEX_NOT_READY")
         return UNIQUE.some((index) => awaitsMigration(release, instant, index));
-      // A bare function that changes its own result locks older writers out.
+      // If a bare migration function is not idempotent, the collection refuses writes by older
+      // releases.
       if (code === "COLLECTION_DEFINITION_CHANGED")
         return release.version < (instant.definition?.oldestWriter ?? 0) && this.#hasBareNewer;
       const written = IDS.flatMap((id) => call.writes?.(id, instant.records.get(id))?.item ?? []);

@@ -13,11 +13,14 @@ export interface Item {
 }
 
 export interface Change {
-  /** A migration sets the field of this name, which shows that a record has had it. */
+  /**
+   * The change's name. Its migration sets a field of this name to true, which shows that a record
+   * has been migrated.
+   */
   readonly name: string;
   /** The other fields that its migration sets, if it has one. */
   readonly sets?: (item: Item) => object;
-  /** The field that it fills in or changes. It has an index of the same name. */
+  /** The field that the change fills in or modifies. That field has an index of the same name. */
   readonly index?: string;
   readonly defaults?: Readonly<Record<string, string>>;
   readonly olderVersions?: "allow" | "refuse";
@@ -74,7 +77,10 @@ export class Release {
     return this.migrations.length;
   }
 
-  /** Like an object of zod, it strips unknown fields, fills in defaults and describes itself. */
+  /**
+   * A schema that behaves like a zod object: it strips unknown fields, fills in defaults and offers
+   * a JSON Schema.
+   */
   get schema(): StandardSchema<Item, Item> {
     const describe = (field: string) => ({
       type: ["string", "number", "boolean"],
@@ -117,8 +123,9 @@ export class Release {
 }
 
 /**
- * The releases, oldest first. Of four seeds, one has only bare functions, and one names them later.
- * In one, two branches append different migrations, which only names can tell apart.
+ * Plans the releases, oldest first. The seed selects one of four kinds of history: only bare
+ * migration functions, bare functions that later get names, named migrations, or two branches that
+ * append different migrations, which only their names tell apart.
  */
 export function planReleases(random: TestRandom): Release[] {
   const kind = ["bare", "named later", "named", "branched"][random.seed % 4];

@@ -35,7 +35,8 @@ export class Scheduler {
   /** Resumes one paused program after another, until none is left. */
   async run(history: Promise<void>): Promise<void> {
     const outcome = Promise.allSettled([history]);
-    // A program usually continues, so that whole calls fit between two steps of another.
+    // The last program usually continues, so that a whole call can run between two steps of another
+    // program.
     const stepsPerTurn = this.#random.pick([1, 2, 4, 12]);
     for (let step = 0; step < MAX_STEPS; step++) {
       await untilIdle();

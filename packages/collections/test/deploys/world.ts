@@ -1,4 +1,7 @@
-/** The store that all programs share. It accepts a change of a record only if the model explains it. */
+/**
+ * The store that all simulated programs share. It checks each committed change of a record against
+ * the model, and fails the test if the model does not predict it.
+ */
 import { AssertionError } from "node:assert";
 import { isDeepStrictEqual } from "node:util";
 import { type Keys, type Writes, withWrites } from "./memory-store.js";
@@ -37,7 +40,10 @@ export class World {
   readonly instants: Instant[] = [{ records: new Map(), definition: undefined }];
   /** The releases that have opened the collection, or have at least added their migrations to it. */
   readonly registered = new Set<Release>();
-  /** The first broken rule. It is kept here, since the product may catch what a check throws. */
+  /**
+   * The first failed check. It is kept here because the code under test may catch the error that a
+   * check throws.
+   */
   failure: Error | undefined;
   hasKilled = false;
   readonly #log: string[] = [];

@@ -24,7 +24,10 @@ export function openOrders(db: Parameters<typeof openCollection>[0], name = "ord
   });
 }
 
-/** A store without I/O or real time, so that a number of turns is enough for any work to finish. */
+/**
+ * Opens a store without I/O or real timers, so that any work finishes within a fixed number of
+ * event loop turns.
+ */
 export async function openObserved() {
   const clock = new ManualClock();
   const db = await Bitcask.open(":memory:", { values: "string", ports: { clock } });

@@ -54,7 +54,7 @@ export function startWorker<T, W>(
     },
     { signal: stopping.signal, onError: (error) => errors.push(error), ...options },
   );
-  // A test may await the end only after it has happened.
+  // Prevent an unhandled rejection, since a test may await `ended` only after it has rejected.
   ended.catch(() => {});
   onTestFinished(() => stopping.abort());
   const stop = () => {
@@ -72,7 +72,10 @@ export async function drain<T, W>(queue: Queue<T, W>, handler?: JobHandler<T>, c
   return worker;
 }
 
-/** The store does no real I/O, so a fixed number of turns completes its work on any machine. */
+/**
+ * Opens a store with a manual clock. It does no real I/O, so a fixed number of event loop turns
+ * completes its work on any machine.
+ */
 export async function manualStore(options: object = {}) {
   const clock = new ManualClock();
   const ports = { clock, fileSystem: new MemoryFileSystem() };

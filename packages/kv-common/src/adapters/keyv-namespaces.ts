@@ -66,7 +66,8 @@ export class KeyvNamespaces {
 
   constructor(adapter: Adapter) {
     this.#adapter = adapter;
-    // A new Keyv adds an error listener just before it assigns its namespace. A rename does not.
+    // Detect a second Keyv on this adapter: a new Keyv adds an error listener just before it
+    // assigns its namespace, whereas renaming the namespace adds none.
     adapter.on("newListener", (event) => {
       if (event !== "error") return;
       const isAttached = adapter.listenerCount("error") > 0 && "namespace" in adapter;
@@ -123,8 +124,8 @@ export class KeyvNamespaces {
   }
 
   /**
-   * The legacy keys that this adapter has taken for its own. A scan cannot find the others, because
-   * nothing distinguishes them from the entries of other Keyv instances.
+   * Returns the legacy keys that this adapter has read and accepted. A scan cannot find the others,
+   * because nothing distinguishes them from the entries of other Keyv instances.
    */
   knownLegacyKeys(): string[] {
     if (this.#shared.size > 0) return [];
@@ -202,8 +203,8 @@ export class Scope {
     keyOf: (entry: Entry) => Uint8Array | string,
   ): AsyncGenerator<[string | undefined, Entry], void> {
     /**
-     * The last two outermost nested namespaces whose markers the scan has met. It is already past
-     * the keys of earlier ones.
+     * The last two outermost nested namespaces whose markers the scan has seen. Earlier ones need
+     * not be kept, because the scan has passed all their keys.
      */
     let marked: string[] = [];
     // Each entry is yielded only after the next has been read, because the empty key of a nested

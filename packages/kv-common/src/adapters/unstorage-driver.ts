@@ -54,7 +54,7 @@ export type WatchCallback = (event: "update" | "remove", key: string) => unknown
 
 const WARNING = "TitanUnstorageWarning";
 
-/** `dispose` leaves the store open. */
+/** Builds the driver's methods on top of a store. The returned `dispose` leaves the store open. */
 export function driverMethods(text: KeyValueStore<string>, options: DriverOptions): DriverMethods {
   const bytes = text.view({ values: "bytes" });
   const prefix = prefixOf(options);
@@ -114,8 +114,9 @@ export function driverMethods(text: KeyValueStore<string>, options: DriverOption
 }
 
 /**
- * Keeps a cache that is refilled during `clear()` from delaying the other writes of its store. The
- * option is not enumerable, because clients, and stores up to 0.5.0, would refuse it as unknown.
+ * Lets other writes overtake the deletion, so that refilling a cache during `clear()` does not
+ * delay the store's other writes. The option is not enumerable, because clients, and stores up to
+ * 0.5.0, would refuse it as unknown.
  */
 function withOvertaking(range: DeleteRangeOptions): DeleteRangeOptions {
   return Object.defineProperty(range, "allowOvertaking", { value: true });
@@ -125,7 +126,10 @@ export function prefixOf({ base = "" }: DriverOptions): string {
   return base === "" || base.endsWith(":") ? base : `${base}:`;
 }
 
-/** Not an error, because hosts pass on settings of their own, as Nitro does with `driver`. */
+/**
+ * Warns of unknown options. They are not an error, because host frameworks pass on their own
+ * settings, as Nitro does with `driver`.
+ */
 export function warnOfUnknown(options: object, known: object, call: string): void {
   for (const [name, value] of Object.entries(options)) {
     if (name in known || name === "driver" || value === undefined) continue;

@@ -1,6 +1,9 @@
 /** One classification of the errors of all backends. */
 
-/** Each kind with its server reasons, and its codes without `BITCASK_`, `CLIENT_` or `COLLECTION_`. */
+/**
+ * For each kind, the server reasons and error codes that belong to it. Codes are listed without
+ * their prefix `BITCASK_`, `CLIENT_` or `COLLECTION_`.
+ */
 const KINDS = {
   "invalid-argument":
     "INVALID_ARGUMENT INVALID_STRING KEY_EMPTY KEY_TOO_LARGE VALUE_TOO_LARGE NOT_INDEXABLE KEY_CHANGED WRONG_CURSOR",

@@ -12,8 +12,8 @@ export const CLIENT_ERROR_MARK: unique symbol = Symbol.for("@titan/client:Client
 /** A lock's value begins with this many hex digits, which identify its holder. */
 export const OWNER_DIGITS = 32;
 /**
- * The fixed end of a holder's digits; the rest are random. A restore uses it to tell a lock from an
- * application's own hexadecimal token.
+ * The fixed suffix of a lock holder's ID, whose other digits are random. A restore uses it to tell
+ * a lock from an application's own hexadecimal token.
  */
 export const OWNER_MARK = "10c4ed01";
 

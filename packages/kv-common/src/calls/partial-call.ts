@@ -9,7 +9,10 @@ export function statedTimeoutMs(options: PartOptions | undefined): number | unde
   return options?.[PART_OF]?.statedTimeoutMs ?? options?.timeoutMs;
 }
 
-/** The options of an inner call that has `leftMs`, made from those of a call that has `timeoutMs`. */
+/**
+ * Derives the options of an inner call from those of the whole call, whose deadline is `timeoutMs`.
+ * The inner call's timeout is `leftMs`.
+ */
 export function withTimeLeft<Options extends PartOptions>(
   options: Options | undefined,
   timeoutMs: number,

@@ -6,7 +6,7 @@
 
 import { type Deadline, waitFor } from "@titan/platform";
 
-/** Injected clocks need not support longer timers. */
+/** The longest single sleep. An injected clock may not support longer timers. */
 const MAX_SLEEP_MS = 2 ** 31 - 1;
 
 export class WaitingTake {

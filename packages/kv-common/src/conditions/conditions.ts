@@ -1,6 +1,7 @@
 /**
  * Evaluates the conditions of `cas` and `txn` for the store, the server and the test server.
- * Replicas apply their logs with this code, so a new meaning needs a new form in the log.
+ * Replicas apply their Raft logs with this code, so an existing kind of log entry must keep its
+ * meaning. New behaviour needs a new form of entry.
  *
  * An *order* is the result of comparing the stored value with the condition's operand: negative if
  * the stored value is less, 0 if they are equal, positive if it is greater, and `NaN` if they
@@ -35,9 +36,14 @@ export type Condition = { readonly operator: Comparison } & (
       readonly value: Uint8Array;
       /** Compares the two values as JSON instead of as bytes. */
       readonly json?: true;
-      /** With `json`: a fraction counts as the double that it reads as. Integers stay exact. */
+      /**
+       * With `json`, fractions are rounded to doubles before they are compared. Integers stay
+       * exact.
+       */
       readonly roundsFractions?: boolean | undefined;
-      /** The result for one revision of the key, which then need not be compared again. */
+      /**
+       * A precomputed result. It is used without a comparison if the key still has this revision.
+       */
       readonly known?: { readonly revision: number; readonly holds: boolean } | undefined;
       /** Set if the caller gave an entry, so that a condition on its revision precedes this one. */
       readonly ofEntry?: true;
@@ -59,7 +65,7 @@ interface JsonRules {
   readonly beforeParse?: (bytes: number) => void;
 }
 
-/** A stored value, with what the conditions of one call have derived from it. */
+/** A stored value, with a cache of the parsed forms that the conditions of one call need. */
 export class ComparedValue {
   readonly #entry: Pick<ComparedEntry, "value">;
   readonly #rules: JsonRules;
@@ -198,7 +204,10 @@ function kindOf(text: string): keyof typeof COMPARERS {
   return /^[-\d]/.test(text) ? "number" : "other";
 }
 
-/** The longest text for `countValues`, whose `JSON.parse` can take fifty times its size. */
+/**
+ * The longest text that is passed to `countValues`, whose `JSON.parse` can need fifty times the
+ * text's size in memory.
+ */
 const MAX_COUNTED_LENGTH = 1024 * 1024;
 
 function countValues(text: string): number {

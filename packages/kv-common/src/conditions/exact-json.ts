@@ -12,7 +12,7 @@ export interface Decimal {
   readonly exponent: bigint;
 }
 
-/** Which numbers are compared as the doubles that they read as. */
+/** Which numbers are rounded to doubles before they are compared. */
 export type Rounding = "all" | "fractions" | "none";
 
 interface Part {
@@ -82,7 +82,10 @@ export function isRounded(number: string): boolean {
   return printed !== number && compareDecimals(toDecimal(printed), toDecimal(number)) !== 0;
 }
 
-/** Whether a JSON number is no integer, or is a large double as `%.17g` prints it. */
+/**
+ * Whether a JSON number has a fractional part, or is a large double in the exponent form that
+ * `%.17g` prints.
+ */
 export function isFraction(number: string): boolean {
   if (!Number.isFinite(Number(number))) return false;
   const { digits, exponent } = toDecimal(number);
@@ -101,8 +104,8 @@ export function findNumbers(text: string, test: (number: string) => boolean): Se
 }
 
 /**
- * Gives the same text for two valid JSON texts if they differ only in formatting and field order.
- * As in `JSON.parse`, the last field of a name counts.
+ * Returns a canonical form of valid JSON, which is the same for texts that differ only in
+ * formatting and field order. As in `JSON.parse`, the last of several fields with one name wins.
  */
 export function canonicalJson(text: string, rounding: Rounding): string {
   /**
@@ -162,7 +165,8 @@ function canonicalNumber(number: string, rounding: Rounding): string {
 }
 
 /**
- * Finds what `JSON.parse` loses of the `if` list in the valid JSON of a transaction.
+ * Reads the `if` list from the valid JSON text of a transaction, to recover what `JSON.parse`
+ * loses: exact numbers and repeated fields.
  * @returns the text of each condition's numeric `value`, by the condition's index
  * @throws what `invalid` returns, for a repeated field or a revision that is rounded
  */
@@ -195,8 +199,9 @@ const OPERATION_FIELD = /^"(?:operations|then|otherwise|key|keyBase64)"$/;
 const EMPTY_FIELD = /^(?:null|\[\])$/;
 
 /**
- * Finds operations that `JSON.parse` drops from the valid JSON of a batch or transaction, since it
- * keeps only the last of repeated fields. Earlier ones that are empty or equal to it are no loss.
+ * Checks that `JSON.parse` drops no operation from the valid JSON of a batch or transaction. That
+ * could happen because it keeps only the last of repeated fields. An earlier field that is empty or
+ * equal to the last is allowed.
  * @throws what `invalid` returns, for a repeated list of operations or a repeated key
  */
 export function checkOperationText(

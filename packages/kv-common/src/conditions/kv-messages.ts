@@ -70,7 +70,7 @@ export function toCondition(
   }
 }
 
-/** `ttlMs` of an answer: at least 1 while the entry is there. */
+/** The remaining `ttlMs` to report for an entry. It is at least 1 as long as the entry exists. */
 function ttlOf(entry: Entry, nowMs: number): number | undefined {
   return entry.expiresAtMs === undefined ? undefined : Math.max(1, entry.expiresAtMs - nowMs);
 }

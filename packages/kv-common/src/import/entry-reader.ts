@@ -41,8 +41,9 @@ export function checkImportOptions(options: ImportOptions): void {
 }
 
 /**
- * The last line that has been read completely once the entry at this position has. An entry of a
- * JSON array or object may share its line with the next one.
+ * Returns the last line that is completely read once the entry at this position has been read. An
+ * entry of a JSON array or object may share its line with the next entry, so that line does not
+ * count.
  */
 export function lastCompleteLine({ line, item }: Position): number {
   return item === undefined ? line : line - 1;

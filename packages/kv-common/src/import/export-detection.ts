@@ -25,7 +25,10 @@ interface Sample {
   readonly encoding: ByteEncoding;
 }
 
-/** Whether the options leave open if strings are to be decoded. Naming a format settles it. */
+/**
+ * Whether the input has to be tested for being an export. That is the case if the options ask for
+ * hex or base64 but name neither a format nor fields.
+ */
 export function mayBeExport(options: ImportOptions): boolean {
   const { format, keyEncoding = "utf8", valueEncoding = "utf8" } = options;
   const selects = (options.keyField ?? options.valueField) !== undefined || options.wholeRecord;

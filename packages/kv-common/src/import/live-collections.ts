@@ -13,19 +13,25 @@ import { toLatin1 } from "../keys/key-span.js";
 const COLLECTION_KEY = /^([^#]+)#(?:r#[ns]:|i#[^#]+\.\d+#|(definition)$)/;
 const QUEUE_KEY = /^(([^#]+?)~queue(?:\{\2\})?)#(?:(format)$|job#\d{15}#|dead#[\da-f]{32}#)/;
 const DEFINITION = "#definition";
-/** How the other keys of a collection continue after its name. */
+/** The text that follows the collection's name in its other keys. */
 const SECTIONS = ["#r#", "#i#", "#build#", "#marker#"];
 const HASH = 0x23;
 const MAX_CHECKED = 10_000;
 const MAX_NAMED = 10;
 
-/** While `rebuild()` has not removed this key, `count` checks index entries against their records. */
+/**
+ * The suffix of the mark. Until `rebuild()` removes the mark, `count` checks index entries against
+ * their records.
+ */
 const UNVERIFIED = "#unverified";
 
 /** Lists at most one key of the target. */
 type Lister = (range: { prefix: Buffer; limit: 1 }) => AsyncIterable<unknown>;
 
-/** A key that was stored or deleted, or a prefix whose keys were. */
+/**
+ * A write that bypasses collections: one key that was stored or deleted, or a prefix whose keys
+ * were stored or deleted.
+ */
 export type DirectWrite = { readonly key: Uint8Array | string } | { readonly prefix: Uint8Array };
 
 export class LiveCollections {
@@ -148,8 +154,8 @@ function keyOf(name: string, suffix: string = ""): Buffer {
 }
 
 /**
- * Maps the name of each collection of which `writes` may change a part to whether they include its
- * definition.
+ * Returns the names of the collections that `writes` may change. Each maps to whether the writes
+ * include that collection's definition.
  */
 function collectionsIn(writes: readonly DirectWrite[]): Map<string, boolean> {
   const names = new Map<string, boolean>();

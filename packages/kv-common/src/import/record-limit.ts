@@ -1,4 +1,6 @@
-/** Bounds the memory of one record, which is the most that an import holds. */
+/**
+ * Limits the size of one record. An import holds one record at a time, so this bounds its memory.
+ */
 import { InputError } from "./input-error.js";
 
 /** Maximum size of a record in UTF-8. It fits a 64 MiB value in hexadecimal or with escapes. */

@@ -28,7 +28,10 @@ export interface ImportOptions {
   readonly valueField?: string | undefined;
   /** Stores each record as a JSON object. */
   readonly wholeRecord?: boolean | undefined;
-  /** The caller deals with siblings, so they are not reported as duplicate keys. */
+  /**
+   * Whether the caller handles siblings (concurrent values of one key in a quorum keyspace). If so,
+   * they are not reported as duplicate keys.
+   */
   readonly handlesSiblings?: boolean | undefined;
   /** Decodes strings that are all valid in their encoding, even if the input could be an export. */
   readonly prefersDecoding?: boolean | undefined;

@@ -24,7 +24,7 @@ interface Hold {
 export interface KeySource {
   /** The keys of a span, in the direction of the walk. */
   keysIn(span: TextSpan): Iterable<string>;
-  /** Whether a listed key is absent until it is written again. */
+  /** Whether a listed key should be treated as missing until it is written again. */
   isAbsent?(key: string): boolean;
 }
 

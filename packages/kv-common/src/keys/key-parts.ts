@@ -31,7 +31,8 @@ export function isDate(value: unknown): value is Date {
 function encodeString(text: string): string | undefined {
   if (PLAIN.test(text)) return `#s:${text}`;
   if (LONE_SURROGATE.test(text)) return undefined;
-  // Each of the two escape characters lies in the range that it replaces, which keeps the order.
+  // `%` escapes the characters up to `%`, and `|` those from `{` on. Each escape character lies in
+  // the range that it replaces, so escaping keeps the sort order.
   const escaped = text.replace(ESCAPED, (character) => {
     const hex = character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0");
     return `${character <= "%" ? "%" : "|"}${hex}`;
