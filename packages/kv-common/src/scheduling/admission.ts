@@ -1,12 +1,13 @@
 /**
- * A *line* admits calls to the store. A call needs one of a bounded number of *slots* to run, and
- * the others wait in order, so that the deadlines of a burst do not all run at once. The line
- * *moves* whenever a call shows that the store works. See docs/internals/scheduling.md for the
- * rules, and `ticket.ts` for the states of a call.
+ * Admission control for calls to the store. A *line* is a queue with a bounded number of *slots*. A
+ * call needs a slot to run, and the others wait in order, so that the deadlines of a burst do not
+ * all run at once. The line *moves* (makes progress) whenever a call shows that the store is
+ * working. See docs/internals/scheduling.md for the rules, and `ticket.ts` for the states of a
+ * call.
  *
- * A running call may wait for anything, even for a call that is behind it. So while any call waits
- * for a slot, the line inspects its running calls at each *tick*, and *parks* those that do not
- * need their slots: they continue without one until their next request.
+ * A running call may wait for anything, even for a call that is queued behind it. So while any call
+ * waits for a slot, a timer *tick* inspects the running calls and *parks* those that do not need
+ * their slots. A parked call continues without a slot until its next request.
  */
 
 import { ChurnSet, type Timers } from "@titan/platform";
@@ -23,20 +24,21 @@ export const MAX_WAITING_CALLS: number = 2 ** 20;
 /** While calls wait, the running ones are inspected at this interval. */
 const TICK_MS = 10;
 /**
- * For each idle call that a tick parks, two calls may run, even beyond the usual limit, since they
- * will probably be idle too. This is the most slots of one such wave.
+ * For each idle call that a tick parks, it lets two calls run, even beyond the usual limit, since
+ * they will probably be idle too. This caps the number of slots in one such *wave*.
  */
 const MAX_WAVE = 1_024;
-/** Calls that need no I/O are admitted for this long before timers and sockets get their turn. */
+/** Calls that need no I/O are admitted for this long before the line yields to the event loop. */
 const SLICE_MS = 2 * TICK_MS;
 /**
- * The most that one tick adds to the time without progress. A later tick shows that this process
- * was blocked, and not that the line has stalled.
+ * The most that one tick adds to the time without progress. A longer gap between ticks means that
+ * this process was blocked, not that the line has stalled.
  */
 const LONGEST_TICK_MS = 100;
 /**
- * The held calls of a burst start only while less than this share of the slots is in use. They will
- * probably be as slow as the rest of their burst, so some slots stay free for other calls.
+ * Calls that are held back by `burst-limit.ts` start only while less than this share of the slots
+ * is in use. They will probably be as slow as the rest of their burst, so some slots stay free for
+ * other calls.
  */
 const HELD_SHARE = 0.75;
 /** A call that fails with one of these kinds of error does not count as progress of its line. */
@@ -51,7 +53,10 @@ export interface AdmissionOptions {
   readonly slots: Slots;
   /** The most calls that may be in progress, including the parked ones. */
   readonly maxInProgress?: number | undefined;
-  /** For lines that share a resource: the most slots of one line, given those that others use. */
+  /**
+   * For lines that share a resource, this returns the most slots that one line may use, given the
+   * number that the other lines use.
+   */
   readonly slotsBeside?: ((othersLoad: number) => number) | undefined;
   /**
    * Yields to the event loop. A backend supplies it if its calls can finish without I/O, since a
@@ -60,14 +65,17 @@ export interface AdmissionOptions {
   readonly yieldToEventLoop?: (() => Promise<void>) | undefined;
 }
 
-/** What the lines for one kind of call have in common. */
+/** The state that all lines for one kind of call share. */
 export interface LineGroup {
   /** The number of unfinished calls, and of the lines that have any. */
   calls: number;
   linesInUse: number;
   /** The number of slots that the lines use. */
   load: number;
-  /** The total time that the program has spent making bursts, during which no call could proceed. */
+  /**
+   * The total time that the program has spent making calls in synchronous loops, during which no
+   * call could proceed.
+   */
   readonly busyMs: number;
   readonly outsideQueue: OutsideQueue;
   noteArrival(nowMs: number): void;
@@ -166,7 +174,10 @@ export class Admission {
     this.#admit(nowMs);
   }
 
-  /** Lets a call that `maxInProgress` may hold back start next, at the latest with the next tick. */
+  /**
+   * Moves a waiting call to the front, so that `maxInProgress` does not hold it back. It starts at
+   * the next tick at the latest.
+   */
   urge(ticket: Ticket): void {
     const { state } = ticket;
     const isWaiting = state === "unblocked" || state === "queued" || state === "held";
@@ -244,8 +255,8 @@ export class Admission {
         if (!ticket.wasSlow && ticket.follower !== undefined) this.#letPass(ticket.follower);
       }
     }
-    // A call says something about the limit only if the slots were nearly all in use while others
-    // waited. A call that has failed without a slot says nothing.
+    // Adapt the slot limit only if nearly all slots were in use while other calls waited. A call
+    // that failed without holding a slot is ignored.
     const isAtLimit = this.#waiting > 0 && this.#load >= HELD_SHARE * this.#limit;
     if (isAtLimit && (ticket.state === "running" || !hasFailed))
       this.#slots.adapt(ticket, hasFailed, this.group.linesInUse);
@@ -285,8 +296,8 @@ export class Admission {
   }
 
   /**
-   * Exempts a call from being held, because the call that arrived before it was quick. In this way
-   * a burst of quick calls passes an earlier burst of slow ones, one call after the other.
+   * Lets a call bypass the held calls, because the call that arrived just before it was quick. In
+   * this way a burst of quick calls overtakes an earlier burst of slow ones, one call at a time.
    */
   #letPass(ticket: Ticket): void {
     ticket.followsQuickCall = true;
@@ -356,7 +367,8 @@ export class Admission {
     const passedMs = Math.min(nowMs - this.#tickedMs, LONGEST_TICK_MS);
     this.#scheduleTick(nowMs);
     this.#sliceEndMs = nowMs + SLICE_MS;
-    // One slow call can fill `maxInProgress`, so such a line stalls only once a call has failed.
+    // A single slow call can fill `maxInProgress`, so a full line counts as stalling only after a
+    // call has failed.
     if (!this.isFull || this.failure !== undefined) this.#quietMs += passedMs;
     const idleCalls = this.#parkCalls(nowMs);
     if (this.#queues.held.size > 0 && !this.#burst.hasRoom(this.#running.size))

@@ -1,11 +1,11 @@
 /**
- * How many calls of a burst may be parked at once. Parked calls have no slots, so without this limit
- * one `Promise.all` would start all of its callbacks, and flood a pool of connections that they use.
+ * Limits how many calls of a burst may be *parked* at once, that is, be in progress without a slot
+ * (see `admission.ts`). Without this limit, one `Promise.all` would start all of its callbacks, and
+ * flood a connection pool that they use.
  *
- * A burst consists of the calls that arrive faster than a token bucket allows. Other calls are steady
- * load: they neither count toward this limit nor wait for it.
- *
- * A call that waits for this limit is *held*. `admission.ts` defines lines, slots and parking.
+ * A burst consists of the calls that arrive faster than a token bucket allows. Other calls are
+ * steady load: they neither count toward this limit nor wait for it. A call that waits for this
+ * limit is *held*.
  */
 import { ChurnSet } from "@titan/platform";
 import type { Ticket } from "./ticket.js";
@@ -18,14 +18,23 @@ const STEADY_CALLS_PER_MS = 2;
 const FIRST_CALLS = { total: 64, leastPerLine: 8 };
 /** A call that finishes in this time cannot have queued for long in a pool. */
 const HARMLESS_MS = 500;
-/** The burst stands still if none of its calls finishes for twice the usual gap, within these bounds. */
+/**
+ * A burst has stalled if none of its calls finishes for twice the usual gap between them. These are
+ * the bounds on that time.
+ */
 const STALL_MS = { least: 250, most: 1_000 };
-/** If the store answers nothing, this many more calls try their shards after each standstill. */
+/**
+ * During an outage, each stall raises the limit by only this many calls, which then try their
+ * shards.
+ */
 const TRIAL_CALLS = 16;
 
 interface Group {
   readonly linesInUse: number;
-  /** The time that the program has spent making calls without yielding, which earns no tokens. */
+  /**
+   * The time that the program has spent making calls without yielding. The bucket is not refilled
+   * for that time.
+   */
   readonly busyMs: number;
 }
 
@@ -73,7 +82,10 @@ export class BurstLimit {
     return this.#likelyParked(runningCalls) < this.#firstCalls + this.#gained;
   }
 
-  /** Whether steady calls should pass those of the burst, however far its limit has risen. */
+  /**
+   * Whether the burst has reached its initial limit. Steady calls then overtake it, even if the
+   * limit has risen since.
+   */
   isSlow(runningCalls: number): boolean {
     return this.#likelyParked(runningCalls) >= this.#firstCalls;
   }
@@ -105,9 +117,9 @@ export class BurstLimit {
   }
 
   /**
-   * Counts time during which calls are held. The limit doubles after a standstill, because the parked
-   * callbacks may hang, or may be waiting for calls that are held.
-   * @param quietMs how long ago any call of the line has succeeded
+   * Adds `passedMs` to the time for which calls have been held. The limit doubles after a stall,
+   * because the parked callbacks may hang, or may be waiting for calls that are held.
+   * @param quietMs the time since any call of the line last succeeded
    */
   noteHolding(passedMs: number, quietMs: number): void {
     this.#stallMs += passedMs;
@@ -135,7 +147,10 @@ export class BurstLimit {
     return Math.max(FIRST_CALLS.leastPerLine, FIRST_CALLS.total / this.#group.linesInUse);
   }
 
-  /** The parked calls, plus at most as many running ones, which will probably be parked too. */
+  /**
+   * Estimates how many calls will be parked: those that are parked now, plus at most as many
+   * running ones.
+   */
   #likelyParked(runningCalls: number): number {
     return this.#parked.size + Math.min(this.#parked.size, runningCalls);
   }

@@ -1,7 +1,10 @@
 /** A first-in, first-out queue from which any item can also be removed. */
 export class Fifo<Item> {
   readonly items = new Set<Item>();
-  /** One iterator serves all calls of `shift`, because a new one would pass over all removed items. */
+  /**
+   * All calls of `shift` share one iterator, because a new one would have to skip over all removed
+   * items.
+   */
   #cursor: Iterator<Item, undefined> | undefined;
 
   get size(): number {

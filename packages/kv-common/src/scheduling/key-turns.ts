@@ -1,12 +1,15 @@
 /**
- * Lets optimistic changes of contended keys run one after the other, so that n of them need about
- * 2n attempts instead of n²/2. A turn joins the queues of all its keys at once, so turns cannot
- * deadlock. Correctness does not depend on them, and one that lasts too long ends by itself.
+ * Serializes optimistic changes of contended keys, so that n of them need about 2n attempts instead
+ * of n²/2.
  *
- * A *turn* is the right of one attempt to run before the others on its keys. It begins when it is
- * first in all its queues. These turns order the calls of one store or client. In a cluster, the
- * holder may then wait for other clients in *the leader's queue* (`leader-turns.ts`), and its turn
- * here is *suspended* meanwhile.
+ * A *turn* is the right of one attempt to run before the others on its keys. Each key has a queue.
+ * A turn joins the queues of all its keys at once, so turns cannot deadlock, and it begins when it
+ * is first in all of them. Correctness does not depend on turns, and one that lasts too long ends
+ * by itself.
+ *
+ * These turns order the calls of one store or client. In a cluster, the holder may then wait for
+ * other clients in the shard leader's queue (`leader-turns.ts`), and its local turn is *suspended*
+ * meanwhile.
  */
 
 import type { Clock } from "@titan/platform";
@@ -15,15 +18,19 @@ import { ChurnMap } from "@titan/platform";
 /** A turn lasts at most this long plus twice its expected duration. */
 const TURN_MS = 50;
 
-/** What all places in the queue of one key share. */
+/** The state of one key's queue, which all places in that queue share. */
 interface Queue {
-  /** Grows with each finished turn, and whenever the leader's queue for the key moves. */
+  /**
+   * A counter that increases with each finished turn, and whenever the leader's queue for the key
+   * advances.
+   */
   progress: number;
   /** When the leader's queue last moved. */
   movedMs: number;
   /**
-   * Set while the queue's first turn is suspended. After this time, its wait at the leader has
-   * taken longer than an attempt should, so other clients must be ahead of it.
+   * The time after which the queue counts as blocked by other clients, because the wait at the
+   * leader has taken longer than an attempt should. It is set only while the queue's first turn is
+   * suspended.
    */
   heldUpMs: number | undefined;
   /**
@@ -152,8 +159,9 @@ export class Turn {
   }
 
   /**
-   * Stops the time limit while the turn's holder waits for the leader, which has limits of its own.
-   * @param hot the keys that other clients have changed. Nobody has to queue for the rest meanwhile.
+   * Stops the turn's time limit while its holder waits at the leader, which has limits of its own.
+   * @param hot the keys that other clients have changed. The turn's other keys do not count as
+   *   contended meanwhile.
    */
   suspend(nowMs: number, hot: readonly string[]): void {
     if (!this.hasBegun) return;

@@ -1,15 +1,18 @@
 /**
- * The turns that a shard's leader gives to clients whose transactions conflict on a key. A turn is
- * only advice about when to read. It locks nothing, so losing it or this table costs a conflict at
- * most.
+ * A shard's leader queues the clients whose transactions conflict on a key, and gives each a *turn*
+ * in order. A turn only advises a client when to read. It locks nothing, so losing a turn or this
+ * whole table costs at most a conflict.
  *
  * A request waits only briefly. Its client then asks again and states its *seniority*, the time
  * that it has waited so far. So a client that has frozen or died drops out of every queue by
- * itself, and a new leader arrives at the same order. See docs/internals/scheduling.md.
+ * itself, and a new leader rebuilds the same order. See docs/internals/scheduling.md.
  */
 import { ChurnMap, type Timers } from "@titan/platform";
 
-/** The longest wait of one request. It is less than clients take to suspect a silent node. */
+/**
+ * The longest wait of one request. It is shorter than the time after which a client suspects that a
+ * silent node is down.
+ */
 export const MAX_TURN_WAIT_MS = 500;
 const MAX_HOLD_MS = 2_000;
 /** The most turns that are held or awaited, over all keys. */

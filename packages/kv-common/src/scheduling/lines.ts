@@ -1,6 +1,7 @@
 /**
- * The lines (see `admission.ts`) for one kind of call, by name. For example, the writes of each
- * collection have their own line, so that a burst in one collection does not delay the others.
+ * A set of named *lines* for one kind of call. A line is a queue with a bounded number of slots
+ * (see `admission.ts`). For example, the writes of each collection have their own line, so that a
+ * burst in one collection does not delay the others.
  */
 import { Admission, type AdmissionOptions, type LineGroup } from "./admission.js";
 import { OutsideQueue } from "./outside-queue.js";
@@ -14,7 +15,7 @@ export class Lines implements LineGroup {
   readonly #options: AdmissionOptions;
   readonly #unnamed: Admission;
   readonly #named = new Map<string, Admission>();
-  /** The time of the last call of a burst, until the program yields. */
+  /** When the latest call of a burst arrived. It is cleared when the program yields. */
   #arrivedMs: number | undefined;
   readonly outsideQueue: OutsideQueue;
   calls = 0;

@@ -9,18 +9,29 @@
  */
 import type { Ticket } from "./ticket.js";
 
-/** With no more calls than this in progress, a slow callback is not taken to wait for others. */
+/**
+ * Unless more than this many calls are in progress, a slow callback is not assumed to be queueing
+ * behind others.
+ */
 const FEW_CALLS = 64;
-/** Successes within this share of the deadline are kept as one, which bounds their list. */
+/**
+ * Successes that are closer together than this fraction of the deadline are recorded as one, which
+ * bounds the list.
+ */
 const RESOLUTION_SHARE = 0.01;
-/** Calls that start within this share of the deadline may reach a pool in any order, after their reads. */
+/**
+ * Calls that start within this fraction of the deadline count as simultaneous, since they may reach
+ * a pool in any order after their reads.
+ */
 const TOGETHER_SHARE = 0.1;
 
 export class OutsideQueue {
   readonly #timeoutMs: number;
   /** The late successes within the last deadline, ascending in both fields. */
   readonly #successes: { readonly startMs: number; readonly atMs: number }[] = [];
-  /** The `startNumber` of the last call whose start left over `FEW_CALLS` calls in progress. */
+  /**
+   * The `startNumber` of the last call whose start brought the calls in progress above `FEW_CALLS`.
+   */
   #lastOfMany = 0;
   #started = 0;
   #inProgress = 0;
@@ -50,7 +61,9 @@ export class OutsideQueue {
       successes.push({ startMs: sinceMs, atMs: nowMs });
   }
 
-  /** When a call ahead of this one last left the queue, if one did. */
+  /**
+   * Returns when a call ahead of this one last left the outside queue, or undefined if none did.
+   */
   movedMs({ startNumber, sinceMs }: Ticket): number | undefined {
     if (this.#successes.length === 0 || startNumber > this.#lastOfMany) return undefined;
     const latestMs = sinceMs + TOGETHER_SHARE * this.#timeoutMs;

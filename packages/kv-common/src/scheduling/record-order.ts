@@ -75,7 +75,9 @@ export class RecordTurn {
     return false;
   }
 
-  /** Makes this write urgent, and all those that it waits for. Each turn is visited only once. */
+  /**
+   * Marks this write and all writes that it waits for as urgent. Each turn is visited only once.
+   */
   urge(): void {
     const turns: RecordTurn[] = [this];
     for (const turn of turns) {

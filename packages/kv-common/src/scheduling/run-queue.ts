@@ -13,7 +13,10 @@ const IDLE_MICROTASKS = 16;
 const SETTLED = Promise.resolve();
 
 export class QueuePlace {
-  /** Set until the transaction may read. */
+  /**
+   * Resolves when the transaction may read. It is undefined once the transaction is first in the
+   * queue.
+   */
   wait: Promise<void> | undefined;
   wake: (() => void) | undefined;
   next: QueuePlace | undefined;
@@ -25,7 +28,10 @@ export class RunQueue {
   #last: QueuePlace | undefined;
   #idleMicrotasks = 0;
   #isCounting = false;
-  /** Set by the first conflict, so that a store without conflicts pays nothing. */
+  /**
+   * The first conflict sets this. Until then the queue is not used, so it costs a store without
+   * conflicts nothing.
+   */
   isNeeded = false;
 
   join(): QueuePlace {

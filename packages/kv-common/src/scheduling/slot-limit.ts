@@ -1,6 +1,7 @@
 /**
- * How many calls of a line may use the store at once. The limit follows the time that the store takes
- * to answer requests. The time that calls spend in their callbacks has no part in it.
+ * The adaptive limit on how many calls of a line may use the store at once. The limit follows the
+ * time that the store takes to answer requests. It ignores the time that calls spend in their
+ * callbacks.
  *
  * `admission.ts` defines lines and slots.
  */
@@ -15,9 +16,12 @@ export type Slots = Readonly<Record<"first" | "least" | "most", number>>;
 /** The slots for transactions. Each backend adds its own `most`. */
 export const TRANSACTION_SLOTS = { first: 64, least: 16 } as const;
 
-/** A line has this many slots however many other lines are in use. */
+/** The fewest slots of a line, however many other lines are in use. */
 const LEAST_PER_LINE = 2;
-/** The bounds, as shares of the deadline, on the time within which a request counts as quick. */
+/**
+ * The lower and upper bound of the threshold below which a request counts as quick, as fractions of
+ * the deadline.
+ */
 const QUICK_SHARE = { least: 0.05, most: 0.25 };
 /**
  * A call raises the limit only if all its requests together took at most this share of the
@@ -61,7 +65,10 @@ export class SlotLimit {
     this.#slowestUntilMs = nowMs + RECENT_MS;
   }
 
-  /** Adds the slots of a finished call to the limit if its requests were quick, or else removes them. */
+  /**
+   * Raises the limit by a finished call's weight if its requests were quick, and lowers it if they
+   * were slow or the call failed.
+   */
   adapt(ticket: Ticket, hasFailed: boolean, lines: number): void {
     const { first, least, most } = this.#slots;
     if (least === most) return;

@@ -1,7 +1,8 @@
 /**
- * A call's place in its line, and the states through which it passes.
+ * A *ticket* tracks one call in its line, the queue in which calls wait for a limited number of
+ * slots.
  *
- * `admission.ts` defines lines and slots, and makes all changes of state.
+ * `admission.ts` explains lines and slots, and makes all changes of state.
  */
 
 /** What a line needs to know about a call. */
@@ -21,24 +22,32 @@ export interface Applicant {
   readonly isUrgent?: boolean;
   /** The number of slots that it takes. @default 1 */
   readonly weight?: number;
-  /** Called when its wait for a slot is over. It must not call the line before it returns. */
+  /**
+   * Called when the call gets a slot. This method must not call back into the line synchronously.
+   */
   onSlot(): void;
-  /** Called while it waits to start in a line that has stalled. */
+  /** Called if the line has stalled while the call is waiting to start. */
   onStall(): void;
 }
 
 export type TicketState =
   /** The call has just been made. */
   | "new"
-  /** It waits for earlier writes of its records, and is in nobody's way. */
+  /** It waits for earlier writes of its records, and delays no other call of the line. */
   | "blocked"
   /** The earlier writes of its records have ended. It waits for a slot ahead of queued calls. */
   | "unblocked"
   /** It waits for its first slot. */
   | "queued"
-  /** It belongs to a burst of which enough calls are parked. Calls outside the burst pass it. */
+  /**
+   * It belongs to a burst that has reached its limit of parked calls. Calls outside the burst
+   * overtake it.
+   */
   | "held"
-  /** A call in progress may be waiting for it, so it starts next, even as one beyond `maxInProgress`. */
+  /**
+   * A call in progress may be waiting for it, so it starts next, even if that exceeds
+   * `maxInProgress` by one.
+   */
   | "urgent"
   /** It has a slot. No other state has one. */
   | "running"
@@ -64,13 +73,18 @@ const NEXT_STATES: Readonly<Record<TicketState, readonly TicketState[]>> = {
 
 export class Ticket {
   #state: TicketState = "new";
-  /** Its position among the calls that all lines have started, from 1. It is 0 until the call starts. */
+  /**
+   * The call's position in the start order of all lines of its group, from 1. It is 0 until the
+   * call starts.
+   */
   startNumber = 0;
   /** Whether it arrived in a burst. See `burst-limit.ts`. */
   isInBurst = false;
   /** The call that arrived next, if that one belongs to a burst. */
   follower: Ticket | undefined;
-  /** Whether it passes the held calls, because the call before it has turned out to be quick. */
+  /**
+   * Whether it may overtake the held calls, because the call that arrived just before it was quick.
+   */
   followsQuickCall = false;
   /** Whether it has ever been parked for its callback or for an overdue request. */
   wasSlow = false;

@@ -1,9 +1,9 @@
 /**
- * The base class of transactions and queries. It waits for a slot in the call's line (see
- * `scheduling/admission.ts`), and keeps the call's deadline.
+ * The base class of transactions and queries. It waits for a slot in the call's *line*, the queue
+ * that limits concurrent calls (see `scheduling/admission.ts`), and enforces the call's deadline.
  *
- * The *default deadline* begins when the call is admitted, and stands still while the call waits
- * for others that make progress. An *own deadline*, which the caller gave as `timeoutMs`, begins at
+ * The *default deadline* begins when the call is admitted, and is paused while the call waits for
+ * others that make progress. An *own deadline*, which the caller gave as `timeoutMs`, begins at
  * once and covers all waits.
  */
 
@@ -36,9 +36,12 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   #isThrottled = false;
   #slot: Promise<void> | undefined;
   #wake: (() => void) | undefined;
-  /** The lines' `busyMs` when the deadline began. */
+  /** The line group's `busyMs` when the deadline began. */
   #busyMs = 0;
-  /** The host's `stoppedMs` when the deadline began, or until then, when the call was made. */
+  /**
+   * The host's `stoppedMs` when the deadline began. Before that, it is the value from when the call
+   * was made.
+   */
   #earlierStopsMs: number;
   /** When the call's current wait for other calls began, if it is waiting. */
   #waitingSinceMs: number | undefined;
@@ -89,7 +92,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     return "earlier writes of its record";
   }
 
-  /** When the leader's queue for the keys that it waits for last moved. */
+  /** When the shard leader's queue for the keys that this call waits for last advanced. */
   protected get keysMovedMs(): number {
     return Number.NEGATIVE_INFINITY;
   }
@@ -132,8 +135,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   }
 
   /**
-   * Notes that a rate quota has refused a request. In a crowded line, the other calls use up the
-   * quota, so the default deadline begins again at the line's last progress.
+   * Notes that a rate quota has refused a request. If the line is crowded, the other calls are
+   * using up the quota, so the default deadline restarts from the line's last progress.
    */
   onThrottled(): void {
     this.#isThrottled = true;
@@ -177,12 +180,15 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     this.#cancelRefusal?.();
   }
 
-  /** Moves the default deadline. A deadline that the caller gave stays. */
+  /** Extends the default deadline. A deadline that the caller gave does not change. */
   extend(byMs: number): void {
     if (this.ownTimeoutMs === undefined) this.endMs += byMs;
   }
 
-  /** How long the call could wait. Within a deadline of its own, it keeps `neededMs` for its work. */
+  /**
+   * Returns how long the call can afford to wait. If it has its own deadline, `neededMs` of that is
+   * reserved for its work.
+   */
   spareMs(neededMs: number): number {
     const keptMs = this.ownTimeoutMs === undefined ? 0 : neededMs;
     const leftMs = Math.max(0, this.remainingMs() - keptMs);
@@ -274,8 +280,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   }
 
   /**
-   * For how long the default deadline has stood still in the current wait: from the start of the
-   * wait until the line, or the leader's queue, last moved.
+   * Returns how long the default deadline has been paused in the current wait. That is the time
+   * from the start of the wait to the last progress of the line, or of the leader's queue.
    */
   #stoodStillMs(): number {
     const sinceMs = this.#waitingSinceMs;

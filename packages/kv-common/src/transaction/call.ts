@@ -35,8 +35,9 @@ import type {
 import { type Contenders, Contention } from "./contention.js";
 
 /**
- * After this many writes of a record have failed in a row, the writes behind them fail at once if
- * they have waited for a whole deadline. Otherwise each would take its own deadline to fail.
+ * After this many writes of a record have failed in a row, any write behind them that has already
+ * waited for a whole deadline fails at once. Otherwise each would use up another full deadline
+ * before failing.
  */
 const MAX_FAILURES_AHEAD = 2;
 /** The kinds of error that count toward `MAX_FAILURES_AHEAD`. */
@@ -58,7 +59,9 @@ export interface Writers extends TransactionHost, Contenders {
 export interface Lane {
   readonly line: Admission;
   readonly records: RecordOrder;
-  /** Whether a callback that may count toward `maxConcurrentTransactions` has made the call. */
+  /**
+   * Whether the call was made from a callback that may count toward `maxConcurrentTransactions`.
+   */
   readonly isUrgent?: boolean;
 }
 
@@ -81,7 +84,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   readonly #after: EarlierCalls | undefined;
   readonly #maxAttempts: number;
   #current: Attempt<V, K, W, Read> | undefined;
-  /** Set from the first attempt on. */
+  /** The waits that avoid conflicts. This is created when the first attempt begins. */
   #contention: Contention | undefined;
   #conflicts: readonly Uint8Array[] | undefined;
   #isCommitting = false;
@@ -209,8 +212,9 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   }
 
   /**
-   * Whether an error before the commit deserves another attempt: a size limit that was exceeded
-   * after a guessed read, or a timeout that the busy program itself has caused.
+   * Whether an error before the commit deserves another attempt. That applies to a size limit that
+   * was exceeded after a guessed read, and to a timeout that occurred only because the program was
+   * busy making calls.
    */
   #mayBeSpurious(error: unknown): boolean {
     const isGuessed = this.mayGiveWay && this.backend.guessingAttempt === this.attempt;
@@ -234,7 +238,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined {
     const contention = this.#contention as Contention;
     contention.askLeaderBefore(names);
-    // Reading a known key needs no request, so a callback that polls one takes no slot.
+    // Rereading a key needs no request, so a callback that polls a key takes no slot.
     const slot = contention.readsWait ?? (names.length > 0 ? this.resume() : undefined);
     return slot ?? contention.beforeRead(names, isFirst);
   }

@@ -1,10 +1,14 @@
 /**
- * The waits by which one transaction avoids conflicts with others: its place in the `RunQueue`, its turn
- * in `KeyTurns` and then at the leader, another transaction's `Priority`, and pauses between
- * attempts. Each ends by itself, and correctness depends on none of them, since the commit validates.
+ * The waits by which one transaction avoids conflicts with others:
+ * - for its place in the `RunQueue`;
+ * - for its *turn* on contended keys, first within this client (`KeyTurns`) and then at the shard's
+ *   leader;
+ * - for another transaction that has `Priority`;
+ * - for a backoff pause between attempts.
  *
- * An attempt *loses* if it ends in a conflict. docs/internals/scheduling.md shows the waits in
- * order.
+ * Each wait ends by itself. Correctness depends on none of them, since the commit validates the
+ * reads. An attempt *loses* if it ends in a conflict. docs/internals/scheduling.md shows the waits
+ * in order.
  */
 import { backoffMs, type Random, type Timers } from "@titan/platform";
 import { isWithin, nameInKeyspace, toLatin1 } from "../keys/key-span.js";
@@ -23,8 +27,8 @@ import { HotKeys, MAX_WAIT_SHARE, type TurnOutcome } from "./hot-keys.js";
 import type { Priority } from "./priority.js";
 
 /**
- * From this many conflicts on, a transaction pauses before each retry. It is then losing to writers
- * that take no turns, so queueing alone does not help.
+ * From this many conflicts on, a transaction pauses before each retry. It is then conflicting with
+ * writers that do not queue for turns, so queueing alone does not help.
  */
 const ATTEMPTS_WITHOUT_BACKOFF = 4;
 const ATTEMPTS_WITHOUT_PRIORITY = 2;
@@ -60,7 +64,7 @@ interface AtLeader {
   readonly volatile: ReadonlySet<string>;
   /** The turn's key and the keys on which the previous attempt lost, as `KeyTurns` names them. */
   readonly hot: readonly string[];
-  /** The duration of the attempt before. */
+  /** The duration of the previous attempt. */
   readonly tookMs: number;
   state: "planned" | "waiting" | TurnOutcome;
 }
@@ -75,7 +79,10 @@ export class Contention {
   readonly #keyspace: string;
   readonly #backend: Backend;
   #attemptStartMs: number;
-  /** The number of conflicts, except those of attempts that went on out of turn. */
+  /**
+   * The number of conflicts so far. It excludes attempts that stopped waiting for the leader's turn
+   * and ran without it.
+   */
   #losses = 0;
   #hotKeys: HotKeys | undefined;
   #atLeader: AtLeader | undefined;
@@ -150,7 +157,10 @@ export class Contention {
     this.#turn.dismissReaders(new Set(this.#turnKeys(writes.map(({ key }) => toLatin1(key)))));
   }
 
-  /** The written keys that others are queued for. Overtaking them could starve them. */
+  /**
+   * Returns the written keys for which other transactions are queued. Overtaking those transactions
+   * could starve them.
+   */
   keysOfOthers(writes: readonly KeyRead[]): Uint8Array[] {
     const { turns } = this.#shared;
     if (turns.isIdle) return [];
@@ -256,7 +266,7 @@ export class Contention {
     atLeader.state = "waiting";
     this.isWaiting = true;
     this.#turn?.suspend(startMs, atLeader.hot);
-    // Priority delays commits, which must not wait for other clients.
+    // Give up priority, because it would make other commits wait for other clients.
     priority.release(this.#turn);
     const hotKeys = this.#hotKeys as HotKeys;
     const outcome = await hotKeys.wait(atLeader.turn, atLeader.tookMs, () => this.#noteMove());

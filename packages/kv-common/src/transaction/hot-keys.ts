@@ -1,6 +1,7 @@
 /**
- * The keys on which one transaction has conflicted, and its wait for the leader's turn on the hottest of
- * them (`scheduling/leader-turns.ts`). An attempt takes one turn at most, so turns cannot deadlock.
+ * Counts the conflicts of one transaction by key, and waits in the shard leader's queue for a
+ * *turn* on the key with the most conflicts (see `scheduling/leader-turns.ts`). An attempt takes at
+ * most one turn, so turns cannot deadlock.
  */
 import type { Timers } from "@titan/platform";
 import { toLatin1 } from "../keys/key-span.js";
@@ -8,9 +9,14 @@ import { MAX_TURN_WAIT_MS } from "../scheduling/leader-turns.js";
 import type { AdmittedCall } from "./admitted-call.js";
 import type { CommitRequest, KeyRead, RemoteTurn } from "./backend.js";
 
-/** The share of its remaining time that a transaction waits in a queue that does not move. */
+/**
+ * The fraction of its remaining time that a transaction waits in a queue that makes no progress.
+ */
 export const MAX_WAIT_SHARE = 0.25;
-/** A call with a shorter deadline gets the difference as a head start in the leader's queue. */
+/**
+ * A call whose deadline is shorter than this gets the difference as a head start in the leader's
+ * queue.
+ */
 const USUAL_TIMEOUT_MS = 5_000;
 const MAX_COUNTED_KEYS = 1_024;
 
@@ -19,11 +25,14 @@ export interface TurnPlan {
   readonly key: Uint8Array;
   /** The keys that are likely to change during the wait. The first read of any of them waits. */
   readonly volatile: ReadonlySet<string>;
-  /** The other reads of the last attempt. */
+  /** The other reads of the last attempt, which are probably still valid. */
   readonly stable: readonly KeyRead[];
 }
 
-/** A turn is "passed" if the attempt has stopped waiting for it, and continues out of turn. */
+/**
+ * How a wait for a turn has ended. "passed" means that the attempt stopped waiting and runs without
+ * the turn.
+ */
 export type TurnOutcome = "granted" | "passed" | "unavailable";
 
 export class HotKeys {
@@ -84,11 +93,13 @@ export class HotKeys {
       });
       if (answer === undefined) return "unavailable";
       const nowMs = this.#clock.monotonicMs();
-      // A slow answer does not show that the queue stands still, so only the wait at the leader counts.
+      // Count at most `waitMs`, the time spent at the leader. A slow answer does not mean that the
+      // queue is stuck.
       maxWaitMs -= Math.min(waitMs, Math.max(1, nowMs - askedMs));
       if (!this.#hasQueued && (answer.moved || !answer.granted)) {
         // When many clients start on a key together, all their first attempts run at once, and can
-        // take most of a deadline. So the call gets the time of its lost attempt back, once.
+        // use up most of a deadline. So extend the deadline once by the duration of the failed
+        // attempt.
         this.#hasQueued = true;
         const spareMs = call.spareMs(attemptMs);
         call.extend(attemptMs);

@@ -1,6 +1,7 @@
 /**
- * Keeps short transactions from starving one that reads much or slowly. For one turn of that
- * transaction, the others delay commits that write what it read in its last attempt.
+ * Keeps short transactions from starving one that reads many keys or reads slowly. While that
+ * transaction has its turn (see `scheduling/key-turns.ts`), the others delay any commit that writes
+ * a key which it read in its last attempt.
  */
 import { toLatin1 } from "../keys/key-span.js";
 import { AFTER_ALL_KEYS } from "../keys/sorted-map.js";
@@ -19,7 +20,10 @@ interface Holder {
 export class Priority {
   #holder: Holder | undefined;
 
-  /** Protects the reads of a lost attempt until `turn` ends, unless another turn has priority. */
+  /**
+   * Protects the reads of an attempt that ended in a conflict, until `turn` ends. It does nothing
+   * if another turn has priority.
+   */
   claim(turn: Turn, keyspace: string, { reads, ranges }: CommitRequest<KeyRead>): void {
     if (this.#holder !== undefined || turn.hasEnded) return;
     const ended = new Promise<void>((resolve) => {

@@ -30,7 +30,7 @@ interface RangeSource<Read> {
 export class RangeReader<Read extends KeyRead> {
   readonly #range: PageRequest;
   readonly #source: RangeSource<Read>;
-  /** The writes not yet reached; the next one is last. */
+  /** The buffered writes that the scan has not reached yet, with the next one at the end. */
   readonly #writes: BufferedWrite[];
   readonly #seen: Read[] = [];
   #page: RangePage<Read> = { entries: [], hasMore: true };

@@ -116,8 +116,8 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   }
 
   /**
-   * While other calls lack a snapshot, this call gets a slot at once. Those calls may hold all
-   * slots, and be waiting for this one to release its snapshot.
+   * While other calls are waiting for a snapshot, this call gets a slot at once. Otherwise those
+   * calls could hold all slots while they wait for this one to release its snapshot.
    */
   override resume(): Promise<void> | undefined {
     return super.resume(this.#readers.lacking > 0);

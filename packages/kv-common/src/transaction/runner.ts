@@ -1,7 +1,8 @@
 /**
- * The entry to transactions for every backend. The runner checks the arguments of `transaction()`,
- * chooses the line in which the call waits (see docs/internals/scheduling.md), and starts it.
- * `call.ts` runs a read-write transaction, and `read-only.ts` one on a snapshot.
+ * The entry point of transactions for every backend. The runner checks the arguments of
+ * `transaction()`, chooses the *line* (admission queue) in which the call waits, and starts it. See
+ * docs/internals/scheduling.md. `call.ts` runs a read-write transaction, and `read-only.ts` one on
+ * a snapshot.
  */
 
 import {
@@ -44,8 +45,8 @@ import { type Readers, ReadOnlyCall } from "./read-only.js";
 const FIRST_READERS = 32;
 const MAX_RECORD_BYTES = 512 * 2 ** 20;
 /**
- * If a callback awaits `close()` and has not ended after this time, the two are taken to wait for
- * each other, and `close()` fails.
+ * If a callback awaits `close()` and has not ended after this time, the two are assumed to be
+ * deadlocked, and `close()` fails.
  */
 const CLOSE_TIMEOUT_MS = 250;
 
@@ -198,8 +199,10 @@ export class TransactionRunner {
   }
 
   /**
-   * Closing a store waits for its transactions, so a callback may begin it but not await it.
-   * @returns `undefined` outside callbacks; otherwise the closing, which follows the callback
+   * Handles a `close()` from within a transaction's callback. Closing a store waits for its
+   * transactions, so a callback may call it but must not await it.
+   * @returns `undefined` outside callbacks; otherwise a promise for the close, which starts when
+   *   the callback has ended
    */
   closeAfterCallback(close: () => Promise<void>): Promise<void> | undefined {
     const { owner, clock, error } = this.#writers;

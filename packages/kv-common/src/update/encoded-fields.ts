@@ -1,4 +1,7 @@
-/** A zod codec may store an object as JSON text, into which an `update` cannot merge unknown fields. */
+/**
+ * Warns when an `update` loses unknown fields of an object that a zod codec stores as JSON text.
+ * The merge cannot put such fields back into a string.
+ */
 import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "../values/json-path.js";
 import { attempt } from "../values/value-parts.js";
@@ -15,7 +18,8 @@ export function warnOfDroppedFields(stored: unknown, seen: unknown, merged: unkn
     if (typeof shown !== "string" || typeof next !== "string" || next === value) continue;
     const inner = attempt(() => effectsOf(JSON.parse(value), JSON.parse(shown), path));
     const lost = inner?.find((effect) => effect.kind === "stripped");
-    // An array item takes its text along when it moves.
+    // The text is not lost if it still occurs elsewhere in the result, as when its array item has
+    // moved.
     if (lost === undefined || JSON.stringify(merged).includes(JSON.stringify(value))) continue;
     warnOnce(`${formatPath(lost.path)}: ${PROBLEM}`, "TitanValueWarning", PROBLEM);
     return;

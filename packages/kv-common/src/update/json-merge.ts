@@ -14,7 +14,9 @@ import type { JsonPath } from "../values/json-path.js";
 import { hasParts, isSameJson, mapParts } from "../values/value-parts.js";
 import { matchItems } from "./guesses/array-items.js";
 
-/** A difference that the schema has made, and the function of the `update` has not. */
+/**
+ * A difference from the stored value that was caused by the schema, not by the update's function.
+ */
 export interface Effect {
   /** The schema has stripped a field, omitted an array item, replaced a value or added a field. */
   readonly kind: "stripped" | "omitted" | "replaced" | "added";
@@ -47,7 +49,7 @@ interface Merging {
   readonly undoes: Undoes;
   /** For items of `next`, the item of `seen` that was the same object. */
   readonly identities: ReadonlyMap<unknown, unknown> | undefined;
-  /** The items of `seen` that take their stored form along to another array. */
+  /** The items of `seen` that keep their stored form if they move to another array. */
   readonly movable: ReadonlyMap<unknown, StoredItem> | undefined;
 }
 
@@ -98,8 +100,8 @@ export function movableItems(
 }
 
 /**
- * Merges a part of `next` at whose place the schema has hidden nothing. The part may still contain
- * items that were moved from other arrays, which get their hidden fields back.
+ * Merges a part of `next` where the schema has hidden nothing. The part may still contain items
+ * that were moved from other arrays, and those get their hidden fields back.
  */
 function mergeNew(next: unknown, merging: Merging): unknown {
   const { identities, movable } = merging;
@@ -184,7 +186,8 @@ function mergeItems(
   const items = next.map((item, at) => [mergeItem(origins[at], item, merging)]);
   const places = new Map(origins.map((index, at) => [sources[index ?? -1], at]));
   items.push([]);
-  // An omitted item goes before the one that followed it, or else as near its index as possible.
+  // Reinsert an omitted item before the item that followed it, or else as near to its old index as
+  // possible.
   const end = origins.findLastIndex((index) => index !== undefined && index !== ELSEWHERE) + 1;
   const isOmitted = new Set(omitted);
   let before: number | undefined;

@@ -31,7 +31,10 @@ export interface Update {
    * fallback can be random.
    */
   readonly shown?: string | undefined;
-  /** If the function returned its own argument: the JSON text that this had before the call. */
+  /**
+   * The JSON text of the function's argument before the call. It is set only if the function
+   * returned that same argument.
+   */
   readonly returned?: string | undefined;
   /** For a record of a collection: the paths of its indexed fields, such as `items[].sku`. */
   readonly indexed?: readonly string[];
@@ -44,9 +47,10 @@ export interface Update {
 type Group = [Effect, ...Effect[]];
 
 /**
- * The value to store. It reads as `next` does and has its defaults. It keeps unknown fields, and the
- * stored form of unchanged values. A transform's output replaces that form only in an indexed field,
- * or if the function has changed nothing. A fallback never does.
+ * Returns the value to store. The schema reads it as `next`, and it includes the defaults of
+ * `next`. It keeps unknown fields, and the stored form of unchanged values. A transform's output
+ * replaces that form only in an indexed field, or if the function has changed nothing. A fallback
+ * never replaces it.
  * @throws TypeError if that would lose stored data that the function did not see
  */
 export function mergeUpdate(update: Update): unknown {
@@ -74,7 +78,7 @@ export function mergeUpdate(update: Update): unknown {
   const undone = new Set<string>();
   let merged = next;
   // Undoes the named groups together if the schema still reads the result as expected. Otherwise it
-  // tries each half, so that one group that does not fit does not cost the others.
+  // tries each half, so that one failing group does not prevent undoing the others.
   const undo = (names: readonly string[]): void => {
     if (names.length === 0) return;
     const chosen = new Set([...undone, ...names]);
@@ -137,8 +141,9 @@ function isBehindFallback(group: Group, { schema, stored, shown, trace }: Update
 }
 
 /**
- * A function may have assigned the fallback that it saw, and one that returns its argument may want
- * filtered items to go. Neither takes effect, so this warns that the stored value stays.
+ * Warns that a stored value stays although the function may have meant to change it. The function
+ * may have assigned the fallback that it saw, or returned its argument in order to remove items
+ * that the schema filters out. Neither has any effect.
  */
 function warnOfKeptValue([effect]: Group): void {
   const { kind, path } = effect;
@@ -190,7 +195,7 @@ function checkDroppable(group: Group, prober: Prober, isCollection: boolean): vo
   const parts = new Map<string, Group>();
   if (kind === "stripped") for (const part of group.flatMap(fieldsBelow)) addTo(parts, part);
   // In a collection, a stripped top-level field without nested fields may be dropped. It could not
-  // be kept beside the new value, so it is taken for the old name of a renamed field.
+  // be kept beside the new value, so it is assumed to be the old name of a renamed field.
   const isPlain = kind === "stripped" && path.length === 1 && !isRecord(value) && parts.size === 0;
   if (isCollection && isPlain) return;
   const lost = [group, ...parts.values()].find((one) => prober.ignores(one));

@@ -11,7 +11,7 @@ import {
 } from "../values/values.js";
 import { completeUpdate, noteArgument } from "./value-changes.js";
 
-/** Makes the changes of one process take turns at their keys. */
+/** Lets the changes of one process queue for their keys, so that they do not keep conflicting. */
 interface Contention {
   readonly turns: KeyTurns;
   readonly keys: readonly string[];
@@ -96,7 +96,10 @@ export function applyChange<V, W>(
   return isThenable(result) ? Promise.resolve(result).then(finish) : finish(result);
 }
 
-/** Unlike `instanceof`, it works in a program that has replaced the global `Promise`. */
+/**
+ * Tests for a promise. Unlike `instanceof`, this works in a program that has replaced the global
+ * `Promise`.
+ */
 export function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
   return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";
 }

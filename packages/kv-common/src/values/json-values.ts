@@ -110,7 +110,10 @@ function fieldCount(array: readonly unknown[]): number {
  */
 class JsonCheck {
   hasNegativeZero = false;
-  /** The path of the first `Date` and `Buffer`, unless the type has had its warning. */
+  /**
+   * Maps "Date" and "Buffer" to the path of the first such value. A type that has already had its
+   * warning is left out.
+   */
   readonly converted = new Map<string, string>();
   readonly #ancestors: object[] = [];
   /** The name of each ancestor in its parent. The root's is "". */

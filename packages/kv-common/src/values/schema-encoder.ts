@@ -3,8 +3,8 @@
  *
  * A schema turns an *input*, such as an ISO string, into an *output*, such as a `Date`. A write may
  * be given either, since programs write back what they have read, so each field's own schema
- * decides which it has got. The output is stored, so defaults are settled once. It must *read
- * back*: the schema has to turn the stored JSON into the same output again.
+ * decides which of the two a value is. The output is stored, so defaults are computed only once. It
+ * must *read back*: the schema has to turn the stored JSON into the same output again.
  *
  * A *codec* here is a two-way transform of zod (see `zod-codecs.ts`). A *fallback* is what a schema
  * returns in place of an invalid value, as zod's `catch` does.
@@ -54,7 +54,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
 
   /**
    * Validates an input, an output or a mixture of both, and returns the output.
-   * @param wasRead whether the value continues one that was read before
+   * @param wasRead whether the value is derived from one that a read returned
    * @throws TypeError if the value does not fit
    */
   parse(value: unknown, wasRead: boolean = this.holdsOutput(value)): unknown {
@@ -67,9 +67,10 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   }
 
   /**
-   * Refuses a field that means one thing as its codec's input, and another as its output. If the
-   * codec leaves its own result unchanged, the field counts as an input instead.
-   * @param isUpdate whether that causes a warning, since an update's callback usually returns outputs
+   * Refuses an ambiguous field, whose value means one thing as its codec's input and another as its
+   * output. If the codec leaves its own result unchanged, the value is treated as an input instead.
+   * @param isUpdate whether to warn in that case, since an update's callback usually returns
+   *   outputs
    */
   checkCodecs(value: unknown, isUpdate: boolean): void {
     this.#mapCodecs(value, (field, part, name) => {
@@ -110,7 +111,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   }
 
   /**
-   * Writes what `toStored` makes of an output, and checks it by reading it again.
+   * Converts an output with `toStored`, writes it as JSON, and checks the JSON by reading it again.
    * @throws TypeError unless reading the result and storing it again gives the same JSON
    */
   encodeBy(given: unknown, toStored: (output: unknown) => unknown): Encoded<Json> {

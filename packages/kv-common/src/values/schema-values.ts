@@ -21,7 +21,10 @@ import { isSame } from "./zod-codecs.js";
 
 type Json = { readonly text: string };
 
-/** Whether `value` holds an object of a class without `toJSON`, which the writer warns of or refuses. */
+/**
+ * Whether `value` contains a class instance without `toJSON`. The JSON writer warns of such an
+ * instance or refuses it.
+ */
 function hasInstance(value: unknown): boolean {
   if (typeof value !== "object" || value === null || "toJSON" in value) return false;
   const isLiteral = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
@@ -55,8 +58,8 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
       }),
   };
   const encoder = new SchemaEncoder(schema, writer, "it");
-  // Reverses the whole schema at once. Collections go field by field for the sake of their indexes,
-  // which plain values do not have.
+  // Reverses the whole schema at once. Collections reverse field by field because of their indexes,
+  // but plain values have no indexes.
   const reversed = (output: unknown): Encoded<Json> | undefined =>
     attempt(() => encoder.encodeBy(output, (whole) => reverse(schema, whole)));
 

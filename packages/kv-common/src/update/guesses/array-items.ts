@@ -1,7 +1,8 @@
 /**
  * Guesses from their content which items of an array the function of an `update` has copied, moved
- * or removed. `json-merge.ts` needs this to give each item its hidden fields back. An item's
- * *labels* are what may identify it: its id field if it has one, or else its string fields.
+ * or removed. `json-merge.ts` needs this to restore each item's *hidden fields*, the stored fields
+ * that the schema strips. An item's *labels* are the fields that may identify it: its id field if
+ * it has one, or else its string fields.
  *
  * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
  * must not be extended.
@@ -14,7 +15,7 @@ const AMBIGUOUS_ITEM =
   "update() got a copy of an array item that resembles two stored items, and gave it the unknown fields of the one with the same strings; change items in place, or give them an id";
 
 export interface ItemMatch {
-  /** For each new item, the index of the old one that it continues, if any. */
+  /** For each new item, the index of the old item that it comes from, if any. */
   readonly origins: readonly (number | undefined)[];
   /** Old items without a match, which may have been removed, or changed into a new item. */
   readonly doubtful: readonly number[];
@@ -48,7 +49,7 @@ export function matchItems(
     const isThinned = equal.size > places.length && content.startsWith("{");
     if (isThinned && new Set([...equal].map((at) => JSON.stringify(storedAt?.(at)))).size > 1)
       continue;
-    // If only some of several equal items remain, they are those that are still in their places.
+    // If only some of several equal items remain, prefer those that are still at the same index.
     const stayed = new Set(
       equal.size === places.length ? [] : places.filter((at) => equal.delete(at)),
     );

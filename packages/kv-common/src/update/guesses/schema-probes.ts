@@ -1,10 +1,11 @@
 /**
- * Guesses which stored values a schema ignores. A *probe* puts junk in the place of a value and
- * runs the schema. If the output stays the same, the value is an unknown field or is replaced by a
- * fallback, and `merge-update.ts` has to preserve it.
+ * Guesses which stored values a schema ignores. A *probe* replaces a value by junk and runs the
+ * schema. If the output stays the same, the value is an unknown field or is replaced by a fallback,
+ * and `merge-update.ts` has to preserve it.
  *
  * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
- * must not be extended. A new need gets an exact rule, as `patch` and object identity are.
+ * must not be extended. Solve a new problem with an exact rule instead, as `patch` and the tracking
+ * of object identity do.
  */
 
 import type { JsonPath } from "../../values/json-path.js";
@@ -43,18 +44,19 @@ export class Prober {
     }
   }
 
-  /** Whether the stored values of `group` have no part in what is read. */
+  /** Whether the stored values of `group` have no effect on the schema's output. */
   ignores(group: Places): boolean {
     const readsAlikeWith = (value: unknown): boolean => {
-      // Reading the stored value before and after rules out a difference from a changing default.
+      // Read the stored value before and after the probe, so that a default that changes with each
+      // read is not mistaken for an effect of the probe.
       const before = this.#read(this.#stored);
       const varies = (place: string): boolean =>
         differences(this.#read(this.#stored), before).includes(place);
       return this.readsAs(this.#storedWith(group, value), before, varies);
     };
-    // Junk is truthy, so a conversion to a boolean may seem to ignore it, and an empty value has to
-    // give the same result too. Several are tried, because a missing optional field gets no
-    // fallback.
+    // Junk is truthy, so a conversion to a boolean may seem to ignore it. An empty value must
+    // therefore give the same result too. Several empty values are tried, because a missing
+    // optional field gets no fallback.
     const empty = group[0].kind === "stripped" ? [undefined] : [undefined, 0, ""];
     if (this.isExhausted || (readsAlikeWith(JUNK) && empty.some(readsAlikeWith))) return true;
     return (

@@ -1,11 +1,11 @@
 /**
- * Guesses which input of a schema a written value stands for. A program may write `{ at: new Date() }`
- * where the schema takes an ISO string. So the value is tried in three forms: as it is, as JSON, and
- * converted field by field. A field's schema also runs on an imitation of an object, to tell whether
- * it accepts that object or merely coerces it.
+ * Guesses which input of a schema a written value stands for. A program may write `{ at: new Date()
+ * }` where the schema takes an ISO string. So the value is tried in three forms: as it is, as JSON,
+ * and converted field by field. A field's schema is also run on a plain imitation of an object, to
+ * tell whether it accepts that object or merely coerces it.
  *
  * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
- * must not be extended. A new need gets an exact rule, as a codec is.
+ * must not be extended. Solve a new problem with an exact rule instead, as codecs do.
  */
 import { featuresOf, reverse, unwrapped } from "../libraries/structure.js";
 import { mapFields, outputOf } from "../schema-fields.js";
@@ -23,7 +23,10 @@ export class SchemaInputs {
     this.#convert = convert;
   }
 
-  /** The output for the first form that the schema accepts. A value that was read is converted first. */
+  /**
+   * Returns the schema's output for the first form of `value` that it accepts. A value that came
+   * from a read is converted to an input first.
+   */
   parse(value: unknown, wasRead: boolean): unknown {
     try {
       return conform(this.#schema, wasRead ? this.#toInput(value) : value);
@@ -84,8 +87,9 @@ function isPlainInput(schema: StandardSchema, value: unknown): boolean {
 }
 
 /**
- * Whether the field accepts `part` for what it is, such as a date. A fallback or a coercion to a
- * string does not: it gives the same result for an ordinary object that imitates the part.
+ * Whether the field accepts `part` as its real type, such as a date. A fallback or a coercion to a
+ * string does not count. These are detected by giving the same result for a plain object that
+ * imitates the part.
  */
 function takes(field: StandardSchema, part: unknown): boolean {
   const output = outputOf(field, part);

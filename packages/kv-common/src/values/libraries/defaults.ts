@@ -39,7 +39,7 @@ export function isUntransformed(schema: Schema, steps: readonly string[]): boole
   return hasKnownStructure(schema) && declaresDefault(schema, [...steps, "#undeclared"]) === false;
 }
 
-/** Whether nothing but the field's own schema decides what a missing value at `steps` becomes. */
+/** Whether the result for a missing value at `steps` depends only on the field's own schema. */
 function isIndependent(schema: Schema, steps: readonly string[]): boolean {
   if (fieldSchema(schema, steps) !== undefined) return true;
   if (isZod4(schema) && hasOverwrite(schema)) return false;
@@ -62,7 +62,8 @@ export function defaultReaders(schema: Schema, steps: readonly string[]): (() =>
   }
   if (!isIndependent(schema, steps)) return [];
   const fields = schemasAt(schema, steps);
-  // A codec's output is not what an index holds, and Valibot shows that a default is a function.
+  // Skip a field with a codec, since an index does not hold the codec's output. Also skip a Valibot
+  // default that is a function, since it may not be a constant.
   const isUnsuitable = (field: Schema): boolean =>
     featuresOf(field).hasCodec || typeof definitionOf(field).default === "function";
   return fields.some(isUnsuitable) ? [] : fields.map((field) => () => readMissing(field));

@@ -24,7 +24,10 @@ const MAX_SCHEMAS = 2000;
 const features = new WeakMap<Schema, Features>();
 const arkTypeParts = new WeakMap<Schema, Map<string, Schema | undefined>>();
 
-/** What a schema of zod 4 contains at any depth. */
+/**
+ * Reports whether a schema contains codecs, fallbacks or transforms at any depth. Only zod 4 is
+ * inspected.
+ */
 export function featuresOf(schema: Schema): Features {
   const known = features.get(schema);
   if (known !== undefined) return known;
@@ -68,7 +71,8 @@ export function usesOwnFallback(schema: Schema | undefined, value: unknown): boo
   if (value === null && (def.type === "nullable" || def.type === "nullish")) return false;
   if ("catchValue" in def && def.innerType && !accepts(def.innerType)) return true;
   if ("fallback" in def) {
-    // Valibot does not expose the schema without its fallback, so a marker takes that one's place.
+    // Valibot does not expose the schema without its fallback, so replace the fallback by a marker
+    // and see whether that is returned.
     const marker = Symbol();
     const marked: Definition = { ...def, fallback: marker };
     if (marked["~run"]?.({ value: structuredClone(value) }, {}).value === marker) return true;
@@ -89,12 +93,18 @@ export function unwrapped(schema: Schema): StandardSchema {
   return innerType ? unwrapped(innerType) : schema;
 }
 
-/** The input for an output. There is none if the schema has a one-way transform, or is of zod/mini. */
+/**
+ * Converts an output back to the schema's input. It returns undefined if the schema has no codec,
+ * has a one-way transform, or comes from zod/mini.
+ */
 export function reverse(schema: Schema, output: unknown): unknown {
   return featuresOf(schema).hasCodec ? attempt(() => schema.encode?.(output)) : undefined;
 }
 
-/** The fields of a codec are those of its input, and the fields of `z.preprocess` those of its output. */
+/**
+ * Returns the side of a pipe that declares its fields: the input of a codec, or the output of
+ * `z.preprocess`.
+ */
 export function sideWithFields(container: Schema): Schema | undefined {
   const def = definitionOf(container);
   return def.reverseTransform ? def.in : def.out;
