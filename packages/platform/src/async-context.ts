@@ -43,7 +43,7 @@ export function captureIn(runtime: Runtime): () => InContext {
     };
   }
   const Storage = runtime.AsyncLocalStorage;
-  // Without a static `bind` of its own, a class has that of all functions.
+  // The class must have its own static `bind`. Otherwise `bind` is just `Function.prototype.bind`.
   if (Storage === undefined || !Object.hasOwn(Storage, "bind")) return () => runDirectly;
   return () => {
     const enter = Storage.bind(runDirectly);
@@ -55,7 +55,7 @@ function asyncHooksOf({ process: host }: Runtime): typeof AsyncHooks | undefined
   try {
     return host?.getBuiltinModule?.("async_hooks");
   } catch {
-    // Some edge runtimes have the function only to refuse it.
+    // Some edge runtimes define `getBuiltinModule`, but throw when it is called.
     return undefined;
   }
 }

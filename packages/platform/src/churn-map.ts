@@ -53,12 +53,12 @@ export class ChurnMap<Key, Value> {
     return [...this.#map];
   }
 
-  /** A copy, as of {@link ChurnMap.entries}. */
+  /** Returns a copy of the keys, like {@link ChurnMap.entries}. */
   keys(): Key[] {
     return [...this.#map.keys()];
   }
 
-  /** A copy, as of {@link ChurnMap.entries}. */
+  /** Returns a copy of the values, like {@link ChurnMap.entries}. */
   values(): Value[] {
     return [...this.#map.values()];
   }
@@ -83,7 +83,7 @@ export class ChurnSet<Item> {
     return this.#items.delete(item);
   }
 
-  /** A copy, as of {@link ChurnMap.entries}. */
+  /** Returns a copy of the items, like {@link ChurnMap.entries}. */
   values(): Item[] {
     return this.#items.values();
   }

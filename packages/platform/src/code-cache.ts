@@ -26,7 +26,8 @@ export interface LoadedProgram {
 export function loadProgram(file: string, env: NodeJS.ProcessEnv = process.env): LoadedProgram {
   const source = readFileSync(file);
   const path = cachePath(file, env);
-  // V8 checks only the length of the source, and does not detect damage.
+  // V8 checks only the length of the source and does not detect damage, so the cache file has a
+  // checksum of both source and bytecode.
   const sourceChecksum = crc32(source);
   const cachedData = path === undefined ? undefined : readCache(path, sourceChecksum);
   const script = new Script(
@@ -39,7 +40,7 @@ export function loadProgram(file: string, env: NodeJS.ProcessEnv = process.env):
   run(module.exports, createRequire(file), module, file, dirname(file));
   const saveCache = async (): Promise<void> => {
     if (path === undefined || wasCached) return;
-    // Without a cache, the next start is only slower.
+    // A failure is ignored, since a missing cache only makes the next start slower.
     await writeCache(path, sourceChecksum, script).catch(() => undefined);
   };
   return { exports: module.exports, wasCached, saveCache };

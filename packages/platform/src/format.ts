@@ -1,4 +1,4 @@
-/** Sizes, counts and durations for people. */
+/** Formats and parses sizes, counts and durations in human-readable form. */
 
 type Units = Readonly<Record<string, number>>;
 

@@ -28,7 +28,7 @@ class FixedResolver {
     this.#listener = listener;
   }
 
-  /** Requests keep the name, by which a proxy may route them. */
+  /** Requests keep the host name as their authority, since a proxy may route by it. */
   static getDefaultAuthority({ path }: Target): string {
     return path;
   }
@@ -45,7 +45,7 @@ class FixedResolver {
     });
   }
 
-  /** A channel that has been idle uses its resolver again after this. */
+  /** Resets the resolver. A channel that has been idle uses it again after this call. */
   destroy(): void {
     this.#hasAnswered = false;
   }

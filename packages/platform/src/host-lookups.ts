@@ -1,10 +1,10 @@
 /**
- * Resolves host names for all of Titan's connections. It has its own entry, so that stores do not
- * load it.
+ * Resolves host names for all of Titan's connections. It has its own entry point, so that stores do
+ * not load it.
  *
- * A lookup cannot be cancelled, and holds a thread of the pool that also syncs files until the
- * system's resolver gives up. libuv lends lookups half of that pool and queues the rest. With one
- * lookup of each name at a time, retries do not lengthen that queue.
+ * A lookup cannot be cancelled. Until the system's resolver gives up, it occupies a thread of
+ * libuv's pool, which also syncs files. libuv lets lookups use half of that pool and queues the
+ * rest. So only one lookup per name runs at a time, and retries do not lengthen that queue.
  */
 
 import dns, { type LookupAddress } from "node:dns";
@@ -42,7 +42,10 @@ const REUSE_FACTOR = 10;
 const KEEP_MS = 60_000;
 /** A lookup that takes this long is reported. */
 const SLOW_MS = 2_000;
-/** The system's resolver has usually given up by this time, but a program's own may have lost a query. */
+/**
+ * A lookup without an answer is repeated after this time. The system's resolver has usually given
+ * up by then, but a program's own resolver may have lost the query.
+ */
 const REPEAT_MS = 60_000;
 
 export class HostLookups {
@@ -134,7 +137,7 @@ export class HostLookups {
     for (const listener of this.#listeners) listener(problem);
   }
 
-  /** It also drops the expired outcomes of all names. */
+  /** Returns the last outcome for `host`, after dropping the expired outcomes of all names. */
   #lastOutcome(host: string): Outcome | undefined {
     const nowMs = this.#deps.monotonicMs();
     for (const [name, { endedMs }] of this.#outcomes) {
@@ -145,7 +148,10 @@ export class HostLookups {
   }
 }
 
-/** Each package bundles its own copy of this file, but they all use one thread pool. */
+/**
+ * The global key of the shared instance. Each package bundles its own copy of this file, but they
+ * all use one thread pool.
+ */
 const SHARED: unique symbol = Symbol.for("titan.hostLookups.1");
 
 /** The lookups of this process, which use the system's resolver. */

@@ -6,7 +6,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 
 export type Settled<T> = { readonly value: T } | { readonly error: unknown };
 
-/** One run of a callback. Long-lived timers and sockets may keep it, so it is emptied at its end. */
+/**
+ * One run of a callback. Long-lived timers and sockets may keep a reference to it, so its fields
+ * are cleared when it ends.
+ */
 interface Run {
   owner: object | undefined;
   attempt: object | undefined;
@@ -15,7 +18,10 @@ interface Run {
 }
 
 interface Storage extends AsyncLocalStorage<readonly Run[]> {
-  /** Only the fetch client's stand-in has this, in runtimes without an asynchronous context. */
+  /**
+   * Only the fetch client's replacement for `AsyncLocalStorage` has this method. It is used in
+   * runtimes without an asynchronous context.
+   */
   resume?<T>(store: readonly Run[], promise: Promise<T>): Promise<T>;
 }
 
@@ -85,7 +91,10 @@ export function endOfCallback(owner: object): Promise<void> | undefined {
   return run?.ended;
 }
 
-/** Calls users' listeners, which do not belong to whichever callback happened to trigger them. */
+/**
+ * Runs `notify` as if no transaction's callback were running. A user's listener does not belong to
+ * whichever callback happened to trigger it.
+ */
 export function outsideTransactions<T>(notify: () => T): T {
   return runs === 0 ? notify() : ancestors.run([], notify);
 }

@@ -1,6 +1,6 @@
 /**
- * Refuses options that a call does not have. Ignoring one does silent harm: a value without its
- * time to live stays for ever, and a range without its bounds is the whole store.
+ * Refuses unknown options. Ignoring one would do silent harm: a value whose TTL option is
+ * misspelled never expires, and a range whose bounds are misspelled covers the whole store.
  */
 
 /** Lists the names of `Options`; the compiler checks that none is missing. */
@@ -53,16 +53,21 @@ export function checkOptions(given: unknown, known: object, call: string): void 
   }
 }
 
-/** As `typeof`, but tells apart the objects that people give in the place of options. */
+/**
+ * Like `typeof`, but also recognizes a `RegExp` or a `Date`, which users sometimes pass in place of
+ * options.
+ */
 function kindOf(given: unknown): string {
   if (typeof given !== "object" || given?.constructor === Object) return typeof given;
   return /^\[object (RegExp|Date)\]$/.exec(Object.prototype.toString.call(given))?.[1] ?? "object";
 }
 
 /**
- * For calls that have to let unknown options through, as those of abstract-level do for hooks.
- * @param known the options that do harm when they are passed over
- * @returns a check that throws a TypeError for any of them under another store's name or spelling
+ * Builds a weaker check for calls that must allow unknown options, as those of abstract-level do
+ * for hooks.
+ * @param known the options that are harmful to ignore
+ * @returns a check that throws a TypeError if one of them is given under another store's name or
+ *   spelling
  */
 export function misnamedOptionCheck(known: object, call: string): (given: object) => void {
   const names = Object.keys(known);

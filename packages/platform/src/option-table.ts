@@ -1,4 +1,7 @@
-/** Declares each option in one row. This file imports nothing, so that the Raft core can use it. */
+/**
+ * Declares options in a table, with one row for each option's default and check. This file imports
+ * nothing, so that the Raft core can use it.
+ */
 
 /**
  * Throws if the value is invalid. Each package has its own checks, to keep its released messages.

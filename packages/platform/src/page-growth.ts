@@ -1,17 +1,27 @@
 /**
- * Sizes the steps of a transfer that waits for each answer. With pages of a fixed size, a distant
- * transfer would spend most of its time waiting, so it asks for several pages at once.
+ * Chooses how many pages each request (a *step*) of a transfer asks for. The transfer waits for
+ * each answer, so with one page per step, a transfer from a distant peer would spend most of its
+ * time waiting.
  */
 
 import type { Clock } from "./ports.js";
 
-/** A peer that answers this quickly gains too little from larger steps, which delay other calls. */
+/**
+ * If a peer answers within this time, steps stay at one page. Larger ones would gain little, and
+ * would delay other calls.
+ */
 export const NEAR_MS = 8;
-/** Steps grow while they take less than this many of the shortest, and shrink at twice as many. */
+/**
+ * Steps grow while they take less than this multiple of the shortest step's time, and shrink at
+ * twice this multiple.
+ */
 const ROUND_TRIPS = 3;
-/** The same in milliseconds, so that a slow link stays far from its timeouts. */
+/**
+ * An upper bound on that threshold in milliseconds, so that a slow link stays far from its
+ * timeouts.
+ */
 const LONG_MS = 400;
-/** A smaller step says nothing about the bandwidth. */
+/** A step with fewer bytes than this is too small to measure the bandwidth. */
 const BULK_BYTES = 32 * 1024;
 /** A transfer with no more steps than this stays at one page. */
 const SHORT_STEPS = 2;
@@ -79,7 +89,8 @@ export class PageGrowth {
     const targetMs = Math.min(LONG_MS, ROUND_TRIPS * this.#shortestMs);
     if (elapsedMs < targetMs) this.#pages = Math.min(this.#maxPages, 2 * pages);
     else if (elapsedMs > 2 * targetMs) this.#pages = Math.ceil(pages / 2);
-    // This step may not have filled its pages, and the next one may.
+    // Also limit the size by the measured rate, because this step may have had partly filled pages
+    // while the next has full ones.
     const provenPages = Math.floor((2 * LONG_MS) / this.#msPerPage);
     this.#pages = Math.max(1, Math.min(this.#pages, provenPages));
   }

@@ -97,7 +97,10 @@ export interface DirectoryRef {
   readonly systemPath: string;
   /** Set where `systemPath` cannot follow a rename. */
   readonly isGoneIfMoved?: boolean;
-  /** Changes when a name in the directory does; `undefined` unless `path` leads to it. */
+  /**
+   * Returns a value that changes whenever a name in the directory changes, or `undefined` if `path`
+   * does not lead to this directory.
+   */
   stamp?(path: string): bigint | undefined;
   /** @throws if a held directory around this one has lost a file that it requires */
   checkOuter?(): void;

@@ -1,18 +1,20 @@
 /**
  * Sizes the receive windows of HTTP/2 connections (RFC 9113, 6.9), which Node keeps fixed.
  *
- * A sender may have one window on its way, so a distant one needs a wide window. But a window is
- * also what an unread stream can pile up, and what pings queue behind on a slow link. Therefore:
+ * A sender may have one window of data in flight, so a distant sender needs a wide window. But the
+ * window also bounds how much unread data a stream can accumulate, and how much data a ping queues
+ * behind on a slow link. Therefore:
  *
- * - A connection's window follows its rate, and comes from a pool that all connections share.
+ * - A connection's window follows its data rate, and comes from a pool that all connections share.
  * - When a stream has more unread data than the base window allows, the connection's streams return
  *   to that window. The sender learns of this before it gets any further credit, so all its streams
- *   together pile up at most one wide window more than they could without it.
+ *   together accumulate at most one wide window more than they could without this file.
  * - A server announces that return only once the client has used up the connection's credit. Go's
  *   net/http may send a frame of the old window after it has confirmed the new one, and Node would
  *   then reset the stream.
- * - While the receiver is busy, the whole connection returns to the base window. Close to its limit,
- *   a connection that has had a wide window gets even less, to make up for what it sent early.
+ * - While the receiver is busy, the whole connection returns to the base window. When the receiver
+ *   is nearly full, a connection that has had a wide window gets even less, to make up for the data
+ *   that it sent early.
  */
 
 import type { Http2Session, Http2Stream } from "node:http2";
@@ -21,26 +23,42 @@ import { yieldToEventLoop } from "./system/timers.js";
 
 const MIB = 1024 * 1024;
 const MAX_WINDOW_BYTES = 8 * MIB;
-/** A connection takes at most this share of what the others leave of the pool. */
+/**
+ * A connection takes at most this fraction of the part of the pool that other connections do not
+ * hold.
+ */
 const POOL_SHARE = 0.25;
-/** Node allows ten unconfirmed settings. Beyond this many, only a return to the base window is sent. */
+/**
+ * Node allows ten unconfirmed SETTINGS frames. From this many on, only a return to the base window
+ * is sent.
+ */
 const MAX_UNCONFIRMED = 6;
 const NARROW_WINDOW_BYTES = 8 * 1024;
-/** Gives next to no credit. Node would never renew a window of 0, since only data makes it do so. */
+/**
+ * A window that gives almost no credit. It cannot be 0, because Node renews a window only when data
+ * arrives.
+ */
 const CLOSED_WINDOW_BYTES = 1;
 /** The `type` of a server's session. */
 const SERVER_SESSION = 0;
 const FRAME_BYTES = 16 * 1024;
-/** A window is twice what arrives in this time, since Node renews it when half of it is used. */
+/**
+ * A window is twice the data that arrives in this time, since Node renews a window when half of it
+ * is used.
+ */
 const PERIOD_MS = 1_000;
-/** A period with less data says nothing about the link. */
+/** A period with less data than this is not used to judge the link's speed. */
 const TRANSFER_BYTES = 65_535;
 /**
- * A link is fast once it has delivered `bytes` more than this rate allows. Less proves nothing,
- * since the shaper of a slow link lets a burst through at full speed.
+ * A link counts as fast once it has delivered `bytes` more than the rate `bytesPerMs` would allow.
+ * A smaller amount proves nothing, since a slow link's traffic shaper lets a short burst through at
+ * full speed.
  */
 const PROOF = { bytes: MIB / 2, bytesPerMs: MIB / 2 / 1_000 };
-/** A fast link skips the smaller windows, for as long as it delivers most of the base window at once. */
+/**
+ * A fast link jumps straight to `windowBytes`, as long as it delivers `share` of the base window
+ * within `ms`.
+ */
 const BURST = { ms: 25, share: 0.75, windowBytes: 2 * MIB };
 
 export interface ReceiveWindowsOptions {
@@ -121,16 +139,22 @@ class ConnectionWindow {
   readonly #backlogged = new Set<Http2Stream>();
   /** The window that the current period justifies. */
   #wantedBytes = 0;
-  /** On a link that has been slow, a burst may only be the data that waited behind a lost packet. */
+  /**
+   * Whether the link has been slow. A burst on such a link may just be the data that was queued
+   * behind a lost packet.
+   */
   #wasSlow = false;
   #isProven = false;
   /** How far the link was ahead of the rate of {@link PROOF} when data last arrived. */
   readonly #lead = { bytes: 0, atMs: 0 };
-  /** The window while nothing holds the connection back. */
+  /** The connection's window when neither a backlog nor the receiver's load narrows it. */
   #bytes: number;
-  /** When the connection last had a use for its window. */
+  /** When the connection last needed its whole window. */
   #usedAtMs = 0;
-  /** Its part of the pool, which outlasts a wide window for as long as that can take memory. */
+  /**
+   * The connection's part of the pool. It is kept after the window has shrunk, for as long as data
+   * of the wider window can still take memory.
+   */
   #heldBytes = 0;
   #widestBytes: number;
   #unconfirmed = 0;
@@ -197,7 +221,10 @@ class ConnectionWindow {
     this.#wasSlow = false;
   }
 
-  /** If the pool is short, connections that have no use for their windows lose them. */
+  /**
+   * Returns how much of the pool this connection may take. If that is too little, connections that
+   * have not needed their windows lately return to the base window.
+   */
   #shareOfPool(nowMs: number): number {
     const { baseBytes, poolBytes } = this.#options;
     const others = [...this.#holders].filter((other) => other !== this);
@@ -240,7 +267,8 @@ class ConnectionWindow {
       session.setLocalWindowSize(connection);
     }
     if (this.#unconfirmed > 0) {
-      // Node enforces a window only once the sender has confirmed it.
+      // Node enforces a window only once the sender has confirmed it. So destroy the session of a
+      // sender that sends far too much without confirming.
       if (backlogBytes > 2 * this.#widestBytes)
         void yieldToEventLoop().then(() => session.destroy());
     } else if (backlogBytes === 0 && this.#heldBytes > this.#bytes) {
@@ -263,7 +291,10 @@ class ConnectionWindow {
     return this.#bytes;
   }
 
-  /** A sender keeps the unused credit of an earlier, wider window. */
+  /**
+   * The most data that can be in flight. It can exceed the window, because a sender keeps the
+   * unused credit of an earlier, wider one.
+   */
   #mostInFlight(): number {
     return Math.max(this.#bytes, this.#session.state.localWindowSize ?? 0);
   }
@@ -278,7 +309,11 @@ class ConnectionWindow {
     return bytes;
   }
 
-  /** Node renews the window of a stream until a frame fills its buffer. */
+  /**
+   * Returns how much more unread data the stream has than the base window allows. Node keeps
+   * renewing a stream's window until a frame fills its buffer, so the buffer and one frame are
+   * subtracted.
+   */
   #excessOf({ destroyed, readableLength, readableHighWaterMark }: Http2Stream): number {
     if (destroyed) return 0;
     return readableLength - readableHighWaterMark - FRAME_BYTES - this.#options.baseBytes;

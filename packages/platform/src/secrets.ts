@@ -15,7 +15,8 @@ export function withoutCredentials(address: string): string {
   if (address.slice(0, hostAt).includes("?")) return scheme + HIDDEN;
   const user = hostAt === 0 ? "" : `${HIDDEN}@`;
   let rest = address.slice(hostAt || scheme.length).replace(/\?.+/s, `?${HIDDEN}`);
-  // A list of URLs may have been split at a comma in a password, which then stands in for the port.
+  // A list of URLs may have been split at a comma within a password. The start of the password then
+  // appears in place of the port, so hide a port that is not a number.
   if (scheme !== "") rest = rest.replace(/^([^:[]*):(?!\d{0,6}(?:[/?]|$)).*/s, `$1:${HIDDEN}`);
   return scheme + user + rest;
 }

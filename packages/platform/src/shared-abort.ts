@@ -22,7 +22,7 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
     return nothing;
   }
   const listeners = listening.get(signal) ?? listenTo(signal);
-  // The same function may wait more than once.
+  // Wrap the callback, because the same function may be registered more than once.
   const one = (): void => callback();
   listeners.waiting.add(one);
   return () => {

@@ -1,4 +1,4 @@
-/** Keeps an entry that does not decode from blocking the others of a read or a `take`. */
+/** Keeps one undecodable entry from blocking the other entries of a read or a `take`. */
 import { guardListener, reasonOf } from "@titan/platform";
 
 /** An entry as it is stored. `value` is empty in a read of keys only. */
@@ -13,7 +13,10 @@ export const SKIPPED: unique symbol = Symbol("skipped");
 /** Maximum number of batches that one `take` fetches in search of an entry that decodes. */
 const MAX_TAKE_ROUNDS = 100;
 
-/** With `onError`, an entry that `decode` throws on is reported to it and gives `SKIPPED`. */
+/**
+ * Wraps `decode`. If `onError` is given, a decoding error is passed to it, and the wrapper returns
+ * `SKIPPED`.
+ */
 export function skippingErrors<Raw extends RawEntry, Row>(
   decode: (entry: Raw) => Row,
   onError: OnError | undefined,
@@ -58,7 +61,8 @@ export async function takeDecodable<Raw extends RawEntry, Row>(
   const hasRemovedBad = (): boolean => first !== undefined && holdMs === undefined;
   let rows: Row[] = [];
   for (let round = 0; round < MAX_TAKE_ROUNDS && rows.length === 0 && !hasRemovedBad(); round++) {
-    // The first round has taken entries, so the call must not fail as "not-applied" in a later one.
+    // The first round has already taken entries, so a later round must not fail the call with the
+    // outcome "not-applied".
     batch = await (round === 0 ? steps.take(true) : steps.take(false).catch(emptyIfNotApplied));
     if (batch.length === 0) break;
     rows = batch.map(decode).filter((row): row is Row => row !== SKIPPED);

@@ -38,7 +38,10 @@ export function mapParts(value: Parts, map: (part: unknown, name: string) => unk
   return Array.isArray(value) ? Object.assign([...value], fields) : fields;
 }
 
-/** A text for comparing values. It ignores the order of fields, and covers bigints, maps and sets. */
+/**
+ * Serializes a value for comparison. The text ignores the order of fields, and supports bigints,
+ * maps and sets.
+ */
 export function contentOf(value: unknown): string {
   return JSON.stringify(value, (_, part: unknown) => {
     if (typeof part === "bigint") return { bigint: String(part) };

@@ -140,7 +140,10 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly decodeText?: (text: string) => V;
   /** As `encode`, but leaves the conversion to UTF-8 to the caller. The text is well-formed. */
   readonly encodeText?: (value: unknown) => string;
-  /** Throws if `bytes`, which `encode` gave for an update's result, may have misread that result. */
+  /**
+   * Checks the result of an update. It throws if `encode`, which produced `bytes`, may have
+   * misinterpreted that result.
+   */
   readonly checkUpdate?: (value: unknown, bytes: Uint8Array) => void;
 }
 
@@ -191,8 +194,8 @@ const SERIALIZER_ADVICE =
 function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
   const decodeText = (text: string): unknown => {
     const value = serializer.parse(text);
-    // superjson returns `undefined` for JSON that it has not written. `update` would take the key
-    // for missing, and overwrite it.
+    // superjson returns `undefined` for JSON that it has not written. `update` would then treat the
+    // key as missing, and overwrite it.
     if (value === undefined) throw new TypeError("parse() returned undefined");
     return value;
   };
@@ -227,7 +230,8 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
       if (typeof text !== "string")
         throw new TypeError(`stringify() must return a string, got ${kindOf(text)}`);
       const read = readBack(text);
-      // The search runs getters that the serializer may have skipped, and must not fail the write.
+      // This check runs getters that the serializer may have skipped. Their errors must not fail
+      // the write.
       attempt(() => warnIfEmptied(value, read, [], new Set()));
       return utf8ToBytes(text);
     },
@@ -301,7 +305,8 @@ export type Change<V, W = V> = (
  */
 export function checkUntouched(argument: unknown, decode: () => unknown): void {
   const fresh = decode();
-  // If two fresh decodings differ from each other, a difference does not prove a change.
+  // If two fresh decodings differ from each other, decoding is not deterministic, so a difference
+  // from the argument proves nothing.
   if (isDeepStrictEqual(argument, fresh) || !isDeepStrictEqual(fresh, decode())) return;
   throw new TypeError("the update() callback changed its argument but did not return it");
 }

@@ -9,7 +9,8 @@ import type { StandardSchema } from "./standard-schema.js";
 import { attempt, contentOf, isPlainData } from "./value-parts.js";
 
 /**
- * What is written as JSON for a field: its output if that reads back, or else its codec's input.
+ * Returns the form in which a field is stored as JSON: its output if that reads back, or else its
+ * codec's input.
  * @throws TypeError if the codec gives no single stored form
  */
 export function storedForm(field: StandardSchema, output: unknown, name: string): unknown {

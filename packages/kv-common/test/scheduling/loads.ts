@@ -1,4 +1,4 @@
-/** The loads that a seed of the model mixes. */
+/** The workloads of the scheduling model test. Each seed mixes some of them. */
 import type { Plan, World } from "./world.js";
 
 /** Loads and probes arrive during this time. */
@@ -14,7 +14,7 @@ const READERS: Place = { kind: "read-only" };
 const QUERIES: Place = { kind: "query", collection: "posts" };
 const WITH_CALLBACKS = [TRANSACTIONS, RECORDS, READERS];
 const PLACES = [...WITH_CALLBACKS, QUERIES];
-/** No load uses these lines. */
+/** The lines (admission queues) that no load uses. */
 const OTHER_PLACES: Place[] = [
   { kind: "write", collection: "users" },
   { kind: "query", collection: "users" },
@@ -25,7 +25,7 @@ const OTHER_PLACES: Place[] = [
 const pick = <T>({ random }: World, items: readonly T[]) =>
   items[random.nextInt(items.length)] as T;
 
-/** Calls in one line, each on a key of its own. */
+/** Plans calls that all wait in the same line, each on a different key. */
 const distinct = (name: string, plan: Omit<Plan, "load" | "keys">) => (index: number) => ({
   ...plan,
   keys: [`${name}:${index}`],
@@ -64,7 +64,8 @@ const LOADS: Record<string, Load> = {
     work: pick(world, [undefined, () => world.sleep(20)]),
     isHealthy: true,
   }),
-  // All of its calls share a line, because a call outlasts a quota only in a queue of its own line.
+  // All calls of this load share a line, because a throttled call gets more time only while its own
+  // line is crowded.
   quota: (world, name) =>
     distinct(name, {
       ...(PLACES[world.settings.latencyMs % PLACES.length] as Place),
@@ -94,7 +95,8 @@ export function scheduleLoads(world: World) {
     const make = (index: number) => world.call({ ...planOf(index), ...earlyAbort(world), load });
     const indexes = [...Array(100 + random.nextInt(300)).keys()];
     if (random.nextInt(2) === 0) {
-      // A probe in the same instant would be a part of the burst.
+      // Avoid the times of probes, since a probe at the same instant would count as part of the
+      // burst.
       const atMs = random.nextInt(ARRIVALS_MS);
       clock.schedule(atMs % PROBE_INTERVAL_MS === 0 ? atMs + 1 : atMs, () => indexes.forEach(make));
     } else {
@@ -120,7 +122,10 @@ export function scheduleRivals(world: World) {
   }
 }
 
-/** Schedules quick calls on keys of their own: neighbours in the loads' lines, and strangers in others. */
+/**
+ * Schedules *probes*, which are quick calls on separate keys. A "neighbour" uses the same lines as
+ * the loads, and a "stranger" uses other lines.
+ */
 export function scheduleProbes(world: World) {
   for (let atMs = 0; atMs < 2 * ARRIVALS_MS; atMs += PROBE_INTERVAL_MS) {
     world.clock.schedule(atMs, () => {

@@ -140,7 +140,7 @@ export class World {
   /** Runs all timers, for ten minutes at most. */
   async finish() {
     await this.clock.advanceAsync(600_000);
-    // An enabled storage would slow down the promises of all later tests.
+    // An enabled `AsyncLocalStorage` would slow down the promises of all later tests.
     this.#context.disable();
   }
 

@@ -8,7 +8,10 @@
  */
 
 const CHECK_MS = 5;
-/** Compared with a pause or a sync of this length, a check costs little. */
+/**
+ * After a pause or a sync of at least this length, a check always runs, since its cost is small in
+ * comparison.
+ */
 const LONG_MS = 1;
 const BURST_CHECKS = 64;
 /** A gap is a pause if it is this long, or twice as long as usual. */
@@ -20,7 +23,10 @@ const GAP_WEIGHT = 1 / 8;
 export type CheckDepth = "full" | "brief";
 
 export class CheckPace {
-  /** Each full check adds `CHECK_MS`. None is made while this lies in the future. */
+  /**
+   * Rate-limits full checks. Each one advances this time by `CHECK_MS`, and a busy writer makes
+   * none while it is in the future.
+   */
   #paidUntilMs = Number.NEGATIVE_INFINITY;
   #beganAtMs = 0;
   #endedAtMs = 0;
@@ -39,7 +45,10 @@ export class CheckPace {
     return "full";
   }
 
-  /** A sync relies on the check of its write, unless it is slow or was asked for separately. */
+  /**
+   * Returns the check to make after a sync. There is none if the sync is quick and directly follows
+   * a write, whose check covers it.
+   */
   afterSync(followsWrite: boolean): CheckDepth | undefined {
     const nowMs = performance.now();
     this.#endedAtMs = nowMs;

@@ -36,17 +36,20 @@ const ABSTRACT_NAME_BYTES = 107;
 const OPEN_LOCKED = 0x20;
 /** libuv's `UV_FS_O_EXLOCK` and `UV_FS_O_TEMPORARY` on Windows: not shared, and deleted on close. */
 const OPEN_UNSHARED_TEMPORARY = 0x1000_0000 | 0x40;
-/** Earlier releases take a file of this name for a leftover of their own lock. */
+/**
+ * The name of the unshared file on Windows. Earlier releases treat a file of this name as a
+ * leftover of their own lock.
+ */
 export const UNSHARED_FILE = "lock.0000000000000000.new";
 
 /** Identifies a guard's directory and machine. Fields that the system does not report are empty. */
 interface Place {
-  /** Device and inode: within one boot, no other directory has both. */
+  /** The directory's device and inode, which identify it within one boot. */
   readonly directory: string;
   readonly boot: string;
-  /** The network namespace, in which abstract names count. */
+  /** The network namespace, within which abstract socket names are visible. */
   readonly network: string;
-  /** The pid namespace, which not every start token holds. */
+  /** The pid namespace. It is stored here because not every process start token includes it. */
   readonly namespace: string;
 }
 
@@ -54,7 +57,10 @@ interface Place {
 interface Mark extends Place {
   /** Whether the directory is locked by flock(2) too. */
   readonly isLocked: boolean;
-  /** Whether its owner reached the directory as a share. The machine that exports it sees a local disk. */
+  /**
+   * Whether the guard's owner accessed the directory as a network share. The machine that exports
+   * the share sees a local disk, and cannot tell this by itself.
+   */
   readonly isShared: boolean;
 }
 
@@ -72,7 +78,8 @@ export async function guardDirectory(
   try {
     if (!isInContainer || (await guard.lock()) !== "taken") return guard;
   } catch (error) {
-    // After a lack of descriptors, say, the next attempt must not find our own guard.
+    // Release the guard, so that a retry, for example after running out of descriptors, does not
+    // find it taken by this process.
     guard.release();
     throw error;
   }
@@ -105,7 +112,10 @@ class MachineGuard implements DirectoryGuard {
     return this.#isLocked || process.platform !== "linux";
   }
 
-  /** Looks for signs of life first, and only then for proofs of death. */
+  /**
+   * Decides whether the holder of a lock record is alive. It looks for signs that the holder is
+   * running before it looks for proof that it has ended.
+   */
   async judge(holder: DirectoryHolder, announcedAt: string): Promise<Liveness> {
     const mark = readMark(holder.guard);
     if (mark?.isLocked === true && (await this.lock()) === "taken") return "alive";
@@ -117,7 +127,10 @@ class MachineGuard implements DirectoryGuard {
     return this.#livenessByPid(holder, mark, answer);
   }
 
-  /** Also locks the directory by flock(2). @returns whether it is ours; `undefined`: there is no flock(1) */
+  /**
+   * Also locks the directory by flock(2).
+   * @returns "ours" or "taken", or `undefined` if flock(1) is not available
+   */
   async lock(): Promise<"ours" | "taken" | undefined> {
     if (this.#isLocked) return "ours";
     const descriptor = fs.openSync(this.#directory, "r");
@@ -137,7 +150,10 @@ class MachineGuard implements DirectoryGuard {
     return this.#descriptor !== undefined;
   }
 
-  /** Deno reads neither the boot's id nor start times without `--allow-all`, so pids prove nothing. */
+  /**
+   * Whether the boot ID is missing on either side. Deno can read neither the boot ID nor process
+   * start times without `--allow-all`, so a pid then proves nothing.
+   */
   #lacksBoot(mark: Mark): boolean {
     return (
       mark.network !== "" &&
@@ -146,7 +162,10 @@ class MachineGuard implements DirectoryGuard {
     );
   }
 
-  /** Whether the owner of `mark` is dead, because its guard would have prevented ours. */
+  /**
+   * Whether the owner of `mark` must be dead, because we could not have taken our guard while it
+   * held its own.
+   */
   #hasOutlived(mark: Mark): boolean {
     const { boot, directory, network } = this.#place;
     const mayBeThisBoot = mark.boot === boot || this.#lacksBoot(mark);
@@ -154,7 +173,7 @@ class MachineGuard implements DirectoryGuard {
     const isLocal = this.#isLocalToBoth(mark);
     // The record was left by an earlier boot, or copied with its directory.
     if (!isOurs) return isLocal;
-    // Without a boot's id, a mark on a shared disk may be another machine's.
+    // Without a boot ID, a mark on a shared disk may come from another machine.
     if ((boot === "" || mark.boot === "") && !isLocal) return false;
     return mark.network === network || (mark.isLocked && this.#isLocked);
   }
@@ -214,7 +233,10 @@ async function lock(directory: string, place: Place): Promise<Held> {
   return process.platform === "win32" ? lockOnWindows(directory, name) : undefined;
 }
 
-/** The pipe alone is not enough: Wine lets two processes have one, and each container has its own. */
+/**
+ * Locks with both an unshared file and a named pipe. The pipe alone is not enough: Wine lets two
+ * processes create the same pipe, and each container has its own pipes.
+ */
 async function lockOnWindows(directory: string, name: string): Promise<Held> {
   const flags = fs.constants.O_RDWR | fs.constants.O_CREAT | OPEN_UNSHARED_TEMPORARY;
   const file = lockFile(join(directory, UNSHARED_FILE), flags, "EBUSY");

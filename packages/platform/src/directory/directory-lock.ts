@@ -23,9 +23,15 @@ import { decodeRecord, encodeRecord, type LockRecord } from "./lock-record.js";
 
 const LOCK_NAME = "lock";
 const OWN_NAME = /^lock\.(takeover-)?[0-9a-f]{16}(\.tmp|\.new|\.socket|\.shared)?$/;
-/** How often to retry after losing a race. Each loss means that another process came and went. */
+/**
+ * The most attempts to acquire the lock. Each failed attempt means that another process took the
+ * lock and has released it or died.
+ */
 const MAX_ATTEMPTS = 16;
-/** How file systems without hard links refuse one. An rclone mount answers with `EIO`. */
+/**
+ * The error codes with which file systems without hard links refuse to create one. An rclone mount
+ * answers with `EIO`.
+ */
 const HAS_NO_LINKS = new Set([
   "EPERM",
   "ENOTSUP",
@@ -104,7 +110,7 @@ export class DirectoryLock {
     }
   }
 
-  /** Whether the record of a dead process was removed on the way. */
+  /** Whether acquiring the lock removed the record of a dead process. */
   get hasTakenOver(): boolean {
     return this.#acquired.hasTakenOver;
   }
@@ -164,8 +170,8 @@ class LockAttempt {
     let hasTakenOver = false;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const nonce = this.#newNonce();
-      // Announce first: a holder that died between record and announcement would stay "unknown" for
-      // ever.
+      // Open the liveness socket before writing the record. If the holder died between the two
+      // steps in the other order, its state would stay "unknown" forever.
       const stopAnnouncing = await this.#announce(nonce);
       try {
         if (await this.#create(LOCK_NAME, nonce)) return { nonce, hasTakenOver, stopAnnouncing };
@@ -273,7 +279,7 @@ class LockAttempt {
       await fileSystem.link(aside, path);
       return true;
     } catch (error) {
-      // ENOENT: a process that holds the lock tidied our file away.
+      // ENOENT means that the lock's holder has removed our temporary file as a leftover.
       const code = posixCode(error);
       if (code === "EEXIST" || code === "ENOENT") return false;
       if (code === undefined || !HAS_NO_LINKS.has(code) || this.guard === undefined) throw error;
@@ -283,7 +289,8 @@ class LockAttempt {
         return (await this.#holderOf(name))?.nonce === nonce;
       }
     }
-    // No other process can take the name between the check and the rename without the guard.
+    // Without hard links, check and then rename. This is safe because we hold the guard, so no
+    // other process can take the name in between.
     if ((await fileSystem.stat(path)) !== undefined) return false;
     await fileSystem.rename(aside, path);
     return true;

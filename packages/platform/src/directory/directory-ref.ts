@@ -37,7 +37,8 @@ export function refOnDisk(directory: string): DirectoryRef {
   }
   const isGoneIfMoved = !mayOpen(systemPath);
   const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
-  // APFS keeps the link count of a deleted directory at 2. One in use has at least its lock file.
+  // APFS keeps the link count of a deleted directory at 2, so an empty directory also counts as
+  // deleted. A directory in use contains at least its lock file.
   const isDeleted = (): boolean =>
     fs.fstatSync(descriptor).nlink === 0 || stampAt(path) === undefined || isEmpty(path);
   let isOpen = true;
@@ -56,7 +57,10 @@ export function refOnDisk(directory: string): DirectoryRef {
   };
 }
 
-/** For systems on which no path follows a directory that is moved. */
+/**
+ * Refers to a directory by its path alone. This is for systems on which no path keeps leading to a
+ * directory after it has moved.
+ */
 function refByPath(directory: string): DirectoryRef {
   const stamp = (path: string): bigint | undefined => {
     const found = statusOf(path);
@@ -90,7 +94,7 @@ function pathOf(descriptor: number, { dev, ino }: fs.BigIntStats): string | unde
   return process.platform === "darwin" ? `/.vol/${dev}/${ino}` : undefined;
 }
 
-/** Deno opens nothing under `/proc` without `--allow-all`. */
+/** Whether the process may open `path`. Deno opens nothing under `/proc` without `--allow-all`. */
 function mayOpen(path: string): boolean {
   if (!("deno" in process.versions)) return true;
   try {

@@ -27,7 +27,10 @@ class DisplacedFile extends Error {
   readonly code = "ENOENT";
 }
 
-/** The error among `error` and its causes that says what was done to a file in use, if any. */
+/**
+ * Searches `error` and its causes for an error which reports that a file in use was removed,
+ * replaced or truncated.
+ */
 export function findDisplacement(error: unknown): Error | undefined {
   if (!isError(error)) return undefined;
   return error.name === "DisplacedFile" ? error : findDisplacement(error.cause);
@@ -63,7 +66,7 @@ export class DirectoryWatch implements FileWatcher {
   #stamp: bigint | undefined;
   #changedAtMs = 0;
   #countedAtMs = 0;
-  /** Grows whenever a name may have changed. */
+  /** A counter that increases whenever a name in the directory may have changed. */
   #changeCount = 0;
 
   /** @param path the directory's path when it was opened, which messages show */
@@ -110,8 +113,9 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   /**
-   * Runs a rename by this process, or a removal if there is no `to`. A manifest must not describe
-   * files that were replaced, so all synced ones are checked before it is renewed.
+   * Runs a rename by this process, or a removal if there is no `to`. Before the manifest is
+   * replaced, all synced files are checked, because the new manifest must not describe files that
+   * another program has replaced.
    */
   async move(from: string, to: string | undefined, run: () => unknown): Promise<void> {
     const manifest = to === this.#manifest?.path ? this.#manifest : undefined;
@@ -189,7 +193,7 @@ export class DirectoryWatch implements FileWatcher {
     this.#ref.checkOuter?.();
   }
 
-  /** @param stamp that of the held directory, if it was just read */
+  /** @param stamp the held directory's stamp, if it was just read */
   #checkRequired(nowMs: number, stamp: bigint | undefined): void {
     for (const names of this.#required) {
       const known = names.path === this.#ref.systemPath ? stamp : undefined;
@@ -198,14 +202,17 @@ export class DirectoryWatch implements FileWatcher {
     }
   }
 
-  /** A directory may move. But if a copy takes its path, the next opening there misses later writes. */
+  /**
+   * Checks a directory that is no longer at its original path. A move is allowed. But if a copy has
+   * taken the path, this throws, because the next opening there would miss later writes.
+   */
   #checkMoved(): void {
     if (this.#ref.isGone()) throw this.gone();
     if (this.#identity === undefined || this.#ref.stamp === undefined) return;
     const { name, id } = this.#identity;
     const isCopy = contentOf(this.#path + sep + name)?.includes(id);
     if (isCopy === undefined || (!isCopy && this.#hasWarned)) return;
-    // The directory itself may be back, or the first attempt to look at it may have failed.
+    // Look again, since the directory itself may be back, or the first `stat` may have failed.
     if (unlessRefused(() => this.#ref.stamp?.(this.#path) === undefined) !== true) return;
     if (isCopy) throw this.#changed(this.#ref.systemPath, "replaced by a copy");
     this.#hasWarned = true;

@@ -23,7 +23,10 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   readonly fileSystem: Files;
   readonly #ref: DirectoryRef | undefined;
   readonly #watch: DirectoryWatch | undefined;
-  /** Release waits for calls under way: a closed descriptor's number may be used again. */
+  /**
+   * The number of calls in progress. The release waits for them, because the number of a closed
+   * descriptor may be reused.
+   */
   #callCount = 0;
   #isReleased = false;
 
@@ -60,7 +63,10 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     if (this.#callCount === 0) this.#ref?.release();
   }
 
-  /** A proxy covers every method, optional ones too, since all take paths as strings. */
+  /**
+   * Wraps the file system in a proxy that redirects paths. One proxy covers every method, including
+   * optional ones, since all take paths as strings.
+   */
   #redirected(fileSystem: Files, watch: DirectoryWatch): Files {
     return new Proxy(fileSystem, {
       get: (target, name) => {
@@ -149,7 +155,10 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof value === "object" && value !== null && "then" in value;
 }
 
-/** A directory inside a held one is only found again at its path, so it must not move. */
+/**
+ * Wraps the reference to a directory inside a held one. The next opening finds such a directory
+ * only by its path, so a move counts as a loss.
+ */
 function keptAt(path: string, result: unknown, checkOuter: () => void): DirectoryRef | undefined {
   const ref = result as DirectoryRef | undefined;
   const stamp = ref?.stamp?.bind(ref);

@@ -19,11 +19,11 @@ export async function listen(path: string): Promise<(() => void) | string> {
   const failure = new Promise<string>((resolve) => {
     server.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code ?? "unknown"));
   });
-  // Exclusive: workers of `node:cluster` would share one socket of their primary.
+  // Without `exclusive`, workers of `node:cluster` would share one socket of their primary.
   server.listen({ path, exclusive: true });
   if (!server.listening) {
-    // Node's error comes in the next tick. Under fake timers it never does; assume the safest one.
-    // Some versions of Bun report success late too.
+    // Node emits the error in the next tick, but never under fake timers. In that case assume the
+    // safest error, `EADDRINUSE`. Some versions of Bun also report success late.
     const likeliest = yieldToEventLoop().then(() => "EADDRINUSE");
     const success = new Promise<undefined>((resolve) =>
       server.once("listening", () => resolve(undefined)),
@@ -38,7 +38,7 @@ export async function listen(path: string): Promise<(() => void) | string> {
   return () => server.close();
 }
 
-/** Whether somebody listens at `path`. A process that is frozen still does. */
+/** Reports whether a process listens at `path`. A frozen process still counts as listening. */
 export async function connects(path: string): Promise<Liveness> {
   if (!canName(path) || !existsSync(path)) return "unknown";
   return new Promise((resolve) => {
@@ -56,6 +56,6 @@ export async function connects(path: string): Promise<Liveness> {
 
 function canName(path: string): boolean {
   const bytes = Buffer.byteLength(path);
-  // A name in the file system ends with a zero.
+  // A socket name in the file system needs one more byte for its terminating zero.
   return process.platform === "win32" || (path[0] === "\0" ? bytes : bytes + 1) <= MAX_PATH_BYTES;
 }

@@ -11,16 +11,19 @@ export interface LockRecord extends DirectoryHolder {
   readonly nonce: string;
 }
 
-/** @param isChecked whether a checksum follows; releases that lock Raft's log read JSON only */
+/**
+ * @param isChecked whether to append a checksum. The lock of the Raft log has none, because
+ *   releases read that lock as plain JSON.
+ */
 export function encodeRecord(record: LockRecord, isChecked: boolean): Buffer {
   const text = JSON.stringify(record);
   return Buffer.from(isChecked ? `${text}\n${checksumOf(text)}\n` : text);
 }
 
-/** `undefined` when the bytes name no holder, or are not as they were written. */
+/** Returns `undefined` if the bytes do not identify a holder, or fail their checksum. */
 export function decodeRecord(bytes: Uint8Array, isChecked: boolean): LockRecord | undefined {
   const [text = "", checksum, ...rest] = withLineFeeds(bytes).toString("utf8").split("\n");
-  // A flipped bit could turn the holder into a process that is taken for dead.
+  // Without the checksum, a flipped bit could make a living holder look like a dead process.
   if (isChecked && (checksum !== checksumOf(text) || rest.join("") !== "")) return undefined;
   let parsed: unknown;
   try {

@@ -1,4 +1,7 @@
-/** Notices when another program removes a file that is not being written, but that opening needs. */
+/**
+ * Detects that another program has removed a file which is not being written, but which the next
+ * opening needs.
+ */
 
 import { readdirSync } from "node:fs";
 import { sep } from "node:path";
@@ -15,7 +18,10 @@ export const TRUST_MS = 25;
  */
 const MAX_CHEAP_NAMES = 32;
 
-/** The names in one directory that match a pattern. They are learned whenever it has changed. */
+/**
+ * Tracks the names in one directory that match a pattern. The directory is listed again whenever it
+ * has changed.
+ */
 export class RequiredNames {
   readonly path: string;
   readonly #pattern: RegExp;
@@ -33,7 +39,10 @@ export class RequiredNames {
     this.findMissing(performance.now());
   }
 
-  /** To be called before this process renames or removes `path`. @returns what to call afterwards */
+  /**
+   * Call this before this process renames or removes `path`, so that it is not reported as missing.
+   * @returns a function to call afterwards
+   */
   excuse(path: string): () => void {
     this.#leaving.push(path);
     return () => {

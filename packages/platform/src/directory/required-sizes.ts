@@ -1,4 +1,7 @@
-/** Notices when another program truncates a file that is not being written, but that opening needs. */
+/**
+ * Detects that another program has truncated a file which is not being written, but which the next
+ * opening needs.
+ */
 
 import { readdirSync } from "node:fs";
 import { basename, dirname, sep } from "node:path";
@@ -9,11 +12,14 @@ import type { WatchedFile } from "./watched-file.js";
 const TURN_MS = 50;
 const FILES_PER_YIELD = 8;
 
-/** The least sizes of the files in one directory that match a pattern. */
+/** Tracks the minimum sizes of the files in one directory that match a pattern. */
 export class RequiredSizes {
   readonly #directory: string;
   readonly #pattern: RegExp;
-  /** By path, the next to be checked first. A file that is open for writing knows its own size. */
+  /**
+   * The minimum size of each file, keyed by path, in the order in which the files are checked next.
+   * A file that is open for writing is stored as its `WatchedFile`, which tracks its own size.
+   */
   readonly #sizes = new Map<string, number | WatchedFile>();
   #checkedAtMs = performance.now();
   #isAllDue = false;
@@ -32,7 +38,8 @@ export class RequiredSizes {
     if (dirname(path) !== this.#directory || !this.#pattern.test(basename(path))) return;
     const file = [...open].findLast((one) => one.hasName && one.path === path);
     this.#sizes.set(path, file ?? sizeOf(path) ?? 0);
-    // A log without a manifest shows its rotation only by this new file.
+    // Check all files next time. For a log without a manifest, this new file is the only sign of a
+    // rotation.
     this.#isAllDue ||= file !== undefined;
   }
 
@@ -46,8 +53,9 @@ export class RequiredSizes {
   }
 
   /**
-   * @param writing the file being written, which checks itself. Without it, all files are checked
-   * @returns the path of a file that has become shorter. That is final
+   * @param writing the file being written, which checks itself. Without it, all files are checked.
+   * @returns the path of a file that has become shorter. Once one is found, every later call
+   *   returns it.
    */
   findTruncated(writing?: WatchedFile): string | undefined {
     const nowMs = performance.now();

@@ -17,7 +17,10 @@ export interface FileWatcher {
 export class WatchedFile {
   /** The operating system's path to the file. */
   path: string;
-  /** Renames and removals by this process that are under way, during which the name says nothing. */
+  /**
+   * The number of this process's renames and removals of the file that are in progress. The name is
+   * not checked meanwhile.
+   */
   moveCount = 0;
   /** False once this process has removed the name. */
   hasName = true;
@@ -46,7 +49,10 @@ export class WatchedFile {
     this.#watchClosing(file);
   }
 
-  /** What another program has done to the file, as in "it was …". A change is final. */
+  /**
+   * Returns what another program has done to the file, such as "truncated", or undefined. Once a
+   * change is found, later calls return it too.
+   */
   findChange(depth: CheckDepth, withName: boolean): string | undefined {
     if (!this.hasName) return undefined;
     this.#change ??= unlessRefused(
@@ -62,8 +68,8 @@ export class WatchedFile {
   }
 
   /**
-   * Whether an equal file has taken the name, as after a deduplication. That loses nothing unless
-   * this one is written again.
+   * Whether a file with equal content has taken the name, as after a deduplication. No data is lost
+   * unless this handle is written again.
    */
   isReplacedByEqual(): boolean {
     const isEqual = (): boolean =>

@@ -21,7 +21,7 @@ let span: Uint8Array | undefined;
 /** The first bytes of a write. */
 class Sample {
   readonly bytes = new Uint8Array(SAMPLE_BYTES);
-  /** Negative if there is no sample. */
+  /** The sample's offset in the file. It is negative if there is no sample. */
   position = -1;
   /** Where the write ended. */
   end = 0;
@@ -58,7 +58,10 @@ export class WrittenBytes {
     return this.#size;
   }
 
-  /** Whether the file at `path` has the same size, final bytes and latest write, which zeros may follow. */
+  /**
+   * Whether the file at `path` has the same size, the same final bytes, and the same bytes at the
+   * latest write. The last test is needed because the file may end in preallocated zeros.
+   */
   areIn(path: string): boolean {
     const other = openSync(path, "r");
     const isEqualAt = (position: number): boolean => {
@@ -83,7 +86,10 @@ export class WrittenBytes {
     if (from < checked.position + SAMPLE_BYTES && to > checked.position) checked.position = -1;
   }
 
-  /** Called after a write has succeeded. Zeros give no sample, since a hole reads the same. */
+  /**
+   * Takes a sample after a write has succeeded. A write that begins with zeros is not sampled,
+   * since a hole in a file also reads as zeros.
+   */
   note(chunk: Uint8Array, position: number): void {
     if (chunk.length > 0) this.#size = Math.max(this.#size, position + chunk.length);
     if (chunk.length < SAMPLE_BYTES) return;
@@ -96,7 +102,10 @@ export class WrittenBytes {
     latest.end = position + chunk.length;
   }
 
-  /** What has happened to the file, if anything. @param withEnd also look behind the last write */
+  /**
+   * Returns what has happened to the file, if anything.
+   * @param withEnd whether to also check that the file's end, after the last write, still exists
+   */
   findChange(withEnd: boolean): string | undefined {
     span ??= new Uint8Array(SPAN_BYTES);
     const [latest, checked] = [this.#latest, this.#checked];

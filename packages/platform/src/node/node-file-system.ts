@@ -124,7 +124,10 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
-  /** Node's `recursive` loops for ever where the parent exists and ENOENT persists (procfs). */
+  /**
+   * Creates the parents one by one. Node's `recursive` option loops forever if the parent exists
+   * but `mkdir` keeps failing with ENOENT, as in procfs.
+   */
   async makeDirectory(path: string): Promise<void> {
     if ((await makeOneDirectory(path)) === undefined) return;
     const parent = dirname(path);
@@ -133,7 +136,10 @@ export class NodeFileSystem implements FileSystem {
     if (problem !== undefined) throw problem;
   }
 
-  /** Retries, because Windows and network shares replace no file that a virus scanner has open. */
+  /**
+   * Renames with retries, because Windows and network shares cannot replace a file that a virus
+   * scanner has open.
+   */
   async rename(from: string, to: string): Promise<void> {
     for (let waitMs = 10; ; waitMs *= 2) {
       try {
@@ -188,7 +194,10 @@ export class NodeFileSystem implements FileSystem {
   }
 }
 
-/** Shares new files with the group of a setgid directory that the group may write, and others may not. */
+/**
+ * A file system that makes new files accessible to the directory's group. This applies only in a
+ * setgid directory that is writable by its group but not by others.
+ */
 export class GroupFileSystem extends NodeFileSystem {}
 
 class NodeFileHandle implements FileHandle {
@@ -324,7 +333,7 @@ class NodeFileHandle implements FileHandle {
       const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
       this.#durableDescriptor ??= fs.openSync(`/proc/self/fd/${this.#descriptor}`, flags);
     } catch {
-      // Without /proc or a free descriptor, a write and a sync do the same.
+      // Without /proc or a free descriptor, fall back to a write followed by a sync.
       this.#canWriteThrough = false;
     }
     return this.#durableDescriptor;
@@ -337,7 +346,8 @@ class NodeFileHandle implements FileHandle {
     try {
       if (descriptor !== undefined) fs.closeSync(descriptor);
     } catch {
-      // Each write through it has reported its own result, and the descriptor is released anyway.
+      // The error can be ignored. Each write through this descriptor has reported its own result,
+      // and the descriptor is released anyway.
     }
   }
 

@@ -27,7 +27,7 @@ export class NodeProcessTable implements ProcessTable {
     const [boot] = holder.startToken.split("/");
     const self = bootAndNamespace();
     if (self !== undefined && boot !== self.boot) return "dead";
-    // A pid of another namespace means another process here, or none.
+    // A pid from another namespace refers to a different process here, or to none.
     if (self !== undefined && namespaceOf(holder.startToken) !== self.namespace) return "unknown";
     return isRunning(holder) ? "alive" : "dead";
   }

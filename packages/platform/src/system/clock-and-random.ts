@@ -50,7 +50,10 @@ export class SystemRandom implements Random {
 /** The first random words come from the kernel, so a short program need not load `node:crypto`. */
 let firstWords: number[] | undefined;
 
-/** Unlike `/dev/urandom`, `/dev/random` gives nothing before the kernel's generator is seeded. */
+/**
+ * Reads random words from `/dev/random`. Unlike `/dev/urandom`, it returns nothing before the
+ * kernel's generator is seeded.
+ */
 function readKernelWords(): number[] {
   // Deno would ask the user for permission to read it.
   if (process.platform !== "linux" || "deno" in process.versions) return [];

@@ -50,9 +50,10 @@ const FUSE = 0x65735546;
 const LEAST_FUSE_BLOCK_BYTES = 4096;
 
 /**
- * Free blocks are counted in `frsize`. Kernel file systems have the same number in `bsize`, but
- * FUSE puts its preferred read size there, up to 1 MiB. Without `frsize` a FUSE block counts as a
- * page: too little free space is safer than 256 times too much.
+ * Returns the free space in bytes. Free blocks are counted in units of `frsize`. Kernel file
+ * systems report the same size in `bsize`, but FUSE puts its preferred read size there, up to 1
+ * MiB. So without `frsize`, a FUSE block counts as at most 4 KiB: underestimating the free space is
+ * safer than reporting 256 times too much.
  */
 export function availableBytes({ type, bavail, bsize, frsize }: FileSystemFigures): number {
   const least = type === FUSE ? Math.min(bsize, LEAST_FUSE_BLOCK_BYTES) : bsize;
@@ -77,7 +78,7 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
   0x52654973, // ReiserFS
   0x3434, // NILFS
 ]);
-/** The driver of real disks in macOS; shares have numbers of their own. */
+/** The major device number of local disks on macOS. Network shares have other numbers. */
 const MACOS_DISK_DRIVER = 1;
 
 /**
@@ -89,7 +90,7 @@ export function isLocalDisk(directory: string): boolean {
   try {
     if (platform === "linux") return LOCAL_FILE_SYSTEMS.has(statfsSync(directory).type >>> 0);
     if (platform === "darwin") return statSync(directory).dev >>> 24 === MACOS_DISK_DRIVER;
-    // The native form names the server behind a drive's letter.
+    // `realpathSync.native` resolves the letter of a network drive to a UNC path.
     return platform === "win32" && !realpathSync.native(directory).startsWith("\\\\");
   } catch {
     return false;

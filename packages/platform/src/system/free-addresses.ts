@@ -1,9 +1,9 @@
 /**
  * Finds addresses on the loopback interface that stay free until a server listens on them.
  *
- * A port that the system chose would not: it may give the same one to the next connection or to
- * another test. So ports come from below its ephemeral range, in blocks. Whoever listens on the
- * first port of a block owns the block.
+ * A port chosen by the system may not stay free, since the system may give it to the next
+ * connection or to another test. So ports come from below the ephemeral range, in blocks. A process
+ * reserves a block by listening on its first port.
  */
 import { randomInt } from "node:crypto";
 import { createServer, type Server } from "node:net";
@@ -69,7 +69,7 @@ export async function freeAddress(): Promise<string> {
   return address;
 }
 
-/** Undefined if the port is taken. */
+/** Listens on a port. Resolves to undefined if the port is taken. */
 function listen(port: number): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());

@@ -6,7 +6,7 @@
 import { readFileSync, readlinkSync } from "node:fs";
 import type { ProcessIdentity } from "../ports.js";
 
-/** The namespace that every other is inside of (`PROC_PID_INIT_INO` in Linux). */
+/** The initial pid namespace, which contains all others (`PROC_PID_INIT_INO` in Linux). */
 export const INITIAL_NAMESPACE = "pid:[4026531836]";
 
 let knownBootId: string | undefined;
@@ -44,7 +44,10 @@ export function exists(pid: number): boolean {
   }
 }
 
-/** The namespace in a start token. Raft logs write none, which stands for the initial one. */
+/**
+ * Returns the pid namespace in a start token. The tokens of Raft logs have none, which means the
+ * initial namespace.
+ */
 export function namespaceOf(startToken: string): string | undefined {
   const parts = startToken.split("/");
   return parts.length === 2 ? INITIAL_NAMESPACE : parts[1];
@@ -56,7 +59,7 @@ interface PidSpace {
   readonly namespace: string;
 }
 
-/** Neither changes while this process runs. */
+/** A cache, since neither the boot ID nor the namespace changes while this process runs. */
 let pidSpace: PidSpace | undefined;
 
 /** `undefined` where there is no `/proc`. */

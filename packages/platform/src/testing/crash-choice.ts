@@ -35,8 +35,9 @@ export function crashCount(decisions: readonly CrashDecision[]): number {
 }
 
 /**
- * Yields every choice when they are few. Otherwise all lost and all kept, each single effect lost, each
- * single effect kept, every prefix in order, and random ones.
+ * Yields every possible choice if there are few. Otherwise it yields these: all effects lost, all
+ * kept, each single effect lost, each single effect kept, each prefix of the effects kept, and some
+ * random choices.
  */
 export function* crashChoices(
   decisions: readonly CrashDecision[],

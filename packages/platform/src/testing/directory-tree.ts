@@ -1,9 +1,9 @@
 /**
- * The names on a disk in memory, and what a power cut may leave of them.
+ * The directory structure of the in-memory disk, and which parts of it may survive a power cut.
  *
- * A change of names is atomic: a rename takes the old name away and gives the new one, or does
- * neither. It is durable after a sync of its directory; a sync of the file is not enough. A power
- * cut keeps any subset of the unsynced changes, in their order.
+ * A change of names is atomic: a rename removes the old name and adds the new one, or does neither.
+ * It is durable after a sync of its directory; a sync of the file is not enough. A power cut keeps
+ * any subset of the unsynced changes, in their order.
  */
 import { posix } from "node:path";
 import type { FileStat } from "../ports.js";
@@ -128,8 +128,8 @@ export class DirectoryTree<File extends { readonly size: number }> {
   }
 
   /**
-   * Makes every change in the directory durable. Earlier changes of the same names go with them,
-   * or a power cut could reorder the two.
+   * Makes every change in the directory durable. Earlier changes of the same names become durable
+   * too, since a power cut could otherwise reorder them.
    */
   syncDirectory(path: string): void {
     const inode = this.#directory(path);
@@ -183,7 +183,10 @@ export class DirectoryTree<File extends { readonly size: number }> {
     }
   }
 
-  /** Keeps those unsynced changes for which `isKept`, asked in order, says so. Files stay as they are. */
+  /**
+   * Simulates a power cut. It calls `isKept` for each unsynced change in order, and keeps the
+   * change if the result is true. File contents are not affected.
+   */
   cutPower(isKept: (index: number) => boolean): void {
     for (const [index, change] of this.#unsynced.entries()) {
       if (isKept(index)) apply(this.#durable, change);

@@ -11,7 +11,7 @@ export class FakeMachine {
     this.host = host;
   }
 
-  /** Starts a process. A number that ran before may run again, with another start token. */
+  /** Starts a process. A pid that was used before may be reused, and gets a new start token. */
   start(pid: number): ProcessTable {
     if (this.running.has(pid)) throw new RangeError(`process ${pid} is already running`);
     this.starts += 1;
@@ -30,7 +30,7 @@ export class FakeMachine {
     if (holder.host !== this.host) return "unknown";
     const startToken = this.running.get(holder.pid);
     if (startToken === undefined) return "dead";
-    // An unknown start token leaves the number as the only evidence.
+    // If the start token is unknown, only the pid can be compared.
     return holder.startToken === "" || holder.startToken === startToken ? "alive" : "dead";
   }
 }

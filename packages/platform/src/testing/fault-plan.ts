@@ -1,7 +1,10 @@
-/** The operations of the file system in memory, the faults to plant in them, and its errors. */
+/**
+ * The operations of the in-memory file system, the faults that tests can inject into them, and its
+ * errors.
+ */
 import type { FailedSyncPages } from "./memory-file.js";
 
-/** Calls that change what is on the disk; before each of them lies a crash point. */
+/** The calls that change the disk. A test can simulate a crash before each of them. */
 const CHANGES = [
   "create",
   "write",
@@ -57,9 +60,9 @@ export class FileSystemError extends Error {
 }
 
 /**
- * The machine lost power: nothing that still runs can reach the disk. Every call on the file system
- * and on its handles fails so from the cut on; survivors are reached through the new file system that
- * `crash` returns.
+ * The simulated machine has lost power. From the cut on, every call on the file system and on its
+ * handles fails with this error. The data that survived is in the new file system that `crash`
+ * returns.
  */
 export class PowerCutError extends Error {
   override readonly name: string = "PowerCutError";
@@ -88,8 +91,8 @@ export type Fault =
   /** A read succeeds with bit `bit` (0 to 7) of its byte `offset` flipped; the disk is intact. */
   | { readonly type: "flip-read"; readonly offset: number; readonly bit: number }
   /**
-   * It takes `milliseconds` of the clock that the file system was given; `Infinity` hangs until the
-   * power is cut. An asynchronous call waits for the clock, a blocking one moves it.
+   * The operation takes `milliseconds` on the file system's clock. With `Infinity`, it hangs until
+   * the power is cut. An asynchronous call waits for the clock, and a blocking call advances it.
    */
   | { readonly type: "delay"; readonly milliseconds: number };
 

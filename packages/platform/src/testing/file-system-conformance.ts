@@ -1,4 +1,7 @@
-/** What every file system has to do, as far as that can be seen without cutting the power. */
+/**
+ * The conformance tests for file systems. They cover the behaviour that can be observed without a
+ * power cut.
+ */
 import assert from "node:assert/strict";
 import type { BasicFileHandle, BasicFileSystem, FileSystem } from "../ports.js";
 import { assertCode, type Suite } from "./conformance-case.js";
@@ -148,7 +151,10 @@ const basicCases: Cases<BasicFileSystem> = {
   },
 };
 
-/** The log finds the parent of its directory by `..`; the store does not. */
+/**
+ * The cases that only the Raft log needs. For example, it finds the parent of its directory by
+ * `..`, and the store does not.
+ */
 const logCases: Cases<BasicFileSystem> = {
   "join resolves .. to the parent": async (fs, root) => {
     assert.equal(fs.join(root, "a", ".."), fs.join(root));
