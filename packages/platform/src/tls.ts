@@ -1,4 +1,7 @@
-/** What the SDK and the server share of TLS. It has its own entry, so that stores do not load it. */
+/**
+ * The TLS helpers that the SDK and the server share. They have their own entry point, so that
+ * stores do not load them.
+ */
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
@@ -68,7 +71,7 @@ function describeContent(text: string): string {
 }
 
 /**
- * @returns the key as PEM, and the chain with the key's certificate first, wherever it stood
+ * @returns the key as PEM, and the chain reordered so that the key's certificate comes first
  * @throws RangeError unless `key` belongs to one of the certificates
  */
 export function parseKeyPair(cert: Pem, key: Pem): { readonly chain: Chain; readonly key: string } {
@@ -121,7 +124,9 @@ export function serverNameIndication(name: string): string {
   return isIP(name) === 0 ? name : "ip.invalid";
 }
 
-/** Why a channel of grpc-js could not connect, from the details of a call that failed on it. */
+/**
+ * Extracts the reason why a grpc-js channel could not connect from the `details` of a failed call.
+ */
 export function connectionProblem(details: string): string {
   const inner = /Last error: (.+?)\.? Resolution note:/s.exec(details)?.[1] ?? details;
   return inner.replace(/^Error( \[\w+\])?: /, "").replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, "");

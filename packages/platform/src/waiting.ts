@@ -93,7 +93,7 @@ export class Deadline {
   readonly #signal: AbortSignal | undefined;
   protected endMs: number;
 
-  /** @param startedMs monotonic, when the call began */
+  /** @param startedMs the monotonic time at which the call began */
   constructor(
     clock: Timers,
     timeoutMs: number,
@@ -110,7 +110,7 @@ export class Deadline {
     return this.#signal;
   }
 
-  /** Never negative. */
+  /** The time left until the deadline. It is never negative. */
   remainingMs(): number {
     return Math.max(0, this.endMs - this.clock.monotonicMs());
   }

@@ -1,9 +1,11 @@
 /**
- * Zipf's law: of `count` items the one of rank k (from 1) is drawn with a likelihood in proportion
- * to 1/k^s. Drawn by rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to
- * generate variates from monotone discrete distributions, ACM TOMACS 6, 1996), which is exact and
- * needs no table: the hat is the integral H of x^-s, inverted; less than two draws on average are
- * needed for one result.
+ * Draws from a Zipf distribution: among `count` items, the one of rank k (from 1) has a probability
+ * proportional to 1/k^s.
+ *
+ * The method is rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to generate
+ * variates from monotone discrete distributions, ACM TOMACS 6, 1996), which is exact and needs no
+ * table. It samples from x^-s by inverting its integral H, and needs fewer than two draws per
+ * result on average.
  */
 import type { Random } from "./ports.js";
 
@@ -13,7 +15,10 @@ import type { Random } from "./ports.js";
  */
 const EXPONENT = 0.99;
 
-/** H(x), up to a constant. The exponent is not 1, where it would be the logarithm. */
+/**
+ * H(x), up to a constant. This formula requires an exponent other than 1, for which H would be the
+ * logarithm.
+ */
 const integral = (x: number): number => x ** (1 - EXPONENT) / (1 - EXPONENT);
 const inverse = (y: number): number => (y * (1 - EXPONENT)) ** (1 / (1 - EXPONENT));
 const weight = (k: number): number => k ** -EXPONENT;
@@ -22,7 +27,7 @@ const weight = (k: number): number => k ** -EXPONENT;
 export function zipf(count: number, random: Random): () => number {
   const low = integral(1.5) - weight(1);
   const high = integral(count + 0.5);
-  /** A draw this close to its rank is accepted without evaluating the law. */
+  /** A draw this close to its rank is accepted without the full test. */
   const sure = 2 - inverse(integral(2.5) - weight(2));
   return () => {
     for (;;) {

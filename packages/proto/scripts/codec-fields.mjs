@@ -16,12 +16,12 @@ const SCALARS = {
   TYPE_ENUM: { method: "int32", wire: 0, initial: "0", isDefault: (v) => `${v} === 0` },
 };
 
-/** The reader's methods that take the place of lenient ones of protobufjs. */
+/** The strict methods of `WireReader` that replace lenient ones of protobufjs. */
 const STRICT_READS = { string: "stringVerify", uint64: "safeUint64", sint64: "safeSint64" };
 
 /**
- * The properties of a message's TypeScript type, in order of field number: a field, or a oneof with all
- * its fields where its first one stands.
+ * Lists the properties of a message's TypeScript type, in order of field number. Each is a field or
+ * a oneof. A oneof holds all its fields, and takes the position of its first one.
  */
 export function memberOrder(message, packageName) {
   const members = [];
@@ -84,7 +84,7 @@ export function fieldReader(member) {
   ]);
 }
 
-/** A property of the complete message, from a partial one. */
+/** Generates the code that fills in one property of a complete message from a partial message. */
 export function fieldCompleter(member) {
   const value = `$m.${member.name}`;
   if (member.kind === "oneof") {
@@ -152,7 +152,7 @@ function checkedField(message, descriptor, packageName) {
   }
   const scalar = SCALARS[descriptor.type];
   if (scalar === undefined) throw new Error(`${where}: ${descriptor.type} is not supported`);
-  // Numbers would be packed.
+  // Repeated numbers use the packed encoding, which this codec does not implement.
   if (repeated && scalar.wire !== 2)
     throw new Error(`${where}: repeated numbers are not supported`);
   return { ...field, scalar, tag: (descriptor.number << 3) | scalar.wire };

@@ -1,7 +1,8 @@
 /**
- * Writes the codec of every message in a package, over src/wire-reader.ts and src/wire-writer.ts, for the types
- * that ts-proto generates. Why: docs/internals/design.md#codec.
- * It knows what the contract uses and fails on the rest, rather than generate something wrong.
+ * Generates the codec of every message in a package. The code uses src/wire-reader.ts and
+ * src/wire-writer.ts, and the types that ts-proto generates. docs/internals/design.md#codec gives
+ * the reasons. The generator supports only the features that the .proto files use, and fails on
+ * others rather than generate wrong code.
  */
 
 import { basename } from "node:path";
@@ -47,7 +48,8 @@ function messageCode(file, message) {
   const type = `${moduleOf(file)}.${name}`;
   const partial = `${moduleOf(file)}.DeepPartial<${type}>`;
   const members = memberOrder(message, file.package);
-  // Names of fields are used as they are; all else begins with $, which no field does.
+  // Field names are used as variable names unchanged. All other variables begin with $, so they
+  // cannot clash.
   const unused = members.length === 0 ? "_" : "";
   return [
     `function write${name}(${unused}$w: WireWriter, ${unused}$m: ${partial}): void {`,
@@ -85,7 +87,10 @@ function messageCode(file, message) {
   ];
 }
 
-/** Released programs compare a decoded `PutRequest` strictly, so its later field is omitted if absent. */
+/**
+ * Generates the object literal of a decoded message. Released programs compare a decoded
+ * `PutRequest` strictly, so its newer field `lateAnswerMs` is omitted if absent.
+ */
 function decodedObject(messageName, members) {
   const names = members.map((member) => member.name);
   const literalOf = (some) => `{ ${some.join(", ")} }`;

@@ -1,6 +1,6 @@
 /**
- * Writes what would otherwise be lists kept by hand: the package's exports, its services, and the
- * table of calls. Whatever the table cannot tell from the contract stops the generator.
+ * Generates the package's exports, its list of services, and the table of calls from the contract
+ * (the .proto files). The generator fails if the contract does not determine an entry of the table.
  */
 import { lowerFirst, moduleOf } from "./codec.mjs";
 import { memberOrder } from "./codec-fields.mjs";
@@ -53,7 +53,8 @@ export function generateUnaryCalls() {
 }
 
 function exportsCode() {
-  // The reasons of error.proto travel as names, and are exported as such by src/error-reason.ts.
+  // Skip the enums of error.proto. Reasons are sent as names, and src/error-reason.ts exports
+  // those.
   const enums = files
     .filter((file) => moduleOf(file) !== "error")
     .flatMap((file) =>
@@ -146,7 +147,10 @@ function callCode(name, service, method) {
   ];
 }
 
-/** Expressions for each field `key` within `value`, in field order. Lists give their first element. */
+/**
+ * Generates an access expression for each field named `key` within `value`, in field order. For a
+ * list, it uses the first element.
+ */
 function keyPaths(type, value) {
   const dot = value === "request" ? "." : "?.";
   return membersOf(type).flatMap((member) => {

@@ -1,4 +1,7 @@
-/** What server reflection answers with: the descriptors of the contract and of what travels beside it, and their index. */
+/**
+ * Generates the data for server reflection: the descriptors of titan.v1 and of the standard gRPC
+ * packages that are served with it, and an index of their files and symbols.
+ */
 import { createFileRegistry, fromBinary, toBinary, toJson } from "@bufbuild/protobuf";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";

@@ -1,6 +1,7 @@
 /**
- * Writes the generated code from the contract in proto/. An unchanged contract touches no file.
- * All but test/gen is committed, so with CI=true or --check a difference there is a failure.
+ * Generates code from the .proto files in proto/. If those are unchanged, no file is written. All
+ * output except test/gen is committed, so with CI=true or --check, the script fails if committed
+ * output is out of date.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

@@ -1,4 +1,7 @@
-/** Lints and format-checks the contract, and refuses what breaks clients of the last release. Offline. */
+/**
+ * Lints the .proto files, checks their format, and refuses changes that would break clients of the
+ * last release. It needs no network.
+ */
 import { join } from "node:path";
 import { buf, PROTO } from "./tools.mjs";
 

@@ -1,4 +1,7 @@
-/** Makes the contract as it is the one that later changes must not break. Run it with each release. */
+/**
+ * Saves the current .proto files as the baseline that later changes must not break. Run it with
+ * each release.
+ */
 import { join } from "node:path";
 import { buf, PROTO } from "./tools.mjs";
 

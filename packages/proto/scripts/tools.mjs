@@ -1,4 +1,7 @@
-/** Where things are, and how this package's scripts run buf and use scratch folders. */
+/**
+ * The paths and helpers that this package's scripts share, for running buf and using temporary
+ * folders.
+ */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,12 +10,12 @@ import { fileURLToPath as pathOf } from "node:url";
 
 export const PACKAGE = resolve(dirname(pathOf(import.meta.url)), "..");
 export const PROTO = resolve(PACKAGE, "..", "..", "proto");
-/** What travels beside the contract. */
+/** The folder with the standard .proto files that are served together with Titan's own. */
 export const REFLECTION = join(PACKAGE, "reflection");
 
 /**
- * Runs buf and returns what it wrote to standard output. Throws when it fails; its own words are then
- * on standard error.
+ * Runs buf and returns its standard output. It throws if buf fails, whose own message is then on
+ * standard error.
  */
 export function buf(args) {
   const entry = join(

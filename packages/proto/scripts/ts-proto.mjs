@@ -1,4 +1,7 @@
-/** Messages and services in TypeScript, from the contract, by buf and ts-proto. Offline. */
+/**
+ * Generates the TypeScript types of messages and services from the .proto files, using buf and
+ * ts-proto. It needs no network.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -24,7 +27,8 @@ const OPTIONS = [
  */
 export function generateTypes() {
   const files = run([...OPTIONS, "outputServices=nice-grpc", "outputEncodeMethods=false"]);
-  // ts-proto does not know that without its codec messages of other files are types only.
+  // Without ts-proto's codec, the messages of other files are only types, but ts-proto still
+  // imports them as values.
   const asTypes = (text) => text.replaceAll(/^import \{/gm, "import type {");
   return new Map([...files].map(([path, text]) => [path, asTypes(text)]));
 }

@@ -53,7 +53,10 @@ export function messageType<T extends P, P>(
   };
 }
 
-/** Saves nice-grpc's copy of each message by `fromPartial`, as `encode` takes partial ones. */
+/**
+ * Makes `fromPartial` a no-op. nice-grpc calls it to copy each message before encoding, which is
+ * unnecessary because `encode` accepts partial messages.
+ */
 export function onTheWire<T extends P, P>(type: MessageType<T, P>): MessageType<T, P> {
   return { ...type, fromPartial: (object) => object as T };
 }

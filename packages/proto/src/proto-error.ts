@@ -7,8 +7,9 @@ export type ProtoErrorCode =
   | "PROTO_TOO_MANY";
 
 /**
- * Most elements in one list of one message. An empty element takes two bytes on the wire and some
- * hundred in memory, so without a bound a frame of a few megabytes could cost hundreds.
+ * The most elements in one list of a message. An empty element takes two bytes on the wire and a
+ * few hundred in memory, so without a limit a frame of a few megabytes could take hundreds of
+ * megabytes.
  */
 export const MAX_ELEMENTS = 1_048_576;
 

@@ -1,4 +1,7 @@
-/** Reads the protobuf wire format with protobufjs's reader, and refuses what that lets through. */
+/**
+ * Reads the protobuf wire format with protobufjs's reader, and rejects malformed input that
+ * protobufjs would accept.
+ */
 import protobuf from "protobufjs/minimal.js";
 import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 
@@ -6,12 +9,18 @@ import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 export const EMPTY_BYTES = new Uint8Array(0);
 
 const MAX_VARINT_BYTES = 10;
-/** A varint of up to this many bytes fits 32 bits, and needs no objects for its halves. */
+/**
+ * A varint of up to this many bytes fits in 32 bits, so it can be read without allocating a 64-bit
+ * object.
+ */
 const SHORT_VARINT_BYTES = 4;
 
 /** Inherited methods throw plain errors, which `decode` converts by {@link WireReader.explain}. */
 export class WireReader extends protobuf.Reader {
-  /** Reads modulo 2^32, as the format asks of longer varints. `int32` relies on this too. */
+  /**
+   * Reads a varint modulo 2^32, as the format requires for longer varints. `int32` relies on this
+   * too.
+   */
   override uint32(): number {
     return this.#checked(this.pos, super.uint32());
   }
@@ -41,7 +50,10 @@ export class WireReader extends protobuf.Reader {
     return new Uint8Array(this.buf.buffer, this.buf.byteOffset + start, length);
   }
 
-  /** Without a length this skips a varint, for which protobufjs has no limit. */
+  /**
+   * Without a length, this skips a varint. It uses `uint32` for that, because protobufjs's `skip`
+   * does not limit a varint's length.
+   */
   override skip(length?: number): this {
     if (length === undefined) this.uint32();
     else super.skip(length);
@@ -85,7 +97,10 @@ export function append<T>(list: T[], element: T): void {
   list.push(element);
 }
 
-/** protobufjs gives a Long where it finds that library, and otherwise a rounded number. */
+/**
+ * Converts a 64-bit value to a safe integer. protobufjs returns a Long if that library is
+ * installed, and otherwise a rounded number.
+ */
 function toSafeNumber(read: protobuf.Long | number, isUnsigned: boolean): number {
   const value =
     typeof read === "number" ? read : protobuf.util.LongBits.from(read).toNumber(isUnsigned);

@@ -1,4 +1,7 @@
-/** Writes the protobuf wire format with protobufjs's writer, and refuses what that would coerce. */
+/**
+ * Writes the protobuf wire format with protobufjs's writer, and rejects values that protobufjs
+ * would silently coerce.
+ */
 /// <reference lib="es2024.string" />
 import protobuf from "protobufjs/minimal.js";
 import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
@@ -7,8 +10,8 @@ import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 const MAX_KEPT_BYTES = 1_048_576;
 const TWO_32 = 4_294_967_296;
 
-// Reusing a writer saves growing its buffer anew. This is unset while it is in use, so that a
-// getter that encodes during an encode gets its own.
+// An idle writer, which is reused so that its buffer need not grow again. It is unset while in use,
+// so that a getter which encodes during another encode gets its own writer.
 let spare: WireWriter | undefined;
 
 export function openWriter(): WireWriter {
@@ -65,7 +68,7 @@ export class WireWriter {
     if (!Number.isSafeInteger(value) || value < 0) {
       throw new RangeError(`not an integer from 0 to 2^53 - 1: ${value}`);
     }
-    // The bytes are the same, and `uint32` makes no object for the halves.
+    // `uint32` writes the same bytes for a small value, without allocating a 64-bit object.
     if (value < TWO_32) this.#out.uint32(tag).uint32(value);
     else this.#out.uint32(tag).uint64(value);
   }
@@ -87,7 +90,7 @@ export class WireWriter {
   }
 }
 
-/** Refuses what {@link MAX_ELEMENTS} would make unreadable at the other end. */
+/** Rejects a list longer than {@link MAX_ELEMENTS}, which the receiver would refuse to decode. */
 export function checkCount(list: readonly unknown[], field: string): void {
   if (list.length > MAX_ELEMENTS) {
     throw new ProtoError(

@@ -74,7 +74,7 @@ function arbitraryField(field: DescField): fc.Arbitrary<unknown> {
 function arbitraryValue(field: DescField): fc.Arbitrary<unknown> {
   if (field.message !== undefined) return arbitraryMessage(field.message);
   if (field.enum !== undefined) {
-    // Numbers that this version does not know, too: they must survive.
+    // Include enum numbers that this version does not know, since they must survive a round trip.
     return fc.oneof(
       fc.constantFrom(...field.enum.values.map((value) => value.number)),
       fc.integer(),

@@ -48,7 +48,8 @@ async function main(): Promise<void> {
   let sent = 0;
   while (performance.now() < end) {
     for (let count = 0; count < Number(perTurn); count += 1) if (a.send(B, frame)) sent += 1;
-    // No more than a few turns ahead, as in a conversation.
+    // Keep the sender at most four event loop turns ahead of the receiver, as in a request-response
+    // exchange.
     while (sent - atB.frames > 4 * Number(perTurn)) await yieldToEventLoop();
     await yieldToEventLoop();
   }

@@ -6,7 +6,7 @@ import { type Command, openHost, type SessionRequest } from "@titan/raft";
 
 const peers = { 1: "127.0.0.1:7101", 2: "127.0.0.1:7102", 3: "127.0.0.1:7103" };
 
-/** What is replicated: each member applies the same commands in the same order. */
+/** The replicated state machine. Each member applies the same commands in the same order. */
 class Counter {
   readonly kind = "in-memory";
   #value = 0;
@@ -21,7 +21,10 @@ class Counter {
   }
 }
 
-/** One of three processes: if it leads, it opens a session or increments, as it is asked. */
+/**
+ * Runs one of the three members. If it is the leader, it opens a session or increments the counter
+ * on request.
+ */
 async function serve(nodeId: number): Promise<void> {
   const directory = `counter-${nodeId}`;
   const { host } = await openHost({ nodeId, cluster: "counter", directory, peers });
@@ -58,7 +61,7 @@ async function count(): Promise<void> {
   for (let request = 1; request <= 6; request += 1) {
     const session = { client, request, answeredThrough: request - 1 };
     const { answer, leader } = await ask(session);
-    // As if that had been lost: the same request, asked again, counts once.
+    // Repeat the request, as if its answer had been lost. It is counted only once.
     console.log(`increment ${request}: ${answer}, asked again: ${(await ask(session)).answer}`);
     if (request === 3 && leader.kill("SIGKILL")) await once(leader, "exit");
   }

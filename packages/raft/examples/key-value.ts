@@ -8,7 +8,7 @@ export class KeyValue implements InMemoryStateMachine {
   readonly kind = "in-memory";
   #values = new Map<string, string>();
 
-  /** Only to be asked after `readIndex`, if the answer has to be up to date. */
+  /** Reads the local state. For an up-to-date answer, call `readIndex` first. */
   get(key: string): string | undefined {
     return this.#values.get(key);
   }
@@ -29,7 +29,10 @@ export class KeyValue implements InMemoryStateMachine {
     });
   }
 
-  /** A copy, as commands are applied while it is written. */
+  /**
+   * Returns a copy of the state, because commands continue to be applied while the snapshot is
+   * written.
+   */
   snapshot(): Uint8Array[] {
     return [Buffer.from(JSON.stringify([...this.#values]))];
   }

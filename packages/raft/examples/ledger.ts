@@ -1,7 +1,7 @@
 /**
- * A state machine on disk: accounts in one file, which is replaced as a whole together with the index
- * of the last command in it. Between two replacements commands are only in memory, and lost in a crash:
- * the host gives them again.
+ * A state machine on disk. It keeps the accounts in one file, together with the index of the last
+ * command, and replaces that file as a whole. Commands since the last replacement are only in
+ * memory. If a crash loses them, the host applies them again.
  */
 
 import { mkdir, open, readFile, rename } from "node:fs/promises";
@@ -43,7 +43,7 @@ export class Ledger implements OnDiskStateMachine {
     return this.#index;
   }
 
-  /** Answers each transfer with what the giver has left. */
+  /** Answers each transfer with the sender's remaining balance. */
   apply(commands: readonly Command[]): Uint8Array[] {
     return commands.map(({ index, data }) => {
       const { from, to, amount } = JSON.parse(Buffer.from(data).toString()) as Transfer;
@@ -70,7 +70,7 @@ export class Ledger implements OnDiskStateMachine {
     readonly chunks: AsyncIterable<Uint8Array>;
   }): Promise<void> {
     const parts: Uint8Array[] = [];
-    // Throws when the snapshot turns out to be damaged: nothing has changed by then.
+    // This loop throws if the snapshot is damaged. The state has not been changed at that point.
     for await (const chunk of snapshot.chunks) parts.push(chunk);
     const accounts = JSON.parse(Buffer.concat(parts).toString()) as State["accounts"];
     this.#take({ index: snapshot.index, accounts });
@@ -83,7 +83,10 @@ export class Ledger implements OnDiskStateMachine {
   }
 }
 
-/** All of it or nothing, and durably: a new file, synced, takes the old one's name. */
+/**
+ * Replaces a file atomically and durably: it writes and syncs a new file, and renames it over the
+ * old one.
+ */
 async function replaceFile(path: string, text: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   const file = await open(`${path}.new`, "w");

@@ -21,7 +21,10 @@ const [seconds = "15", seed = String(Date.now() % 1_000_000)] = process.argv.sli
 const CLIENTS = 16;
 const ANSWER_TIMEOUT_MS = 2_000;
 const RETRY_MS = 20;
-/** Of requests whose answer did not come in time, this share is left alone until the end. */
+/**
+ * The fraction of timed-out requests that a client gives up. They are repeated at the end of the
+ * run.
+ */
 const GIVE_UP_SHARE = 0.2;
 const MAX_GIVEN_UP = 2_000;
 const HEAL_TIMEOUT_MS = 120_000;
@@ -54,7 +57,7 @@ async function prepare() {
   return { directory, program };
 }
 
-/** One member of the cluster, which may be dead or asleep. */
+/** One member of the cluster, whose process may be killed or stopped. */
 class Member {
   #waiting = new Map();
   #child;
@@ -87,12 +90,13 @@ class Member {
     });
   }
 
-  /** The answer; undefined when there is none, or none in time. */
+  /** Sends a question. Resolves to the answer, or to undefined if there is none in time. */
   async ask(question) {
     const child = this.#child;
     if (child?.connected !== true) return undefined;
     const key = keyOf(question);
-    // Asked here before, and given up: that answer is as good.
+    // If the same question is still pending here, end that wait. Its answer will serve this call
+    // instead.
     this.#settle(key, undefined);
     return new Promise((resolve) => {
       const timer = setTimeout(() => this.#settle(key, undefined), ANSWER_TIMEOUT_MS);
@@ -133,7 +137,10 @@ function keyOf(question) {
   return question === "new" ? "new" : `${question.client}/${question.request}`;
 }
 
-/** Asks until somebody answers. @param mayGiveUp whether the client may lose patience */
+/**
+ * Asks the members in turn until one answers.
+ * @param mayGiveUp whether the client may give up after a timeout
+ */
 async function persist(world, question, mayGiveUp) {
   const { members, random } = world;
   for (;;) {
@@ -168,7 +175,9 @@ async function runClient(world) {
   }
 }
 
-/** What befalls the members, one thing after another. */
+/**
+ * Injects faults one after another: it kills or stops one member, kills two, or kills all three.
+ */
 async function runNemesis(world, endMs) {
   const { members, random, deeds } = world;
   const between = (least, most) => least + random() * (most - least);
@@ -219,7 +228,7 @@ async function run() {
   const deeds = { killed: 0, stopped: 0, majorities: 0, blackouts: 0 };
   const world = { members, random: randomOf(Number(seed)), deeds, leader: 0, isOver: false };
   Object.assign(world, { answers: [], givenUp: [], lateAnswers: 0 });
-  // One at a time: replies to this question cannot be told apart.
+  // Open sessions one at a time, because the replies to this question cannot be told apart.
   let opening = Promise.resolve();
   world.openSession = () => {
     opening = opening.then(() => persist(world, "new", () => false));

@@ -28,7 +28,10 @@ const { values } = parseArgs({
   },
 });
 
-/** The catalogue is TypeScript, and finds its files beside itself. */
+/**
+ * Bundles and imports test/mutants/gate.ts. The bundle is written to the same folder, because the
+ * catalogue of bugs finds its files relative to itself.
+ */
 async function importGate() {
   const folder = new URL("../test/mutants/", import.meta.url);
   const outfile = fileURLToPath(new URL(`.gate-${process.pid}.mjs`, folder));
@@ -61,7 +64,10 @@ const wanted = gate.MUTANTS.filter(({ id }) => {
 const found = new Map();
 const missed = [];
 
-/** A run that breaks down, and is not meant to, has found nothing. */
+/**
+ * Searches for a seed. If a run fails unexpectedly, this prints the error and counts the bug as not
+ * found.
+ */
 async function findOrTell(mutant, from) {
   try {
     return await gate.find(mutant, from, maxSeeds);

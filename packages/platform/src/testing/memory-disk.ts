@@ -83,7 +83,10 @@ export class MemoryDisk {
     return twin;
   }
 
-  /** What a power cut now would leave open, in a fixed order: names first, then file by file. */
+  /**
+   * Lists the undecided outcomes of a power cut at this moment. The order is fixed: changes of
+   * names first, and then file by file.
+   */
   crashDecisions(): readonly CrashDecision[] {
     const names = this.tree.unsynced.map(({ label }) => ({ label, options: 2 }));
     const referenced = this.tree.referenced();

@@ -59,7 +59,7 @@ export class MemoryFileHandle implements FileHandle {
   }
 
   async sync(): Promise<void> {
-    // Only what was written before the call is promised, however long the call takes.
+    // A sync covers only the writes made before it was called, however long it takes.
     const upTo = this.#file.ordinal;
     return this.#owner.run(this.#request("sync"), (fault) => this.#syncEffect(upTo, fault));
   }

@@ -33,14 +33,20 @@ export interface MemoryFileSystemOptions {
   readonly capacityBytes?: number | undefined;
   /** The error of a write that finds no room; `"EDQUOT"` simulates a quota. @default "ENOSPC" */
   readonly fullCode?: string | undefined;
-  /** Bytes that one file may have; beyond, `EFBIG`: 4 GiB on FAT32, or `ulimit -f`. @default Infinity */
+  /**
+   * The maximum size of a file, as with FAT32's 4 GiB or `ulimit -f`. Growing beyond it fails with
+   * `EFBIG`. @default Infinity
+   */
   readonly maxFileBytes?: number | undefined;
   /**
-   * Calls that this kind of file system does not support, and their errors: `{ link: "EPERM" }` is
-   * exFAT, `{ "sync-directory": "EINVAL" }` many a network share. @default it takes all
+   * The calls that this file system does not support, with their error codes. For example, `{ link:
+   * "EPERM" }` simulates exFAT, and `{ "sync-directory": "EINVAL" }` many network shares.
+   * @default all calls are supported
    */
   readonly refuses?: Readonly<Partial<Record<OperationKind, string>>> | undefined;
-  /** Files that somebody has open are neither removed nor replaced (`EBUSY`), as on Windows. @default false */
+  /**
+   * Whether removing or replacing an open file fails with `EBUSY`, as on Windows. @default false
+   */
   readonly keepsOpenFiles?: boolean | undefined;
   /** Handles that may be open at once; one more fails with `EMFILE`. @default Infinity */
   readonly maxOpenHandles?: number | undefined;
@@ -53,7 +59,10 @@ export interface MemoryFileSystemOptions {
   readonly defer?: ((operation: Operation) => Promise<void>) | undefined;
 }
 
-/** A handle applies planted errors itself, because they may leave part of the effect behind. */
+/**
+ * For these calls, the handle applies an injected error itself, because the call may partly take
+ * effect.
+ */
 const HANDLE_CALLS = new Set<OperationKind>(["read", "write", "sync", "truncate", "size"]);
 
 /** A file system in memory that fails on demand. */
@@ -114,7 +123,9 @@ export class MemoryFileSystem implements FileSystem {
     this.hasPower = false;
   }
 
-  /** Questions that a power cut now would leave open, see {@link MemoryFileSystem.crash}. */
+  /**
+   * Lists the undecided outcomes of a power cut at this moment; see {@link MemoryFileSystem.crash}.
+   */
   crashDecisions(): readonly CrashDecision[] {
     return this.disk.crashDecisions();
   }
@@ -145,7 +156,10 @@ export class MemoryFileSystem implements FileSystem {
     return this.disk.paths();
   }
 
-  /** A file's bytes as programs read them. Not an operation, as {@link MemoryFileSystem.paths}. */
+  /**
+   * Returns a file's bytes as programs read them. Like {@link MemoryFileSystem.paths}, this does
+   * not count as an operation.
+   */
   contents(path: string): Uint8Array {
     const file = this.disk.file(path);
     const bytes = new Uint8Array(file.size);
@@ -218,7 +232,7 @@ export class MemoryFileSystem implements FileSystem {
     this.disk.unlink(path);
   }
 
-  /** @throws FileSystemError `EBUSY` on a disk of the kind that keeps open files where they are */
+  /** @throws FileSystemError `EBUSY` if the file is open and `keepsOpenFiles` is set */
   private assertMovable(path: string): void {
     const isThere = this.options.keepsOpenFiles === true && this.disk.stat(path)?.kind === "file";
     if (isThere && this.disk.file(path).openHandles > 0) {

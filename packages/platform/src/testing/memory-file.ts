@@ -45,7 +45,10 @@ export class MemoryFile {
   #lastOrdinal = 0;
   readonly #dirty = new Map<number, Version<Sector>[]>();
   #sizes: Version<number>[] = [];
-  /** By dirty sector: the ordinal up to which a failed sync has given up on its contents. */
+  /**
+   * Maps a dirty sector to the ordinal up to which a failed sync has marked its changes clean
+   * without writing them.
+   */
   readonly #abandoned = new Map<number, number>();
 
   /** @internal */
@@ -59,7 +62,10 @@ export class MemoryFile {
     return this.#cached.size;
   }
 
-  /** Marks the changes so far, for a sync that takes effect later than it was called. */
+  /**
+   * The sequence number of the latest change. A sync that takes effect after a delay uses it to
+   * cover only earlier changes.
+   */
   get ordinal(): number {
     return this.#lastOrdinal;
   }
@@ -91,7 +97,7 @@ export class MemoryFile {
     this.#recordSize();
   }
 
-  /** Makes durable what had been changed when `upTo` was taken from {@link MemoryFile.ordinal}. */
+  /** Makes the changes up to `upTo`, an earlier value of {@link MemoryFile.ordinal}, durable. */
   sync(upTo: number = this.#lastOrdinal): void {
     const size = this.#sizes.findLast((version) => version.ordinal <= upTo);
     if (size !== undefined) this.#durable.resize(size.content);
@@ -115,8 +121,9 @@ export class MemoryFile {
   }
 
   /**
-   * A failed sync that has written the sectors for which `choose(2)` gives 1. The others are marked
-   * clean: programs still read them, later syncs skip them, and a power cut may take them back.
+   * Simulates a failed sync that has written only the sectors for which `choose(2)` returns 1. The
+   * others are marked clean: programs still read them, later syncs skip them, and a power cut may
+   * lose them.
    */
   failSyncBySector(upTo: number, choose: Choose): void {
     for (const [index, versions] of this.#dirty) {
@@ -162,8 +169,9 @@ export class MemoryFile {
   }
 
   /**
-   * Sizes that a power cut may leave, in the order in which they came to be: the durable one, then for
-   * each unsynced change every sector boundary that a growing file passes, then the new size.
+   * Lists the sizes that a power cut may leave, oldest first. The list starts with the durable
+   * size. For each unsynced change, it continues with every sector boundary that the growing file
+   * passes, and then the new size.
    */
   sizeCandidates(): readonly number[] {
     const candidates = [this.#durable.size];
@@ -176,7 +184,7 @@ export class MemoryFile {
     return candidates;
   }
 
-  /** The file after a power cut that left what `survival` says. */
+  /** Returns the file as it is after a power cut with the outcome `survival`. */
   survive(survival: FileSurvival): MemoryFile {
     const content = this.#durable.clone();
     content.resize(this.sizeCandidates()[survival.size] ?? content.size);

@@ -59,7 +59,10 @@ class PagedDisk extends MemoryDisk {
     return new PagedFile(inode);
   }
 
-  /** Only a sync frees a file that has lost its name. */
+  /**
+   * Syncs the directory after each unlink, because only a sync frees the memory of a file without a
+   * name.
+   */
   override unlink(path: string): void {
     super.unlink(path);
     this.syncDirectory(`${path}/..`);

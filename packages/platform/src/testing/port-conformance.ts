@@ -6,7 +6,7 @@ import type { Suite } from "./conformance-case.js";
 /** A clock to examine. */
 export interface ClockSubject<Examined = Clock> {
   readonly clock: Examined;
-  /** Lets `milliseconds` or more go by on it: by waiting, or by moving a virtual one. */
+  /** Lets at least `milliseconds` pass on the clock, by waiting or by advancing a virtual clock. */
   readonly pass: (milliseconds: number) => Promise<void>;
 }
 
@@ -104,7 +104,7 @@ export function randomConformance({ test, open }: Suite<Random>): void {
 /** A process table to examine. */
 export interface ProcessTableSubject {
   readonly processes: ProcessTable;
-  /** The number of a process that does not run. */
+  /** The pid of a process that is not running. */
   readonly deadPid: number;
 }
 

@@ -4,7 +4,7 @@
  * copy of a whole disk costs one array of pointers per file.
  */
 
-/** Bytes that a disk writes all or nothing. */
+/** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512;
 
 /** One sector; `undefined` stands for zeros, as a hole in a sparse file reads. */
@@ -17,7 +17,7 @@ export class SectorBytes {
   #sectors: Sector[] = [];
   #length = 0;
 
-  /** Bytes from the start to the end. */
+  /** The length in bytes. */
   get size(): number {
     return this.#length;
   }
@@ -73,7 +73,10 @@ export class SectorBytes {
     if ((index + 1) * SECTOR_BYTES > this.#length) this.#clearAfterEnd();
   }
 
-  /** Sets a sector that may lie past the end. Its bytes there show once the size has grown. */
+  /**
+   * Sets a sector that may lie past the end of the file. Bytes past the end become visible once the
+   * file has grown.
+   */
   setSector(index: number, sector: Sector): void {
     this.#sectors[index] = sector;
   }

@@ -27,7 +27,10 @@ export function applyConfigChange(
   return switchTo(node, membership);
 }
 
-/** Every change up to here is part of the present configuration. */
+/**
+ * Returns the index up to which all configuration changes are already part of the current
+ * configuration.
+ */
 function restoredThrough(node: NodeState): number {
   const { applied, unstable } = node.log;
   return Math.max(applied, unstable.snapshot?.meta.index ?? 0);
@@ -54,11 +57,13 @@ function switchTo(node: NodeState, membership: Membership): ConfigState {
   if (node.role !== "leader") return state;
 
   if (node.progressOf(node.id) === undefined || node.isLearner) {
-    // A leader that is not a voter would lead forever, and keep the voters from electing one.
+    // Step down, because a leader that is not a voter would lead forever, and keep the voters from
+    // electing a new one.
     if (node.options.stepDownOnRemoval) node.becomeFollower(node.term, undefined);
     return state;
   }
-  // A smaller quorum may commit more. Otherwise new members get the log at once.
+  // A smaller quorum may commit more entries. If it does not, still send the log to new members at
+  // once.
   if (maybeCommit(node)) {
     releaseReadsBeforeCommit(node);
     broadcastAppend(node);

@@ -9,7 +9,7 @@ const MAX_SHOWN_LENGTH = 60;
 
 /** Shows a value so that its type is evident: `"1"` is not `1`. */
 export function describe(value: unknown): string {
-  // It may be a private key.
+  // Do not show PEM text, since it may be a private key.
   if (typeof value === "string" && value.includes("-----BEGIN")) return "PEM text";
   if (typeof value === "string")
     return `the string ${JSON.stringify(value.slice(0, MAX_SHOWN_LENGTH))}`;
@@ -113,7 +113,10 @@ export function checkObserver(name: string, observer: unknown, methods: object):
   }
 }
 
-/** Other places that take options, by the way in which a caller writes them. */
+/**
+ * Other calls that take options, keyed by their syntax with `*` for the option's name. A warning
+ * uses this to say where a misplaced option belongs.
+ */
 export type OptionPlaces = Readonly<Record<string, object>>;
 
 /**
@@ -166,7 +169,9 @@ function unknownOption(call: string, name: string, known: object, places: Option
 const warned = new Set<string>();
 const MAX_WARNED = 256;
 
-/** The core also runs where there is no `process`. */
+/**
+ * Emits each warning once. It does nothing without `process`, since the core also runs in browsers.
+ */
 export function warnOnce(message: string): void {
   if (warned.has(message) || warned.size >= MAX_WARNED) return;
   warned.add(message);

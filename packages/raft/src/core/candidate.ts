@@ -41,13 +41,13 @@ export function stepCandidate(node: NodeState, message: RoleMessage): RaftErrorC
 }
 
 function countVote(node: NodeState, message: VoteResponse): void {
-  // Answers to the pre-vote may still come in while the real vote is on, and mean nothing there.
+  // Pre-vote responses may still arrive during the real vote, and must not be counted in it.
   const isOurs = (node.role === "pre-candidate") === (message.type === "pre-vote-response");
   if (!isOurs) return;
   if (!node.votes.has(message.from)) node.votes.set(message.from, message.granted);
   const result = node.tally();
   if (result === "lost") {
-    // A refused pre-vote changes no term either.
+    // The term stays the same, also after a refused pre-vote.
     node.becomeFollower(node.term, undefined);
   } else if (result === "won" && node.role === "pre-candidate") {
     campaign(node, "election");

@@ -34,7 +34,10 @@ import { type NodeId, toNodeId } from "./ids.js";
  */
 export type ConfigOperation = "add-voter" | "remove" | "update" | "add-learner";
 
-/** `node` 0 is ignored: an application may blank an operation it vetoed. */
+/**
+ * One operation on one member. A `node` of 0 is ignored, so an application can veto an operation by
+ * setting its node to 0.
+ */
 export interface MemberChange {
   readonly operation: ConfigOperation;
   readonly node: NodeId | 0;
@@ -49,7 +52,7 @@ export type ConfigTransition = "auto" | "implicit" | "explicit";
 
 export interface ConfigChange {
   readonly transition: ConfigTransition;
-  /** No changes, with transition `auto`, leave the joint configuration. */
+  /** An empty list with the transition `auto` means leaving the joint configuration. */
   readonly changes: readonly MemberChange[];
   /** The application's own bytes, carried along. */
   readonly context?: Uint8Array;
@@ -131,7 +134,7 @@ export function decodeConfigChange(entry: {
     if (transition === undefined) throw malformed("unknown transition");
     count = reader.varint();
   }
-  // Each change takes two bytes or more, so a longer count cannot be honest.
+  // Each change takes at least two bytes, so a count above the length must be corrupt.
   if (count > data.length) throw malformed(`${count} changes in ${data.length} bytes`);
   const changes: MemberChange[] = [];
   for (let i = 0; i < count; i += 1) changes.push(readMemberChange(reader));

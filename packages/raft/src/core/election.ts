@@ -19,7 +19,10 @@ export function startElection(node: NodeState, kind: CampaignKind): void {
   campaign(node, kind);
 }
 
-/** Asks all voters, itself included: its own vote counts once it is durable, like any other. */
+/**
+ * Requests the votes of all voters, including this node. Like any other vote, its own counts only
+ * once it is durable.
+ */
 export function campaign(node: NodeState, kind: CampaignKind): void {
   const isPreVote = kind === "pre-vote";
   if (isPreVote) node.becomePreCandidate();
@@ -67,8 +70,8 @@ export function answerVote(node: NodeState, request: VoteRequest): void {
   const isFit = !node.hasForgottenGroup && node.log.isUpToDate(request.last);
   const granted = canVote && isFit && !isOutranked(node, request);
   const type = isPreVote ? "pre-vote-response" : "vote-response";
-  // A grant names the term asked about, since the candidate would take an older one for stale. A
-  // refusal names this node's term, so that the candidate can catch up.
+  // A grant carries the requested term, since the candidate would discard a response with an older
+  // one as stale. A refusal carries this node's term, so that the candidate can catch up.
   const term = granted ? request.term : node.term;
   const commit = granted ? {} : knownCommit(node);
   node.sendAfterAppend({ type, from: node.id, to: request.from, term, granted, ...commit });
@@ -80,7 +83,10 @@ export function answerVote(node: NodeState, request: VoteRequest): void {
   if (isPreVote && shouldStepIn(node, request)) startElection(node, "pre-vote");
 }
 
-/** The next successor need not wait for a candidate whose log is behind its own. */
+/**
+ * Whether this node should campaign at once: it is next in the order of successors, and the
+ * candidate's log is behind its own.
+ */
 function shouldStepIn(node: NodeState, request: VoteRequest): boolean {
   if (node.role !== "follower" || !node.isEligible || request.term <= node.term) return false;
   return successorRank(node, request.from) === 0 && !node.log.isUpToDate(request.last);
@@ -109,9 +115,9 @@ export function learnCommit(node: NodeState, committed: LogPosition | undefined)
 }
 
 /**
- * With equally good logs, a node does not elect one of lower priority, provided that it could lead
- * itself. A longer log wins whatever its priority, so that a group is never left without a leader
- * by priorities.
+ * Whether this node refuses a candidate because of its lower priority. That applies only if their
+ * logs end at the same position and this node could lead itself. A longer log wins whatever its
+ * priority, so priorities never leave a group without a leader.
  */
 function isOutranked(node: NodeState, request: VoteRequest): boolean {
   if (request.isTransfer || !node.isPromotable || !node.isEligible) return false;

@@ -55,8 +55,8 @@ export function payloadBytes(entries: readonly ProposedEntry[]): number {
 }
 
 /**
- * How many of the leading `entries` fit in `maxBytes`. At least one, when there is one: an entry
- * over the limit must still be able to travel.
+ * Returns how many of the leading `entries` fit in `maxBytes`. The first entry always counts,
+ * because an entry over the limit must still be sent.
  */
 export function countWithin(entries: readonly Entry[], maxBytes: number): number {
   let bytes = 0;

@@ -94,7 +94,10 @@ export function isRaftError(value: unknown): value is RaftError {
   return name === "RaftError" && code !== undefined;
 }
 
-/** Stops the group: going on would spread damage. The message is built only on failure. */
+/**
+ * Throws `RAFT_INVARIANT` unless `holds`. That stops the group, since continuing would spread the
+ * damage. The message is built only on failure.
+ */
 export function invariant(
   holds: boolean,
   describe: () => string,

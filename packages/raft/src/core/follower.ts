@@ -43,14 +43,15 @@ export function stepFollower(node: NodeState, message: RoleMessage): RaftErrorCo
     case "vote-response":
     case "pre-vote-response":
     default:
-      // These answer what this node asked as leader or candidate.
+      // These are late responses to requests that this node sent as a leader or candidate.
       return undefined;
   }
 }
 
 function heardFrom(node: NodeState, leader: RoleMessage["from"]): void {
   const { leader: known, term } = node;
-  // Two leaders in a term: some vote was given twice, and nothing is certain any more (§5.2).
+  // Two leaders in one term mean that some node voted twice, so Raft's guarantees no longer hold
+  // (§5.2).
   invariant(
     known === undefined || known === leader,
     () => `${known} and ${leader} lead term ${term}`,
@@ -67,12 +68,13 @@ function forwardProposal(node: NodeState, message: ProposeRequest): RaftErrorCod
 }
 
 /**
- * Lets go of the leader without leaving the term, so that this node may grant votes at once. The
- * election timeout runs on.
+ * Forgets the leader without changing the term, so that this node may grant votes at once. The
+ * election timer keeps running.
  */
 export function forgetLeader(node: NodeState): RaftErrorCode | undefined {
   if (node.role !== "follower") return undefined;
-  // Leases rest on followers ignoring campaigns for a while after hearing the leader.
+  // Leases depend on followers ignoring campaigns for a while after they have heard from the
+  // leader.
   const isBound = node.options.readMode === "lease" || node.lease !== undefined;
   if (isBound) return "RAFT_LEASE_READS";
   node.leader = undefined;

@@ -8,7 +8,10 @@ import type { AppendRequest, HeartbeatRequest, SnapshotRequest } from "./message
 import type { NodeState } from "./node-state.js";
 import type { Snapshot } from "./storage.js";
 
-/** Appends what fits, or says where the logs may meet (Raft paper §5.3). */
+/**
+ * Appends the entries if the log matches `previous`. Otherwise it rejects them, with a hint of
+ * where the two logs may match (Raft paper §5.3).
+ */
 export function handleAppend(node: NodeState, request: AppendRequest): void {
   const { from, previous } = request;
   const { log } = node;
@@ -21,8 +24,8 @@ export function handleAppend(node: NodeState, request: AppendRequest): void {
     acknowledge(node, from, matched);
     return;
   }
-  // Every entry here with a term above the leader's at that point is certain to differ: skip them
-  // all, so that the leader probes once per term and not once per entry.
+  // Local entries with a higher term than the leader's `previous` entry cannot match. The hint
+  // skips them all, so that the leader probes once per term instead of once per entry.
   const at = { index: earlierIndex(previous.index, log.lastIndex()), term: previous.term };
   const guess = log.guessMatch(at);
   node.sendAfterAppend({
@@ -40,7 +43,7 @@ function acknowledge(node: NodeState, to: NodeId, index: LogIndex): void {
 }
 
 export function handleHeartbeat(node: NodeState, request: HeartbeatRequest): void {
-  // A host that has removed the group may still get heartbeats meant for the member that it was.
+  // A host that has removed this group may still get heartbeats meant for its former membership.
   // Their commit index does not apply to its empty log.
   if (node.log.lastIndex() > 0) node.log.commitTo(request.commit);
   node.send({
@@ -64,7 +67,8 @@ function restoreSnapshot(node: NodeState, snapshot: Snapshot): boolean {
   invariant(node.role === "follower", () => `a ${node.role} was sent a snapshot`);
   if (!isMember(meta.config, node.id)) return false;
   if (node.log.has(meta)) {
-    // The log already has what the snapshot stands for, and more behind it. Learn the commit.
+    // The log already contains the entries that the snapshot covers, and may have later ones. Only
+    // advance the commit index.
     node.log.commitTo(meta.index);
     return false;
   }

@@ -1,6 +1,6 @@
 /**
- * The three numbers Raft is made of, each with a brand so that they cannot be mixed up, and the
- * functions that check and create them.
+ * Raft's three kinds of numbers (terms, log indexes and node IDs) as branded types, so that they
+ * cannot be mixed up, and the functions that check and create them.
  *
  * All are safe integers (below 2^53): at a million entries a second a log index lasts 285 years.
  */

@@ -115,7 +115,9 @@ export function isRestorable(state: ConfigState): boolean {
   }
 }
 
-/** A membership being changed: own copies of every set, and of every progress. */
+/**
+ * A membership that is being changed. It has its own copies of every set and of every `Progress`.
+ */
 class Draft {
   readonly incoming: Set<NodeId>;
   outgoing: Set<NodeId>;
@@ -191,7 +193,8 @@ class Draft {
     if (progress.isLearner) return;
     this.#remove(id);
     this.#progress.set(id, progress);
-    // Nobody is voter and learner at once: while still an outgoing voter, it is only staged.
+    // A node cannot be both voter and learner. An outgoing voter is therefore staged in
+    // `learnersNext`, and becomes a learner when the joint configuration is left.
     if (this.outgoing.has(id)) {
       this.#learnersNext.add(id);
     } else {
@@ -205,7 +208,7 @@ class Draft {
     this.incoming.delete(id);
     this.#learners.delete(id);
     this.#learnersNext.delete(id);
-    // An outgoing voter still decides, so it still has to be replicated to.
+    // An outgoing voter still counts toward quorums, so the leader must keep replicating to it.
     if (!this.outgoing.has(id)) this.#progress.delete(id);
   }
 

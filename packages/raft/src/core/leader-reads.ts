@@ -49,8 +49,9 @@ function confirmRead(node: NodeState, request: ReadRequest): void {
 }
 
 /**
- * Whether this leader and the asker are a quorum, as in a group of three. Then the answer serves as
- * the heartbeat: an asker that has seen a later term ignores it.
+ * Whether this leader and the requesting follower together form a quorum, as in a group of three.
+ * The response then replaces the confirming heartbeat, because a follower that has seen a later
+ * term ignores it.
  */
 function isQuorumWithAsker(node: NodeState, asker: NodeId): boolean {
   if (asker === node.id) return false;
@@ -59,8 +60,9 @@ function isQuorumWithAsker(node: NodeState, asker: NodeId): boolean {
 }
 
 /**
- * Whether nobody else can be leader. That ends once a successor has been invited, because voters
- * ignore their promises for its campaign, however late that reaches them.
+ * Whether this leader holds a lease, so that no other node can be leader. The lease ends once it
+ * has asked a successor to take over, because voters ignore their lease promises for that campaign,
+ * however late it reaches them.
  */
 export function hasLease(node: NodeState): boolean {
   if (node.role !== "leader" || node.hasInvitedSuccessor) return false;
@@ -80,7 +82,7 @@ function answerRead(
   node.send({ type: "read-response", from: node.id, to: from, term: node.term, context, index });
 }
 
-/** A read, its asker, and the commit index when it came. */
+/** A waiting read, with the node that requested it and the commit index at its arrival. */
 export interface PendingRead {
   readonly from: NodeId;
   readonly context: number;
@@ -88,13 +90,13 @@ export interface PendingRead {
 }
 
 /**
- * Reads of a leader that wait until a majority has confirmed that it still leads (Raft thesis
- * §6.4), in order of arrival.
+ * A leader's reads that wait until a majority has confirmed that it still leads (Raft thesis §6.4),
+ * in order of arrival.
  *
- * Reads are numbered from 1 in the order they come, within a term of leadership. A heartbeat
- * carries the number of the newest read there was when it was sent, and its answer confirms all
- * reads up to that number and none after. A number is never given twice, so an answer to an old
- * heartbeat cannot be taken for one to a newer read, whatever contexts callers choose and repeat.
+ * Within a term of leadership, reads are numbered from 1 as they arrive. A heartbeat carries the
+ * number of the newest read at the time that it is sent, and its response confirms all reads up to
+ * that number and no later ones. Numbers are never reused, so the response to an old heartbeat
+ * cannot confirm a newer read, even if callers repeat their contexts.
  *
  * Invariant: waiting reads have the numbers (#confirmed, #confirmed + waiting].
  */
@@ -107,7 +109,10 @@ export class ReadQueue {
     return this.#waiting.length;
   }
 
-  /** What a heartbeat sent now asks to confirm; 0 when nothing waits. */
+  /**
+   * The number of the newest waiting read, which a heartbeat sent now carries. It is 0 if no read
+   * waits.
+   */
   get position(): number {
     return this.#waiting.length === 0 ? 0 : this.#confirmed + this.#waiting.length;
   }
@@ -116,7 +121,10 @@ export class ReadQueue {
     this.#waiting.push(read);
   }
 
-  /** `voter` still followed this leader when it got the heartbeat that carried `position`. */
+  /**
+   * Records that `voter` still followed this leader when it received the heartbeat that carried
+   * `position`.
+   */
   acknowledge(voter: NodeId, position: number): void {
     const newest = this.#confirmed + this.#waiting.length;
     // A position that was never sent does not count.

@@ -20,7 +20,7 @@ export function stepLeader(node: NodeState, message: RoleMessage): RaftErrorCode
       transferLeadership(node, message.transferee);
       return undefined;
     case "append-response":
-      // Nobody can have, in this term, what its leader does not have.
+      // Within this term, no member can have an entry that its leader lacks.
       if (message.index > node.log.lastIndex()) return "RAFT_BAD_MESSAGE";
       withProgress(node, message.from, (progress) => {
         progress.recentActive = true;
@@ -42,12 +42,15 @@ export function stepLeader(node: NodeState, message: RoleMessage): RaftErrorCode
     case "read-response":
     case "timeout-now":
     default:
-      // These are late messages to the candidate or follower that this node was.
+      // These are late messages from when this node was a candidate or follower.
       return undefined;
   }
 }
 
-/** Two leaders in a term: some vote was given twice, and nothing is certain any more (§5.2). */
+/**
+ * Two leaders in one term mean that some node voted twice, so Raft's guarantees no longer hold
+ * (§5.2).
+ */
 function secondLeader(node: NodeState, other: NodeId): RaftErrorCode | undefined {
   invariant(other === node.id, () => `${other} also leads in term ${node.term}`);
   return "RAFT_BAD_MESSAGE";
@@ -59,8 +62,9 @@ function withProgress(node: NodeState, id: NodeId, act: (progress: Progress) => 
 }
 
 /**
- * An append was refused. The hint says where the member's log may match; entries of ours with a
- * later term than the hint's cannot be there, so skip those too (Raft paper §5.3, last part).
+ * Handles a rejected append. The hint says where the member's log may match. Our entries with a
+ * later term than the hint's cannot match there, so those are skipped too (Raft paper §5.3, last
+ * part).
  */
 function handleRejected(
   node: NodeState,
@@ -76,7 +80,7 @@ function handleRejected(
 
 function handleAcknowledged(node: NodeState, progress: Progress, response: AppendResponse): void {
   const { from, index } = response;
-  // An answer that confirms what is known still ends a probe.
+  // A response ends the probe state even if it only confirms the known `match`.
   const endsProbe = progress.state === "probe" && progress.match === index;
   if (!progress.maybeUpdate(index) && !endsProbe) return;
   if (progress.state === "probe") {
@@ -86,7 +90,8 @@ function handleAcknowledged(node: NodeState, progress: Progress, response: Appen
     progress.becomeProbe();
     progress.becomeReplicate();
   } else if (progress.state === "snapshot" && progress.match >= progress.pendingSnapshot) {
-    // It has the snapshot, and the log has been cut behind that meanwhile: it needs a later one.
+    // The member has the snapshot, but the log has been compacted past it meanwhile, so it needs a
+    // newer one.
     progress.becomeProbe();
   } else if (progress.state === "replicate") {
     progress.inflights.freeThrough(index);
@@ -98,7 +103,7 @@ function handleAcknowledged(node: NodeState, progress: Progress, response: Appen
   } else if (from !== node.id && progress.canBumpCommit(node.log.committed)) {
     maybeSendAppend(node, from, progress, true);
   }
-  // The window has opened, by more than one message perhaps. Fill it.
+  // The in-flight window may now have room for several messages, so fill it.
   if (from !== node.id) {
     while (maybeSendAppend(node, from, progress, false));
   }
@@ -147,7 +152,8 @@ export function handleSnapshotStatus(node: NodeState, id: NodeId, delivered: boo
   // After a failed snapshot, probing must not start from its index.
   if (!delivered) progress.pendingSnapshot = INDEX_ZERO;
   progress.becomeProbe();
-  // The member's answer ends the pause; after a failure, the next heartbeat's does.
+  // Pause until the member responds. After a failure, its response to the next heartbeat ends the
+  // pause.
   progress.isFlowPaused = true;
 }
 
@@ -160,8 +166,9 @@ export function transferLeadership(node: NodeState, transferee: NodeId): void {
   if (node.transferee === transferee) return;
   node.transferee = undefined;
   if (transferee === node.id) return;
-  // The transfer's timeout is counted apart from the quorum checks. Otherwise a leader that keeps
-  // trying, as one with a slow disk does, would never find out that its quorum is gone.
+  // The transfer's timeout has its own counter, separate from that of quorum checks. Otherwise a
+  // leader that keeps starting transfers, as one with a slow disk does, would never notice that it
+  // has lost its quorum.
   node.transferElapsed = 0;
   node.transferee = transferee;
   if (progress.match === node.log.lastIndex()) sendTimeoutNow(node, transferee);

@@ -34,11 +34,14 @@ export interface ConfigState {
   readonly learners: readonly NodeId[];
   readonly learnersNext: readonly NodeId[];
   readonly autoLeave: boolean;
-  /** Index of the entry that made it; 0 for one that the group was bootstrapped with. */
+  /** The index of the entry that created this configuration, or 0 for the group's initial one. */
   readonly changedAt: LogIndex;
 }
 
-/** In ascending order of id, so that leaders visit members in the same order everywhere. */
+/**
+ * Each member's replication progress, in ascending order of ID, so that every leader visits members
+ * in the same order.
+ */
 export type ProgressMap = ReadonlyMap<NodeId, Progress>;
 
 export interface Membership {
@@ -153,9 +156,9 @@ function inconsistent(what: string): RaftError {
 }
 
 /**
- * The snapshot that every founder stores before its first start. Members that join later start
- * empty and are sent a snapshot: it has index 1, so that no member gets the log without the
- * initial configuration.
+ * Returns the snapshot that every founder (initial member) stores before its first start. Members
+ * that join later start empty. The snapshot has index 1, so they are always sent a snapshot, and
+ * never get the log without the initial configuration.
  * @param data state that the group starts from; empty by default
  */
 export function foundingSnapshot(

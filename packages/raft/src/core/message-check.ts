@@ -9,7 +9,9 @@ import { isRestorable } from "./joint-consensus.js";
 import type { AppendRequest, PeerMessage } from "./message.js";
 import type { SnapshotMeta } from "./storage.js";
 
-/** The largest term, index and position that is accepted: at a million a second, 142 years. */
+/**
+ * The largest accepted term, index or position. At a million a second, reaching it takes 142 years.
+ */
 const LARGEST_COUNT = 2 ** 52;
 
 const ENTRY_TYPES: ReadonlySet<string> = new Set<EntryType>([
@@ -60,7 +62,8 @@ export function whatIsWrong(message: PeerMessage, self: NodeId): string | undefi
 }
 
 /**
- * Entries follow `previous` without a hole, in terms that never go back nor beyond the leader's.
+ * Checks that the entries follow `previous` without a gap, and that their terms never decrease or
+ * exceed the leader's.
  */
 function wrongAppend(message: AppendRequest): string | undefined {
   if (!isCount(message.commit)) return "invalid commit index";
@@ -99,7 +102,10 @@ function wrongPosition(position: LogPosition): string | undefined {
   return isCount(position.index) && isCount(position.term) ? undefined : "invalid log position";
 }
 
-/** The limit leaves room to count on, so that every number has a successor. */
+/**
+ * Whether `value` is a valid term, index or position. The limit leaves room to increment every
+ * accepted number safely.
+ */
 function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0 && value <= LARGEST_COUNT;
 }

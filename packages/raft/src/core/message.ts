@@ -1,8 +1,8 @@
 /**
- * What members of a group say to each other, and what a node's own storage reports to it.
+ * The messages that members of a group exchange, and the reports from a node's own storage.
  *
- * Every peer message carries sender and addressee. Those of the protocol carry the sender's term
- * too; forwarded requests do not, as they are no statement about a term.
+ * Every peer message carries its sender and recipient. Protocol messages also carry the sender's
+ * term. Forwarded proposals and reads do not, since they are not tied to a term.
  */
 
 import type { Entry, ProposedEntry } from "./entry.js";
@@ -26,7 +26,7 @@ export interface VoteRequest extends InTerm {
   readonly type: "vote-request" | "pre-vote-request";
   /** Where the candidate's log ends. */
   readonly last: LogPosition;
-  /** The leader asked the sender to take over: leases do not stand in the way. */
+  /** Whether the leader has asked the sender to take over. Voters then ignore their leases. */
   readonly isTransfer: boolean;
   /** Election priority of the candidate. */
   readonly priority: number;
@@ -34,15 +34,20 @@ export interface VoteRequest extends InTerm {
   readonly committed?: LogPosition;
 }
 
-/** A granted pre-vote carries the term asked about; anything else the sender's own. */
+/**
+ * A granted pre-vote carries the requested term. Any other response carries the sender's own term.
+ */
 export interface VoteResponse extends InTerm {
   readonly type: "vote-response" | "pre-vote-response";
   readonly granted: boolean;
-  /** What the refuser knows to be committed. */
+  /** In a refusal, the last position that the sender knows to be committed. */
   readonly committed?: LogPosition;
 }
 
-/** Entries to append after `previous`; none to probe, or to tell the commit index. */
+/**
+ * Asks to append entries after `previous`. The list is empty in a probe, or if the request only
+ * passes on the commit index.
+ */
 export interface AppendRequest extends InTerm {
   readonly type: "append-request";
   readonly previous: LogPosition;
@@ -127,7 +132,10 @@ export type PeerMessage =
 export interface AppendDone {
   readonly type: "append-done";
   readonly to: NodeId;
-  /** Term in which the task was handed out. In a later one `last` proves nothing any more. */
+  /**
+   * The term in which the task was handed out. If the node's term has advanced since, `last` is
+   * ignored.
+   */
   readonly term: Term;
   /** Where the log ended when the task was handed out; absent when all of it was stable. */
   readonly last?: LogPosition;
@@ -168,7 +176,9 @@ const RESPONSES: ReadonlySet<MessageType> = new Set([
   "read-response",
 ] as const);
 
-/** Types that make sense only from a member that the receiver tracks. */
+/**
+ * Whether the message is a response, which is valid only from a member that the receiver tracks.
+ */
 export function isResponse(message: PeerMessage): boolean {
   return RESPONSES.has(message.type);
 }

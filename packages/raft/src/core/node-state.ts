@@ -66,8 +66,8 @@ export class NodeState {
   /** Drawn from [electionTicks, 2 × electionTicks) at each change of role or term. */
   electionTimeout = 0;
   /**
-   * Ticks beyond its election timeout for which this node leaves campaigns to others, as its host
-   * is not fit to lead; 0 when it is. Infinity: it never campaigns.
+   * How many ticks beyond its election timeout this node waits before it campaigns, because its
+   * host is unfit to lead. It is 0 for a fit host. With Infinity, the node never campaigns.
    */
   reluctanceTicks = 0;
   /** The end of the log that this node removed; see {@link NodeState.hasForgottenGroup}. */
@@ -77,7 +77,10 @@ export class NodeState {
   readonly votes = new Map<NodeId, boolean>();
   /** Leader: whom leadership is being handed to. */
   transferee: NodeId | undefined;
-  /** Leader: somebody has been asked to take over, and may do so at any time in this term. */
+  /**
+   * Leader: whether a member has been asked to take over. It may do so at any later time in this
+   * term.
+   */
   hasInvitedSuccessor = false;
   /** Leader: no configuration change may be proposed before this index is applied. */
   pendingConfigIndex: LogIndex = INDEX_ZERO;
@@ -123,22 +126,26 @@ export class NodeState {
     return this.progressOf(this.id)?.isLearner ?? false;
   }
 
-  /** This node is the only voter: what it says needs nobody's confirmation. */
+  /** Whether this node is the only voter, so that its decisions need no confirmation. */
   get isOnlyVoter(): boolean {
     const { incoming, outgoing } = this.membership.config.voters;
     return incoming.size === 1 && outgoing.size === 0 && incoming.has(this.id);
   }
 
   /**
-   * Whether this node has removed its log, and may still lack what it acknowledged before. Its new
-   * log is a prefix of a leader's, who had all that was committed before its term. So it lacks
-   * nothing once that log is as up to date (Raft paper §5.4.1) as the removed one.
+   * Whether this node has deleted its log, and may still lack entries that it acknowledged before.
+   * Its new log is a prefix of a leader's log, and that leader had everything that was committed
+   * before its term. So the node lacks nothing once its new log is as up to date (Raft paper
+   * §5.4.1) as the deleted one.
    */
   get hasForgottenGroup(): boolean {
     return this.forgotten !== undefined && !isAsUpToDate(this.log.lastPosition(), this.forgotten);
   }
 
-  /** Whether this node may lead: a voter that has forgotten nothing and restores no snapshot. */
+  /**
+   * Whether this node may lead. It must be a voter, must not lack entries of a deleted log, and
+   * must not be restoring a snapshot.
+   */
   get isPromotable(): boolean {
     const own = this.progressOf(this.id);
     if (own === undefined || own.isLearner || this.hasForgottenGroup) return false;
@@ -200,7 +207,8 @@ export class NodeState {
   }
 
   /**
-   * Begins the term with an empty entry: older ones commit only below one of this term (§5.4.2).
+   * Becomes leader and appends an empty entry, because entries of older terms commit only together
+   * with one of this term (§5.4.2).
    */
   becomeLeader(): void {
     invariant(this.role !== "follower", () => "a follower cannot become leader");
@@ -211,7 +219,8 @@ export class NodeState {
     invariant(own !== undefined, () => "a leader outside its own configuration");
     own.becomeReplicate();
     own.recentActive = true;
-    // A change may hide in the uncommitted tail. Waiting for all of it is cheaper than looking.
+    // The uncommitted tail may contain a configuration change. Waiting for the whole tail is
+    // cheaper than searching it.
     this.pendingConfigIndex = this.log.lastIndex();
     this.appendAsLeader([{ type: "normal", data: NO_BYTES }]);
   }

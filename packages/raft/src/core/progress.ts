@@ -77,7 +77,8 @@ export class Progress {
         this.next = shiftIndex(this.next, count);
         this.inflights.add(shiftIndex(this.next, -1), bytes);
       }
-      // With a full window this message is a probe: nothing more until something comes back.
+      // If the window is full, this message acts as a probe, and sending pauses until the member
+      // responds.
       this.isFlowPaused = this.inflights.isFull;
     } else if (count > 0) {
       this.isFlowPaused = true;
@@ -93,7 +94,7 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** An acknowledgement up to `index` came. False when it says nothing new. */
+  /** Records an acknowledgement up to `index`. Returns false if that was already known. */
   maybeUpdate(index: LogIndex): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -103,8 +104,9 @@ export class Progress {
   }
 
   /**
-   * The append after `rejected` was refused and the logs may meet at `hint`. False when the
-   * refusal is stale: messages may be delayed, repeated and reordered.
+   * Handles the rejection of the append after `rejected`, where `hint` is the index at which the
+   * logs may match. Returns false if the rejection is stale, since messages may be delayed,
+   * repeated and reordered.
    */
   maybeDecrease(rejected: LogIndex, hint: LogIndex): boolean {
     if (this.state === "replicate") {
@@ -113,7 +115,8 @@ export class Progress {
       this.#boundSentCommit();
       return true;
     }
-    // Outside the window there is one append in flight, so its refusal must be about next - 1.
+    // Outside the `replicate` state only one append is in flight, so a current rejection must be
+    // for next - 1.
     if (this.next - 1 !== rejected) return false;
     const below = earlierIndex(rejected, shiftIndex(hint, 1));
     this.next = laterIndex(below, shiftIndex(this.match, 1));

@@ -113,8 +113,9 @@ function configRefusal(
 }
 
 function strictRefusal(node: NodeState, change: ConfigChange): ConfigChangeReason | undefined {
-  // Changes take effect when applied, so one can never do so before a commit in this term. Asking
-  // for it up front keeps a doomed leader from collecting changes (Ongaro, raft-dev, July 2015).
+  // Changes take effect when they are applied, so none can take effect before a commit in this
+  // term. Requiring that commit first keeps a leader that cannot commit from accumulating changes
+  // (Ongaro, raft-dev, July 2015).
   if (!hasCommittedInTerm(node)) return "no-commit-in-term";
   const isBehind = change.changes.some(
     ({ operation, node: id }) => operation === "add-voter" && id !== 0 && lagsAsLearner(node, id),
@@ -123,8 +124,8 @@ function strictRefusal(node: NodeState, change: ConfigChange): ConfigChangeReaso
 }
 
 /**
- * Why `change` could not be applied; in the log it would stop every member. No other change is
- * pending, so the answer still holds when it is applied.
+ * Returns why `change` could not be applied, if so. Such a change would stop every member once it
+ * is in the log. No other change is pending, so the answer still holds when this one is applied.
  */
 function impossibility(node: NodeState, change: ConfigChange): ConfigChangeReason | undefined {
   try {
@@ -139,8 +140,8 @@ function impossibility(node: NodeState, change: ConfigChange): ConfigChangeReaso
 
 /**
  * Whether a learner lags too much to be promoted (thesis §4.2.1). It must also have the entry that
- * made it a learner and one of this term: only then is its log newer than any that it has removed,
- * so that it may vote.
+ * made it a learner, and an entry of this term. Only then is its log newer than any log that it has
+ * deleted before, which it needs in order to vote.
  */
 function lagsAsLearner(node: NodeState, id: NodeId): boolean {
   const progress = node.progressOf(id);

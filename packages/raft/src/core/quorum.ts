@@ -30,9 +30,9 @@ export function majorityOf(count: number): number {
 }
 
 /**
- * The highest position that a majority has acknowledged; Infinity for an empty set.
- * Sorts a small copy: groups have a handful of voters, and clever selection here has cost other
- * implementations acknowledged writes.
+ * Returns the highest position that a majority has acknowledged, or Infinity for an empty set. It
+ * simply sorts a copy: groups have only a few voters, and bugs in cleverer selection algorithms
+ * have lost acknowledged writes in other implementations.
  */
 export function majorityAcked(voters: VoterSet, acked: AckedPosition): number {
   if (voters.size === 0) return Number.POSITIVE_INFINITY;
@@ -64,7 +64,10 @@ export function majorityVote(voters: VoterSet, cast: CastVote): VoteResult {
   return granted + missing >= needed ? "pending" : "lost";
 }
 
-/** Won when both halves are won, lost as soon as one of them is. */
+/**
+ * Returns the state of a joint vote. It is won when both halves are won, and lost as soon as either
+ * is lost.
+ */
 export function jointVote(voters: JointVoters, cast: CastVote): VoteResult {
   const incoming = majorityVote(voters.incoming, cast);
   if (voters.outgoing.size === 0) return incoming;

@@ -176,7 +176,9 @@ export class RaftCore {
     if (code !== undefined) throw this.#refusal(code);
   }
 
-  /** As `RaftCoreDeps.successors` gives them; empty without it. */
+  /**
+   * The order of successors from `RaftCoreDeps.successors`, or an empty list if that is not set.
+   */
   get successors(): readonly number[] {
     return this.#node.successors?.() ?? [];
   }
@@ -434,7 +436,7 @@ export function handleApplyDone(node: NodeState, report: ApplyDone): void {
 }
 
 function appliedTo(node: NodeState, index: LogIndex, bytes: number): void {
-  // Entries reported late may lie behind a snapshot that has been restored meanwhile.
+  // A late report may be for entries that a snapshot has covered meanwhile.
   node.log.appliedTo(laterIndex(index, node.log.applied), bytes);
   maybeLeaveJoint(node);
 }

@@ -117,7 +117,7 @@ export class RaftLog {
     if (room <= 0) return stable;
     const rest = cut(this.unstable.slice(offset, high), room);
     const first = rest[0];
-    // A cut leaves at least one entry; here that one may not fit behind the stable ones.
+    // `cut` always keeps one entry, but here that entry may not fit after the stable ones.
     if (rest.length === 1 && first !== undefined && entryBytes(first) > room) return stable;
     return [...stable, ...rest];
   }
@@ -153,8 +153,9 @@ export class RaftLog {
   }
 
   /**
-   * Guesses where this log stops matching another, of which one position is known: the highest
-   * index up to it whose term is no later, or is unknown here.
+   * Guesses the last index at which this log matches another log, given one position `at` of that
+   * log. The guess is the highest index up to `at.index` whose term is at most `at.term`, or is
+   * unknown here.
    */
   guessMatch(at: LogPosition): { readonly index: LogIndex; readonly term: Term | undefined } {
     for (let index = at.index; index > 0; index = shiftIndex(index, -1)) {
@@ -177,8 +178,8 @@ export class RaftLog {
   }
 
   /**
-   * Commits up to `index` if that entry is of the leader's own `term`: counting replicas of an
-   * older one proves nothing (Raft paper §5.4.2).
+   * Commits up to `index` if that entry is of the leader's own `term`. An entry of an older term
+   * cannot be committed by counting its replicas (Raft paper §5.4.2).
    */
   maybeCommit(index: LogIndex, term: Term): boolean {
     if (index <= this.#committed || term === 0 || this.term(index) !== term) return false;
@@ -220,7 +221,7 @@ export class RaftLog {
   }
 
   hasNextCommitted(allowUnstable: boolean): boolean {
-    // A snapshot to restore comes first, and alone.
+    // No entries are applied while a snapshot is waiting to be restored.
     if (this.#isApplyingPaused || this.unstable.snapshot !== undefined) return false;
     return this.#applying < this.#maxAppliable(allowUnstable);
   }

@@ -63,7 +63,10 @@ export interface Ready {
   readonly apply?: ApplyTask;
 }
 
-/** Optional fields are assigned: spreading them in is several times slower. */
+/**
+ * A mutable form of `Shape`, so that optional fields can be assigned. Adding them by spread is
+ * several times slower.
+ */
 type Draft<Shape> = { -readonly [Field in keyof Shape]: Shape[Field] };
 
 /** Collects the work that has come up since the last time, and hands it out. */
@@ -137,10 +140,13 @@ export class ReadyBuilder {
   }
 
   /**
-   * The report that ends an append names the end of the log, not of its own entries, and comes
-   * with every append while anything is unstable. Reports of an earlier term are ignored, since a
-   * later leader may have replaced those entries with others, and those with the first ones again,
-   * in writes still in flight. The next report, in the new term, then covers for them.
+   * Returns an append task's responses, including its `append-done` report. That report names the
+   * end of the whole log, not of the task's own entries, and is added to every task while any entry
+   * is unstable.
+   *
+   * Reports from an earlier term are ignored. Writes that are still in flight may have replaced
+   * those entries with a later leader's, and then with the original ones again. The next report, in
+   * the new term, covers the entries instead.
    */
   #responses(waiting: readonly PeerMessage[], snapshot: Snapshot | undefined): readonly Message[] {
     const node = this.#node;

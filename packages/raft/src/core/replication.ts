@@ -10,7 +10,7 @@ import { isMember } from "./membership.js";
 import type { NodeState } from "./node-state.js";
 import type { Progress } from "./progress.js";
 
-/** Appends to every other member, empty ones too: they carry the commit index. */
+/** Sends an append to every other member, even an empty one, since it carries the commit index. */
 export function broadcastAppend(node: NodeState): void {
   for (const [id, progress] of node.membership.progress) {
     if (id !== node.id) maybeSendAppend(node, id, progress, true);
@@ -39,8 +39,8 @@ export function maybeSendAppend(
   const previous = shiftIndex(progress.next, -1);
   const previousTerm = node.log.term(previous);
   if (previousTerm === undefined) return maybeSendSnapshot(node, to, progress);
-  // With a full window an empty append still goes out now and then. If all messages in the window
-  // were lost, only its refusal gets replication going again.
+  // If the window is full, an empty append is still sent occasionally. If all messages in the
+  // window were lost, only the rejection of that append restarts replication.
   const isThrottled = progress.state === "replicate" && progress.inflights.isFull;
   const entries = isThrottled
     ? []

@@ -1,7 +1,8 @@
 /**
- * Replaces the random timeout of the first election after a leader is lost with an agreed order, so
- * that groups with the same members elect the same node at the same time. Only timing depends on
- * it, and later attempts are random again.
+ * After a leader is lost, members campaign in an agreed order of *successors* instead of after
+ * random timeouts. So groups with the same members elect the same node at the same time. Only
+ * timing depends on this order, and it applies only to the first election; later attempts are
+ * random again.
  */
 import type { NodeId } from "./ids.js";
 import type { NodeState } from "./node-state.js";
@@ -21,6 +22,7 @@ export function campaignTimeout(node: NodeState): number {
   const isLost = node.leader !== undefined && node.electionElapsed >= electionTicks;
   const rank = isLost ? successorRank(node) : -1;
   if (rank < 0) return node.electionTimeout;
-  // A voter that has heard one more heartbeat would ignore an earlier campaign.
+  // Add one heartbeat interval, because a voter that received one more heartbeat than this node
+  // would ignore an earlier campaign.
   return electionTicks + heartbeatTicks + rank * Math.ceil(TURN * electionTicks);
 }

@@ -29,7 +29,8 @@ function checkLaterTerm(node: NodeState, message: InTerm): boolean {
       if (message.type === "vote-request") node.becomeFollower(message.term, undefined);
       return true;
     case "pre-vote-response":
-      // A grant names the term that was asked about. A refusal names the refuser's own.
+      // A grant carries the requested term, which has not begun yet. A refusal carries the sender's
+      // own term, which this node adopts.
       if (!message.granted) node.becomeFollower(message.term, undefined);
       return true;
     case "append-request":
@@ -54,8 +55,9 @@ function checkEarlierTerm(node: NodeState, message: InTerm): boolean {
   const { id, term } = node;
   const isFromLeader = message.type === "append-request" || message.type === "heartbeat-request";
   if (isFromLeader && (checkQuorum || preVote)) {
-    // We may have raised our term while cut off, and the others, hearing their leader, ignore our
-    // campaigns. Telling that leader of the later term is the only way back in.
+    // This node may have raised its term while it was partitioned. The others still hear their
+    // leader, so they ignore its campaigns. It can rejoin only by telling that leader of the later
+    // term.
     const answer = { type: "append-response", from: id, to: message.from, term } as const;
     node.sendAfterAppend({ ...answer, index: INDEX_ZERO });
   } else if (message.type === "pre-vote-request") {

@@ -23,7 +23,8 @@ function tickLeader(node: NodeState): void {
   }
   if (isLeader(node) && node.transferElapsed >= electionTicks) {
     node.transferElapsed = 0;
-    // A transfer that has not worked by now will not: take proposals again.
+    // Abandon a transfer that has not succeeded within an election timeout, and accept proposals
+    // again.
     node.transferee = undefined;
     maybeLeaveJoint(node);
   }
@@ -39,7 +40,8 @@ function isLeader(node: NodeState): boolean {
 
 function tickOthers(node: NodeState): void {
   node.electionElapsed += 1;
-  // The only voter has nobody to leave the election to, but still respects Infinity.
+  // A sole voter ignores its reluctance, since no other node could campaign. A reluctance of
+  // Infinity still applies.
   const isAlone = node.isOnlyVoter && node.reluctanceTicks < Number.POSITIVE_INFINITY;
   const timeout = campaignTimeout(node) + (isAlone ? 0 : node.reluctanceTicks);
   if (node.isPromotable && node.electionElapsed >= timeout) {

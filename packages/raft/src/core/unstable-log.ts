@@ -141,7 +141,8 @@ export class UnstableLog {
       return;
     }
     this.#entries = [...this.#entries.slice(0, from - this.#offset), ...entries];
-    // What replaces entries in flight has itself not been handed out.
+    // The new entries have not been handed out yet, even if they replace entries that are being
+    // written.
     this.#inProgress = earlierIndex(this.#inProgress, from);
   }
 }

@@ -18,9 +18,15 @@ const SPACE_CHECK_MS = 1000;
  */
 const MIN_FREE_BYTES = 4 * 1024 * 1024;
 const MIN_FREE_SHARE = 1 / 64;
-/** A candidate and then each voter write a vote, and both may have to wait for another write. */
+/**
+ * The most writes that one vote waits for. The candidate and then each voter write the vote, and
+ * both may first have to wait for another write.
+ */
 const WRITES_PER_VOTE = 4;
-/** Bounds on the election timeouts for which an unfit host waits for others to campaign. */
+/**
+ * The fewest and most election timeouts for which an unfit host waits, so that other hosts can
+ * campaign first.
+ */
 const MIN_TIMEOUTS = 2;
 const MAX_TIMEOUTS = 20;
 
@@ -30,7 +36,10 @@ interface StalledWrite {
 }
 
 export class DiskHealth {
-  /** Ticks beyond the election timeout for which this host leaves elections to others; 0 if fit. */
+  /**
+   * How many ticks beyond the election timeout this host waits before it campaigns. It is 0 if the
+   * host is fit to lead.
+   */
   reluctanceTicks = 0;
   readonly #host: HostEngine;
   #lastStall: StalledWrite | undefined;
@@ -116,12 +125,13 @@ export class DiskHealth {
   }
 
   /**
-   * Compacts logs, the longest first, until half of all applied entries are about to go. That is
-   * cheaper than compacting all, and the rest is halved again if it is not enough.
+   * Frees room in the log's index by compacting logs, the longest first, until half of all applied
+   * entries are being removed. That is cheaper than compacting all logs, and if it is not enough,
+   * the next call halves the rest.
    */
   onIndexFull(): void {
     const { writer, observer, options, groups } = this.#host;
-    // Members with a snapshot in progress keep the entries that they need, for a while.
+    // At first, keep the entries that are needed by members with a snapshot in progress.
     const sparesMembers = (writer.indexFullMs ?? 0) * 2 < options.diskStallMs;
     if (!this.#isIndexFullReported) observer.onIndexFull?.(true);
     this.#isIndexFullReported = true;
@@ -133,7 +143,8 @@ export class DiskHealth {
     let gone = 0;
     for (const { compaction, length } of logs) {
       if (length === 0 || gone * 2 >= total) return;
-      // A group that is compacting already, or cannot, must not keep the others from it.
+      // Count only compactions that start now, so that a group that is already compacting, or
+      // cannot compact, does not stop the others.
       if (compaction.shorten(sparesMembers)) gone += length;
     }
   }
@@ -167,15 +178,16 @@ export class DiskHealth {
     const isShort = this.isShortOfSpace || this.#host.writer.descriptorShortage !== undefined;
     if (!this.#isStalled && slowMs === 0 && !isShort) return 0;
     const { electionTicks, tickMs } = this.#host.options;
-    // Where all disks are slow, a campaign must get time for its votes, or campaigns never end.
+    // If all disks are slow, a campaign needs enough time to collect its votes, or elections would
+    // never finish.
     const timeouts = Math.ceil((WRITES_PER_VOTE * slowMs) / (electionTicks * tickMs));
     return electionTicks * Math.min(Math.max(timeouts, MIN_TIMEOUTS), MAX_TIMEOUTS);
   }
 
   /**
-   * The longer of the last two stalled writes if both are recent, else 0. A single stall is
-   * forgiven. A disk that keeps stalling counts as slow in between too, or leaderships would go
-   * back and forth.
+   * Returns the duration of the longer of the last two stalled writes if both are recent, or else
+   * 0. So a single stall is ignored. A disk that keeps stalling also counts as slow between stalls,
+   * since leaderships would otherwise move back and forth.
    */
   #slowMs(): number {
     const [last, previous] = [this.#lastStall, this.#previousStall];
