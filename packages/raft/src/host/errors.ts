@@ -37,8 +37,10 @@ export type RaftHostErrorCode =
    * Remove this member from the group and add a new one, with a node id never used before.
    */
   | "RAFT_HOST_STATE_MISMATCH"
-  /** This member has less than it acknowledged: its disk was lost, or restored from an older copy.
-   *  Remove it from the group and add a new one, with a node id never used before. */
+  /**
+   * This member has lost entries that it acknowledged: its disk was lost, or restored from an older
+   * copy. Remove it from the group and add a new one, with a node id never used before.
+   */
   | "RAFT_HOST_STATE_LOST"
   /** This member and its peers belong to separately founded groups, or have committed
    *  different entries, so it has stopped. */
@@ -53,8 +55,8 @@ export type RaftHostErrorCode =
   | "RAFT_HOST_APPLY_FAILED";
 
 /**
- * What became of a proposal. With `"unknown"` it may have been applied, or may still be, so only an
- * idempotent one may be tried again.
+ * The outcome of a proposal. With `"unknown"` it may have been applied, or may still be, so only an
+ * idempotent proposal may be retried.
  */
 export type ProposalOutcome = "applied" | "not-applied" | "unknown";
 
@@ -83,7 +85,7 @@ export function isRaftHostError(value: unknown): value is RaftHostError {
   return isError(value) && value.name === "RaftHostError" && "code" in value;
 }
 
-/** Failures of the log that may pass, and their codes at the host. */
+/** Maps the log's temporary failures to the host's error codes. */
 const SHORTAGES: ReadonlyMap<RaftWalErrorCode, RaftHostErrorCode> = new Map([
   ["RAFT_WAL_DISK_FULL", "RAFT_HOST_NO_SPACE"],
   ["RAFT_WAL_TOO_MANY_FILES", "RAFT_HOST_OVERLOADED"],

@@ -1,6 +1,6 @@
 /**
- * Wraps the application's observer. Its exceptions become process warnings instead of stopping a
- * group, and so do the failures that it has no method for.
+ * Wraps the application's observer, so that its exceptions become process warnings instead of
+ * stopping a group. Failures for which the observer has no handler are also reported as warnings.
  */
 
 import { guardListener, type OptionNames, reasonOf } from "@titan/platform";
@@ -55,13 +55,15 @@ export function guardObserver(observer: HostObserver): HostObserver {
   }) as HostObserver;
 }
 
-/** Transfers of snapshots end whenever a member goes away or is busy. */
+/** Whether a snapshot error is expected. Transfers fail whenever a member goes away or is busy. */
 function isRoutine(error: unknown): boolean {
   if (!isRaftHostError(error)) return isRaftTransportError(error);
   return ["RAFT_HOST_CLOSED", "RAFT_HOST_LOST_SIGHT", "RAFT_HOST_OVERLOADED"].includes(error.code);
 }
 
-/** A method that is absent stays so, which callers use to skip measurements. */
+/**
+ * Wraps each observer method. A missing method stays undefined, so that callers can skip measuring.
+ */
 function guardMethods(observer: HostObserver): HostObserver {
   const methods = observer as Record<string, ((...args: unknown[]) => unknown) | undefined>;
   const guarded = {};

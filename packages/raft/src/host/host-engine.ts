@@ -113,7 +113,9 @@ export class HostEngine implements GroupHost {
     });
   }
 
-  /** @param freeBytes without it, only a disk that is completely full is noticed */
+  /**
+   * @param freeBytes reports free disk space; without it, only a completely full disk is noticed
+   */
   start(freeBytes: RaftHostDeps["freeBytes"]): void {
     this.#ticker.start();
     if (freeBytes !== undefined) void this.health.watchSpace(freeBytes);
@@ -125,7 +127,7 @@ export class HostEngine implements GroupHost {
     this.markDirty(group);
   }
 
-  /** Takes a group out, and drops what it still had to write. */
+  /** Removes a group from the host, and drops its pending writes. */
   delete(group: HostedGroup): void {
     this.noticeTimer.flush();
     this.probeTimer.flush();
@@ -147,7 +149,8 @@ export class HostEngine implements GroupHost {
   }
 
   /**
-   * When a connection is lost, leaders stop sending ahead to that peer, and sleeping groups wake.
+   * When a connection is lost, leaders stop pipelining appends to that peer, and idle groups resume
+   * their ticks.
    */
   onPeerState(peer: NodeId, state: PeerState): void {
     if (state === "up") {
@@ -183,7 +186,7 @@ export class HostEngine implements GroupHost {
     await this.writer.settle();
   }
 
-  /** Has the group do its work in the current pass, or else in the next. */
+  /** Schedules the group's work for the current pass, or for the next one if none is running. */
   markDirty(group: HostedGroup): void {
     this.#dirty.add(group);
     if (!this.#isInPass) this.wake();
@@ -275,16 +278,21 @@ export class HostEngine implements GroupHost {
   }
 }
 
-/** Why a group must not see a message that came in a frame; undefined if it may. */
+/**
+ * Returns the reason to drop a message received in a frame, or undefined if the group may handle
+ * it.
+ */
 function whyDropped(
   config: ConfigState,
   message: WireMessage,
 ): { readonly reason: DropReason; readonly what: string } | undefined {
-  // State travels over streams. The data of a snapshot name a file that only the sender has.
+  // Snapshots are sent over streams. In a frame, the data would name a file that only the sender
+  // has.
   if (message.type === "snapshot-request" && !isFounding(message.snapshot)) {
     return { reason: "malformed", what: "a snapshot in a frame" };
   }
-  // Hosts never forward proposals. One from anybody else could hold what no member can apply.
+  // Hosts never forward proposals, and one from another source could contain a command that no
+  // member can apply.
   if (message.type === "propose-request") {
     return { reason: "malformed", what: "a proposal in a frame" };
   }

@@ -71,7 +71,7 @@ export class AppendTasks {
     const waiting: Waiting = { responses, isDone: false };
     this.#waiting.push(waiting);
     if (!mustSync && snapshot === undefined) {
-      // A commit index alone is only a hint for the next start: it goes with the next write.
+      // A new commit index alone only helps the next start, so it is saved with the next write.
       waiting.isDone = true;
       return;
     }
@@ -132,7 +132,7 @@ export class AppendTasks {
     for (const giveUp of this.#settling) giveUp();
   }
 
-  /** The commit index that has not been written yet, if any. */
+  /** Returns an update with the unwritten commit index, if any. The caller must write it. */
   takeUnwritten(): GroupUpdate | undefined {
     const hardState = this.#unwritten;
     this.#unwritten = undefined;

@@ -31,7 +31,7 @@ export class CommitNotices {
   readonly #deferred = new ChurnMap<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
-  /** The last commit index that each follower was sent, and the highest read index. */
+  /** For each follower, the last commit index and the highest read index that it was sent. */
   readonly #indexes = new Map<NodeId, { commit: number; read: number }>();
   #acknowledged: AppendResponse | undefined;
   #ticks = 0;
@@ -53,7 +53,7 @@ export class CommitNotices {
     if (deferred !== undefined && deferred.type !== message.type) this.#runPass(deferred);
     if (this.#canWait(message)) {
       this.#deferred.set(message.to, message);
-      // An acknowledgement leaves with the answer to the next heartbeat at the latest.
+      // A deferred acknowledgement needs no timer: the next heartbeat response flushes it.
       if (message.type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
       return;
     }
@@ -139,7 +139,8 @@ export class CommitNotices {
     const sent = this.#indexesOf(to).commit as LogIndex;
     if (last === undefined || commit <= sent || commit - sent >= this.#batchEntries) return false;
     if (this.#isAwaitedAt(to)) return false;
-    // A member must not have a configuration change without knowing that the last one is committed.
+    // A member that receives a configuration change must know that the previous change is
+    // committed.
     if (sent < this.#group.config.changedAt || entries.some(isConfigEntry)) return false;
     this.#runPass({ type, from, to, term, previous, entries, commit: sent });
     const end = { index: last.index, term: last.term };

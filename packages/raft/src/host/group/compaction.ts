@@ -37,7 +37,7 @@ export class Compaction {
   #retainedBytes = 0;
   #isBusy = false;
   #isWanted = false;
-  /** Which entries before its snapshot the next compaction keeps. */
+  /** Selects which entries before the snapshot the next compaction keeps. */
   #retention: "default" | "needed-by-members" | "none" = "default";
   #isStopped = false;
   /** Whether the snapshot in progress is only a checkpoint. */
@@ -125,9 +125,10 @@ export class Compaction {
   }
 
   /**
-   * Stops, and syncs the state machine for a last checkpoint. Call it when the group has stopped
-   * running, and before its pipeline stops. Never rejects.
-   * @returns what to append to the log; undefined if the next start has to replay entries instead
+   * Stops compacting, and syncs the state machine for a last checkpoint. Call it when the group has
+   * stopped running, and before its pipeline stops. Never rejects.
+   * @returns the update to append to the log; undefined if the next start has to replay entries
+   *   instead
    */
   async finish(): Promise<GroupUpdate | undefined> {
     const group = this.#group;
@@ -208,7 +209,10 @@ export class Compaction {
     this.#entries = 0;
   }
 
-  /** Whether a member may need what a cut at `index` removes. Only a leader knows who lags. */
+  /**
+   * Whether a member may need the entries that a cut at `index` removes. Only a leader knows which
+   * members lag.
+   */
   #isNeeded(index: LogIndex): boolean {
     const { config, core, host } = this.#group;
     const all = [...config.voters, ...config.votersOutgoing, ...config.learners];
@@ -356,8 +360,9 @@ function metaOf({ applied, config }: HostedGroup): SnapshotMeta {
 }
 
 /**
- * The last index that no member needs after a snapshot; undefined if none is being sent one. The
- * later entries must stay, or the member would need the next snapshot as soon as it has this one.
+ * Returns the last index that can be removed without affecting members that are receiving a
+ * snapshot, or undefined if there are none. The later entries must stay, or such a member would
+ * need another snapshot as soon as it has installed this one.
  */
 function unneededThrough({ id, core, host }: HostedGroup): LogIndex | undefined {
   const { firstIndex, members } = core.status();
@@ -369,6 +374,6 @@ function unneededThrough({ id, core, host }: HostedGroup): LogIndex | undefined 
     const isFollowing = state === "snapshot" || (state === "probe" && recentActive);
     if (isFollowing) needed.push(shiftIndex(next, -1));
   }
-  // A member whose next entries are gone already gains nothing from keeping others.
+  // Ignore a member whose next entries are already removed, since keeping others cannot help it.
   return needed.filter((index) => index + 1 >= firstIndex).sort((a, b) => a - b)[0];
 }

@@ -14,7 +14,7 @@ import type { NodeId } from "../../core/ids.js";
 import type { RaftCore } from "../../core/raft-core.js";
 import type { NodeStatus } from "../../core/status.js";
 
-/** Whether applying `entry` takes the vote from a node that has it in the present configuration. */
+/** Whether applying `entry` removes this node from the voters. */
 function losesVote(entry: Entry, { id, config }: NodeStatus): boolean {
   const change = decodeConfigChange(entry);
   if (leavesJoint(change)) return !config.voters.includes(id);
@@ -66,7 +66,7 @@ function ask(core: RaftCore, successor: NodeId): void {
   core.transferLeadership(successor);
 }
 
-/** Election timeouts after which a leader that found no successor asks again. */
+/** After finding no successor, a leader waits this many election timeouts before it asks again. */
 const REST_TIMEOUTS = 60;
 
 /**
@@ -93,7 +93,7 @@ export class StepDown {
     return this.#reluctanceTicks > 0;
   }
 
-  /** @returns whether the host has become fit, or ceased to be */
+  /** @returns whether the host has changed from fit to unfit, or back */
   setReluctance(ticks: number): boolean {
     const core = this.#core;
     const wasOn = this.isOn;
@@ -152,8 +152,8 @@ export class HandOver {
   }
 
   /**
-   * Call it before a configuration change is applied. If that takes this leader's vote, it resolves
-   * when another member leads, when none can, or after `maxTicks`.
+   * Call this before applying a configuration change. If the change removes this leader from the
+   * voters, the promise resolves when another member leads, when none can, or after `maxTicks`.
    */
   before(entry: Entry): Promise<void> {
     const isNeeded = this.#core.role === "leader" && losesVote(entry, this.#core.status());

@@ -89,7 +89,7 @@ export class HostedGroup implements GroupState {
   /** The configuration that was applied last. */
   config: ConfigState;
   applied: LogPosition;
-  /** A member needs a newer snapshot than there is. The next pass asks for one. */
+  /** Set when a member needs a newer snapshot than the existing one. The next pass requests it. */
   isSnapshotWanted = false;
   readonly #notices: CommitNotices | undefined;
   readonly #probes: ReadProbes | undefined;
@@ -245,7 +245,8 @@ export class HostedGroup implements GroupState {
   }
 
   /**
-   * Calls into the core for a user. A refusal is thrown; a broken invariant also stops the group.
+   * Calls the core on behalf of the application. Errors are rethrown, and a broken invariant also
+   * stops the group.
    */
   call<Result>(run: () => Result): Result {
     if (this.refusal !== undefined) throw this.refusal;
@@ -264,7 +265,7 @@ export class HostedGroup implements GroupState {
     }
   }
 
-  /** Puts a message into this pass's frame for its addressee. */
+  /** Adds a message to the batch that this pass sends to its recipient. */
   send(message: WireMessage): void {
     if (!this.identity.isOutdated(message)) this.host.outbox.add(this, message);
   }
@@ -396,7 +397,8 @@ export class HostedGroup implements GroupState {
     this.#notices?.suspend();
     this.#deferred?.reset();
     await this.#handOver.before(entry);
-    // Nothing is written for a group that has ended meanwhile, so its closing would wait forever.
+    // A group that has stopped meanwhile writes nothing, so waiting here would block its close
+    // forever.
     if (this.state === "running") await this.appends.settleCommit();
     if (this.state !== "running") return;
     this.config = this.core.applyConfigChange(entry);

@@ -61,7 +61,7 @@ export class TimedLease implements LeaderLease {
 
   /** The term of leadership that the fields below belong to. */
   #term: Term | undefined;
-  /** Rounds from number `#firstRound` on. Those whose promises have run out are dropped. */
+  /** The rounds, starting at number `#firstRound`. A round is dropped when its promises expire. */
   #rounds: Round[] = [];
   #firstRound = 1;
   /** The last round that each member answered. */

@@ -14,7 +14,7 @@ export function noLeaderError(group: HostedGroup, waitedMs?: number): RaftError 
   return new RaftError({ code: "RAFT_NO_LEADER", message: `${what}: ${reason(group)}${advice}` });
 }
 
-/** Replaces the core's `RAFT_NO_LEADER`, which knows nothing of connections. */
+/** Replaces the Raft core's `RAFT_NO_LEADER` with an error that also describes the connections. */
 export function explained(group: HostedGroup, error: RaftError): RaftError {
   return error.code === "RAFT_NO_LEADER" ? noLeaderError(group) : error;
 }

@@ -30,7 +30,7 @@ export class Quiescence {
   readonly #group: HostedGroup;
   #state: State = AWAKE;
   #idleTicks = 0;
-  /** The term, and the end of the log, at the last tick. A group where they move is not idle. */
+  /** The term and last log index at the previous tick. If either changes, the group is not idle. */
   #lastSeen: LogPosition | undefined;
 
   constructor(group: HostedGroup) {
@@ -47,7 +47,8 @@ export class Quiescence {
   }
 
   /**
-   * Whether to drop a message. While the leader asks, a heartbeat would wake members that have agreed.
+   * Whether to drop an outgoing message. In the state "asking", a heartbeat would wake members that
+   * have already agreed to sleep.
    */
   suppresses(message: PeerMessage): boolean {
     return this.#state.kind === "asking" && message.type === "heartbeat-request";

@@ -85,10 +85,10 @@ export class Reads {
     this.#ask(waiters, nowMs);
   }
 
-  /** Takes the core's answer to a round. */
+  /** Records the read index that the core returned for a round. */
   confirm(context: number, index: LogIndex, applied: LogIndex): void {
     const round = this.#rounds.get(context);
-    // The round has been asked again under another number, or answered already.
+    // The round has been retried under another number, or has already been answered.
     if (round === undefined) return;
     this.#rounds.delete(context);
     this.#confirmed.push({ index, askedMs: round.askedMs, waiters: round.waiters });

@@ -1,7 +1,8 @@
 /**
- * Reads one snapshot from a state machine, so that it holds the state at the applied index. An
- * array is copied at once. An iterator runs the application's code while it is read, so the apply
- * pipeline waits; see {@link pauseOf}. The end of the group interrupts the reading.
+ * Reads one snapshot from a state machine, and ensures that it reflects the state at the applied
+ * index. If the state machine returns an array, it is copied at once. An iterator runs application
+ * code while it is read, so applying commands is paused; see {@link pauseOf}. Reading is
+ * interrupted when the group stops.
  */
 
 import { within } from "@titan/platform";
@@ -41,7 +42,7 @@ export function hasGenerator(machine: { readonly snapshot: unknown }): boolean {
 /** How often each state machine has kept commands waiting too long. */
 const overruns = new WeakMap<StateMachine, number>();
 
-/** Reads the chunks, and settles when it reads no more. */
+/** Consumes a snapshot's chunks. Its promise settles when it has stopped reading. */
 type Consumer = (chunks: AsyncIterable<Uint8Array>) => Promise<unknown>;
 
 export class StateCapture {
@@ -77,7 +78,7 @@ export class StateCapture {
     );
   }
 
-  /** Fails the reading with `RAFT_HOST_CLOSED`. */
+  /** Makes the snapshot in progress fail with `RAFT_HOST_CLOSED`. */
   interrupt(): void {
     const message = `the snapshot was interrupted, because group ${this.#group.id} has stopped`;
     this.#fail(new RaftHostError({ code: "RAFT_HOST_CLOSED", message }));

@@ -28,13 +28,18 @@ export class Conflict {
   readonly #group: CheckedGroup;
   #round = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
-  /** Of this round: members that are foreign, voters that are not, and members that were claimed. */
+  /**
+   * These three sets cover the current round: the foreign members, the voters that confirmed this
+   * history, and the members that were sent a claim.
+   */
   readonly #foreign = new Set<NodeId>();
   readonly #confirmed = new Set<NodeId>();
   readonly #claimed = new Set<NodeId>();
-  /** When the first of the claims came that have found this member without a leader. */
+  /** When this member first received a claim while it had no leader. */
   #leaderlessSinceMs: number | undefined;
-  /** The foreign leader that was heard last, and since which round. */
+  /**
+   * The foreign leader that sent the latest heartbeat, and the round in which it was first seen.
+   */
   #leader: { readonly id: NodeId; readonly term: number; readonly round: number } | undefined;
 
   constructor(group: CheckedGroup) {
@@ -86,7 +91,10 @@ export class Conflict {
     }
   }
 
-  /** A follower trusts its leader, whose configuration may be newer. */
+  /**
+   * Whether so many voters are foreign that no quorum is left. This is false for a follower whose
+   * leader is not foreign, because the leader's configuration may be newer.
+   */
   get #isOutvoted(): boolean {
     const { config, core } = this.#group;
     const { role, leader } = core;
@@ -94,7 +102,10 @@ export class Conflict {
     return tally(config, (voter) => !this.#foreign.has(voter)) === "lost";
   }
 
-  /** How many voters the sender has at least, if the message shows that it is a working leader. */
+  /**
+   * If the message shows that its sender is a working leader, returns a lower bound on its number
+   * of voters.
+   */
   #claimOf(message: WireMessage): number | undefined {
     if (message.type === "history-claim") return message.voters;
     if (message.type !== "heartbeat-request") return undefined;

@@ -21,7 +21,10 @@ export interface Fork {
 
 type Log = Pick<RaftCore, "termAt" | "commitIndex">;
 
-/** Compares two logs by their terms after `shared`, up to whose first entry they are equal. */
+/**
+ * Looks for a fork in the terms after `shared`. The two logs are known to be equal up to the first
+ * entry of that term.
+ */
 export function compareLineages(
   own: Lineage,
   theirs: Lineage,
@@ -43,7 +46,7 @@ export function compareLineages(
   return found && { index: found.index, isCertain: certain !== undefined };
 }
 
-/** The committed entries whose terms follow from a lineage. */
+/** Returns the committed positions whose terms can be derived from a lineage. */
 function committedEntries(terms: readonly TermStart[], committed: LogPosition): LogPosition[] {
   const entries = terms.flatMap((start) => [
     { index: shiftIndex(start.index, -1), term: start.previousTerm },
@@ -52,7 +55,7 @@ function committedEntries(terms: readonly TermStart[], committed: LogPosition): 
   return [...entries.filter(({ index }) => index <= committed.index), committed];
 }
 
-/** Whether no log can have both `start` and all of `entries`, since terms never decrease. */
+/** Whether `start` contradicts one of `entries`, given that terms never decrease along a log. */
 function excludes(start: TermStart, entries: readonly LogPosition[]): boolean {
   return entries.some(({ index, term }) =>
     index >= start.index ? term < start.term : term > start.previousTerm,

@@ -1,21 +1,22 @@
 /**
- * Keeps apart the histories of groups that were bootstrapped separately. Their terms and indexes
+ * Prevents the logs of separately bootstrapped groups from being mixed. Their terms and indexes
  * coincide, so Raft's log matching would join them without an error.
  *
- * A group's first leader draws a random ID for the first entry of its term, and the ID shares the
- * fate of that entry: it is stored in the same write, dropped if another first leader overwrites
- * the entry, and final once the entry is committed. So the members of one founding never have two
- * committed IDs. Every message carries the sender's; `relation.ts` compares them.
+ * A *founding* is one bootstrap of a group, its *founders* are the initial members, and a *history*
+ * is the log that descends from it. A *lineage* lists where each term of a log begins.
  *
- * The ID is not part of the entry, which earlier releases could not apply. Their logs have none,
- * and their messages are not checked. A leader with such a log takes a committed ID from a member,
- * or draws one for a new empty entry once all members have reported that they have none.
+ * A group's first leader generates a random ID for the first entry of its term. The ID is stored in
+ * the same write as that entry, is dropped if another first leader overwrites the entry, and is
+ * final once the entry is committed. So the members of one founding never have two committed IDs.
+ * Every message carries the sender's ID, and `relation.ts` compares it with the receiver's.
  *
- * Copies of one founding can also fork, which `term-starts.ts` and `fork.ts` find.
+ * The ID is not part of the entry, because earlier releases could not apply such an entry. Their
+ * logs have no ID, and their messages are not checked. A leader with such a log adopts a committed
+ * ID from a member, or generates one for a new empty entry once all members have reported that they
+ * have none.
  *
- * A *founding* is one bootstrap of a group, its *founders* are the initial members, and a *history* is
- * the log that descends from it. A *fork* means that two copies have committed different entries. A
- * *lineage* lists where each term of a log begins.
+ * Two copies of one founding can also *fork*, that is, commit different entries. `term-starts.ts`
+ * and `fork.ts` detect this.
  */
 
 import { crc32 } from "node:zlib";
@@ -47,13 +48,16 @@ const NO_HISTORY: History = {
   isCommitted: false,
 };
 
-/** The initial snapshot stands at index 1. */
+/** The index of a group's first entry. Index 1 is the initial snapshot. */
 const FIRST_ENTRY = toLogIndex(2);
 
-/** The round of the queries that belong to no conflict. */
+/** The round number of history queries that are not part of a `Conflict`. */
 const NO_ROUND = 0;
 
-/** These rare messages carry all terms, because the addressee must be able to check them at once. */
+/**
+ * These rare messages list all terms of the log, because the recipient must be able to check them
+ * at once.
+ */
 const WITH_ALL_TERMS: ReadonlySet<WireMessage["type"]> = new Set([
   "pre-vote-request",
   "vote-request",
@@ -70,10 +74,12 @@ export class GroupIdentity {
   readonly checks = new Set<{ readonly peer: NodeId; hasMatched: boolean }>();
   readonly #group: CheckedGroup;
   readonly #terms: TermStarts;
-  /** `own` with its terms, and the `own` that it was made from. */
+  /** Caches the result of `durable`, together with the value of `own` that it was built from. */
   #durable: { readonly of: History; readonly history: History };
   #conflict: Conflict | undefined;
-  /** The term in which an ID was last dropped. Earlier messages were made for other entries. */
+  /**
+   * The term in which an ID was last dropped. Messages from earlier terms refer to other entries.
+   */
   #droppedInTerm = 0;
   /** The members that have told this leader, in `term`, that they have no ID. */
   #withoutId: { readonly term: number; readonly members: Set<NodeId> } | undefined;
@@ -86,7 +92,7 @@ export class GroupIdentity {
     this.update();
   }
 
-  /** What to store with the hard state. */
+  /** The history to store with the hard state, or undefined if the log has no ID. */
   get durable(): History | undefined {
     const { id, founders, start, isCommitted } = this.own;
     if (id === 0) return undefined;
@@ -97,7 +103,7 @@ export class GroupIdentity {
     return this.#durable.history;
   }
 
-  /** What to say about this member's log in a message. */
+  /** Returns the description of this member's log to attach to a message. */
   stateFor({ type, to }: WireMessage): StatedHistory {
     return withLineage(this.own, this.#terms.lineage(WITH_ALL_TERMS.has(type) ? undefined : to));
   }
@@ -112,15 +118,18 @@ export class GroupIdentity {
     });
   }
 
-  /** Whether a message has waited so long that `own` does not describe it. It must not be sent. */
+  /**
+   * Whether a message dates from before the last ID was dropped, so that `own` would describe it
+   * wrongly. Such a message must not be sent.
+   */
   isOutdated(message: WireMessage): boolean {
     return this.#droppedInTerm > 0 && "term" in message && message.term < this.#droppedInTerm;
   }
 
   /**
-   * Checks a message before the group sees it. It may stop the group.
-   * @param theirs the sender's history; undefined from an earlier release
-   * @returns what to handle, if anything
+   * Checks a message before the group handles it. This check may stop the group.
+   * @param theirs the sender's history; undefined if the sender runs an earlier release
+   * @returns the message to handle, or undefined if there is none
    */
   admit(
     message: PeerMessage | HostMessage | HistoryMessage,
@@ -151,7 +160,7 @@ export class GroupIdentity {
     return undefined;
   }
 
-  /** Follows the core after it has handled a message that `admit` let through. */
+  /** Updates the ID and the terms after the core has handled a message that `admit` accepted. */
   learn(message: PeerMessage, theirs: StatedHistory | undefined): void {
     this.update();
     if (!this.own.isCommitted) this.#learnId(message, theirs);
@@ -159,7 +168,10 @@ export class GroupIdentity {
     if (lineage !== undefined) this.#terms.adopt(lineage);
   }
 
-  /** Terms can be compared only within one founding. */
+  /**
+   * Returns the sender's lineage only if it has the same ID, since terms of different foundings
+   * cannot be compared.
+   */
   #lineageOf(theirs: StatedHistory | undefined): StatedHistory["lineage"] {
     return this.own.id !== 0 && theirs?.id === this.own.id ? theirs.lineage : undefined;
   }
@@ -168,7 +180,8 @@ export class GroupIdentity {
   #fits(message: WireMessage, theirs: StatedHistory, shared: TermStart | undefined): boolean {
     const lineage = this.#lineageOf(theirs);
     if (lineage?.isPartial === true && shared === undefined) {
-      // The sender is wrong about what this log has. The answer makes it send all of its terms.
+      // The sender left out terms that it wrongly assumes this log has. The answer makes it send
+      // them all.
       this.#answer(message, NO_ROUND);
       return false;
     }
@@ -233,7 +246,10 @@ export class GroupIdentity {
     }
   }
 
-  /** Brings `own` in line with the core's log. Call it before the core's work is handed out. */
+  /**
+   * Updates `own` to match the core's log. Call it before collecting the core's messages and
+   * writes.
+   */
   update(): void {
     if (!this.own.isCommitted) this.#updateId();
     this.#terms.update();
@@ -299,7 +315,7 @@ export class GroupIdentity {
 
   #adopt(theirs: History): void {
     const { core } = this.#group;
-    // A member without entries may still found another history, which needs an ID of its own.
+    // A member without entries may still start another history, which would need its own ID.
     if (theirs.id === 0 || core.lastIndex < FIRST_ENTRY) return;
     const { index, term } = theirs.start;
     if (theirs.isCommitted || core.termAt(index) === term) this.own = withoutLineage(theirs);
@@ -339,7 +355,7 @@ function withoutLineage({ id, founders, start, isCommitted }: History): History 
   return { id, founders, start, isCommitted };
 }
 
-/** Never 0, except for a member that has no configuration yet. */
+/** Returns a checksum of the members. It is 0 only if there is no configuration yet. */
 function checksumOf({ voters, learners }: ConfigState): number {
   if (voters.length === 0) return 0;
   return crc32(`${voters.join(",")};${learners.join(",")}`) || 1;
