@@ -16,7 +16,7 @@ import type { GroupUpdate } from "../wal/group-update.js";
 import type { HostMeter } from "./observer.js";
 import type { GroupLogs } from "./ports.js";
 
-/** What to write for one group, and whom to tell. */
+/** One group's update to the log, with the callbacks for its outcome. */
 export interface WriteJob {
   readonly update: GroupUpdate;
   readonly mustSync: boolean;
@@ -43,7 +43,7 @@ export interface LogWriterDeps {
   readonly onDescriptors?: (isShort: boolean) => void;
   /** Called at each write that the log's index has no room for. */
   readonly onIndexFull: () => void;
-  /** Called when the index takes entries again. */
+  /** Called when the index accepts entries again. */
   readonly onIndexRoom: () => void;
   readonly meter: HostMeter;
 }
@@ -53,20 +53,23 @@ const UPDATE_BYTES = 512;
 const ENTRY_OVERHEAD_BYTES = 16;
 const TERM_BYTES = 12;
 
-/** Failures that may pass, so that the write is tried again. */
+/** Temporary failures, after which the write is retried. */
 const SHORTAGES: ReadonlySet<RaftWalErrorCode> = new Set([
   "RAFT_WAL_DISK_FULL",
   "RAFT_WAL_TOO_MANY_FILES",
   "RAFT_WAL_BACKLOG_FULL",
 ] as const);
 
-/** Failures that one update of the batch is to blame for. */
+/** Failures that are caused by a single update in the batch. */
 const REFUSALS: ReadonlySet<RaftWalErrorCode> = new Set([
   "RAFT_WAL_INVALID_UPDATE",
   "RAFT_WAL_BATCH_TOO_LARGE",
 ] as const);
 
-/** A shortage is `waiting` until {@link LogWriter.retry}, then `trying` until that write ends. */
+/**
+ * After a temporary failure, the state is `waiting` until {@link LogWriter.retry} is called, and
+ * then `trying` until the retried write ends.
+ */
 type Shortage = "none" | "waiting" | "trying";
 
 export class LogWriter {
@@ -81,7 +84,7 @@ export class LogWriter {
   readonly #dropped = new Set<number>();
   #writingSince = 0;
   #shortage: Shortage = "none";
-  /** What the log last refused a write with, while there is a shortage. */
+  /** The log's latest error, while a temporary failure lasts. */
   #refusal: RaftWalError | undefined;
   readonly #deferred = new DeferredJobs();
   #indexFullSince: number | undefined;
@@ -120,14 +123,14 @@ export class LogWriter {
     }
   }
 
-  /** Writes what waits, now or as soon as the write in progress is done. */
+  /** Writes the queued jobs, now or as soon as the write in progress is done. */
   flush(): void {
     if (this.#hasFailed || this.#shortage === "waiting") return;
     if (this.#writing !== undefined || this.#jobs.length === 0) return;
     this.#writing = this.#drain();
   }
 
-  /** Tries again what found no space, or no room in the index. */
+  /** Retries the jobs that failed for lack of disk space or of room in the index. */
   retry(): void {
     if (this.#deferred.isDeferring) {
       this.#release();
@@ -153,7 +156,9 @@ export class LogWriter {
     return this.#answer;
   }
 
-  /** Resolves when nothing is in progress; what found no space may still wait. */
+  /**
+   * Resolves when no write is in progress. Jobs that failed for lack of space may still be queued.
+   */
   async settle(): Promise<void> {
     while (this.#writing !== undefined) await this.#writing;
   }
@@ -227,7 +232,8 @@ export class LogWriter {
 
   async #afterFailure(error: unknown, jobs: readonly WriteJob[]): Promise<boolean> {
     if (isRaftWalError(error) && error.outcome === "not-applied") {
-      // A dropped group may be opened again with another state, which its old jobs must not follow.
+      // A dropped group may be reopened with a different state, so its old jobs must not be
+      // retried.
       const isKept = ({ update }: WriteJob): boolean => !this.#dropped.has(update.group);
       const left = this.#dropped.size === 0 ? jobs : jobs.filter(isKept);
       this.#dropped.clear();
@@ -358,7 +364,7 @@ export class DeferredJobs {
     return jobs.filter((job) => !this.takes(job));
   }
 
-  /** Keeps `job` if it has to wait. */
+  /** Defers `job` if it has to wait, and returns whether it did. */
   takes(job: WriteJob): boolean {
     const { update } = job;
     const mustWait = hasEntries(update) || this.#groups.has(update.group);

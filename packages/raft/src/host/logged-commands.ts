@@ -8,8 +8,8 @@ import type { Command, OnDiskStateMachine } from "./state-machine.js";
 
 /**
  * Yields the commands up to `through`, newest first, as far back as the log goes. A state machine
- * on disk can use it to rebuild what it derives from them. It ends at a command of a `RaftGroup`
- * session, which may be a repetition.
+ * on disk can use them to rebuild derived data. It stops at a command of a `RaftGroup` session,
+ * which may be a duplicate.
  * @param through all entries up to this index are committed
  * @returns at the end, whether these were all commands that the group ever had
  */
@@ -31,14 +31,14 @@ export function* latestCommands(
 }
 
 const BATCH_BYTES = 256 * 1024;
-/** The initial snapshot stands at index 1. */
+/** The index of a group's first entry. Index 1 is the initial snapshot. */
 const FIRST_ENTRY = 2;
 
 /**
  * Applies the commands in `(applied, through]` to a state machine that has fallen behind its last
- * checkpoint, for example because its files were removed. It gives up if the log lacks some, or at
- * a command of a session, which may be a repetition.
- * @returns the last command that the state machine holds afterwards
+ * checkpoint, for example because its files were removed. It gives up if the log lacks some of
+ * them, or at a command of a client session, which may be a duplicate.
+ * @returns the index of the last command that the state machine holds afterwards
  */
 export async function catchUp(
   machine: OnDiskStateMachine,

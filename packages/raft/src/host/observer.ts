@@ -36,11 +36,11 @@ export interface LogWrite {
 export interface HostMeter {
   /** The log has finished a write. Its time includes the fdatasync. */
   onWrite?(write: LogWrite): void;
-  /** The proposals of one pass have been applied here, `ms` after that pass. */
+  /** Proposals that were submitted together have been applied here, `ms` after their submission. */
   onApplied?(group: number, proposals: number, ms: number): void;
   /** The state machine has applied a batch of commands in `ms`. */
   onCommands?(group: number, commands: number, ms: number): void;
-  /** The reads of one round may be served, `ms` after the leader was asked. */
+  /** A batch of reads may be served, `ms` after the leader was asked. */
   onReads?(group: number, reads: number, ms: number): void;
   /** A frame has been handed to the transport, or was refused by it. */
   onFrameSent?(to: NodeId, bytes: number, isTaken: boolean): void;

@@ -1,4 +1,4 @@
-/** Puts a host together from this machine's disk, clock and network. */
+/** Creates a host that uses this machine's disk, clock and network. */
 
 import { join } from "node:path";
 import type { TcpTransportOptions } from "../transport/tcp-options.js";

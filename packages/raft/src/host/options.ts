@@ -138,7 +138,7 @@ export interface GroupOptions {
 
 export type GroupLimits = ReturnType<typeof resolveGroupOptions>["limits"];
 
-/** What an entry may need in a batch beside its data. */
+/** The most bytes that an entry needs in a log batch in addition to its data. */
 const ENTRY_ROOM_BYTES = 2 * KIB;
 
 /**
@@ -216,7 +216,7 @@ export const HOST_OPTIONS = {
   diskStallMs: {},
 } satisfies OptionTable<RaftHostOptions>;
 
-/** With a drift of 0.5, no time would be left of a lease. */
+/** The drift must be below 0.5, because a lease is shortened by twice the drift. */
 function requireDrift(name: string, drift: number): void {
   requireType(name, drift, "number");
   if (!(drift > 0 && drift < 0.5))
@@ -234,7 +234,7 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
   return { ...merged, diskStallMs, observer: guardObserver(merged.observer) };
 }
 
-/** Version, length and code of a section, and the numbers of a message, at their largest. */
+/** The most bytes that a message needs for its frame version, section header and numeric fields. */
 const MESSAGE_ROOM_BYTES = 128;
 /** The most that an entry takes in a frame beside its command; see `entryBytes`. */
 const FRAMED_ENTRY_BYTES = 32 + ENVELOPE_BYTES;

@@ -1,8 +1,9 @@
 /**
- * Receives snapshots from other hosts. A snapshot is checked and durable before the core hears of
- * it. An interrupted transfer is kept, so that the sender can resume it.
+ * Receives snapshots from other hosts. A snapshot is verified and made durable before it is passed
+ * to the Raft core. An interrupted transfer is kept, so that the sender can resume it.
  *
- * Bounds: one snapshot per sender and group; `MAX_TRANSFERS` in progress, and as many interrupted.
+ * There is at most one snapshot per sender and group. At most `MAX_TRANSFERS` transfers are in
+ * progress, and as many interrupted ones are kept.
  */
 
 import type { NodeId } from "../core/ids.js";
@@ -37,10 +38,11 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Receives a stream. Resolves when the snapshot is stored and the core has been told.
+   * Receives a stream. Resolves when the snapshot is stored and has been passed to the core. Any
+   * error is also reported to the sender.
    * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`, `RAFT_HOST_OVERLOADED`,
-   *   `RAFT_HOST_OTHER_HISTORY`, `RAFT_HOST_SNAPSHOT_DAMAGED`; what the stream and the file system
-   *   throw. The sender hears of it
+   *   `RAFT_HOST_OTHER_HISTORY`, `RAFT_HOST_SNAPSHOT_DAMAGED`; errors of the stream and the file
+   *   system
    */
   async receive(
     from: NodeId,
@@ -175,7 +177,7 @@ export class SnapshotReceiver {
     const { message, history } = header;
     const { meta } = message.snapshot;
     group.step({ ...message, snapshot: { meta, data: fileData(file) } }, history);
-    // The group works at once, so that the file can be removed if the core ignores the snapshot.
+    // Run the group now, so that the file can be removed if the core ignores the snapshot.
     group.work(this.#host.ports.clock.monotonicMs());
     this.#host.markDirty(group);
     if (!group.compaction.names(file)) await this.#host.files.remove(file);

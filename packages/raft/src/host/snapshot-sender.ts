@@ -1,12 +1,13 @@
 /**
- * Sends a leader's snapshots to members, each over its own stream, so that they hold up no frames.
+ * Sends a leader's snapshots to members. Each uses its own stream, so that it does not delay the
+ * *frames* (batches of Raft messages).
  *
- * It always sends a file. A state machine in memory has one already; for one on disk it is written
- * first. The file of an interrupted transfer is kept to resume it, as long as the log still has the
- * entries that follow it.
+ * A snapshot is always sent from a file. An in-memory state machine already has one; for an on-disk
+ * one, the file is written first. The file of an interrupted transfer is kept for resuming, as long
+ * as the log still has the entries that follow it.
  *
- * Bounds: one transfer per member and group (the core ensures it), `MAX_TRANSFERS` in all, as many
- * files kept, and `maxSnapshotBytesPerSecond`.
+ * The Raft core starts at most one transfer per member and group. At most `MAX_TRANSFERS` run at
+ * once, and as many files are kept. Together they send at most `maxSnapshotBytesPerSecond`.
  */
 
 import { sleep } from "@titan/platform";
@@ -49,13 +50,13 @@ export class SnapshotSender {
     this.#pace = new Pace(host.ports.clock, host.options.maxSnapshotBytesPerSecond);
   }
 
-  /** Begins to send the snapshot that `message` names; the group is told how it went. */
+  /** Starts sending the snapshot that `message` names, and reports the outcome to the group. */
   send(group: HostedGroup, message: SnapshotRequest): void {
     const isOnDisk = group.machine.kind === "on-disk";
     if (!isOnDisk && snapshotFile(message.snapshot) === undefined) {
       // The initial snapshot holds only the members, so it fits a frame.
       group.send(message);
-      // Frames are not confirmed. If this one is lost, the next probe finds out.
+      // Frames are not acknowledged. If this one is lost, the leader's next probe detects it.
       group.reportSnapshot(message.to, true);
       return;
     }
@@ -221,7 +222,7 @@ export function keyOf(group: number, member: NodeId): string {
 export class Pace {
   readonly #clock: Clock;
   readonly #bytesPerMs: number;
-  /** The time until which the bytes granted so far use up the rate. */
+  /** The earliest time at which more bytes may be sent without exceeding the rate. */
   #freeAtMs = 0;
 
   constructor(clock: Clock, bytesPerSecond: number) {

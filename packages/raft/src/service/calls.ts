@@ -1,4 +1,4 @@
-/** The calls in progress on one member: their deadlines, their retries and their bounds. */
+/** Tracks the calls in progress on one member, and handles their deadlines, retries and limits. */
 
 import { reasonOf, waitFor } from "@titan/platform";
 import type { Clock } from "../wal/ports.js";
@@ -9,7 +9,7 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 export const NO_ANSWER = "no answer yet; a majority of the members must be running";
 
 export class Call {
-  /** An attempt may have taken effect. */
+  /** Whether an attempt may have taken effect. */
   isUncertain = false;
   /** Why the last attempt failed. */
   reason = NO_ANSWER;
@@ -20,7 +20,7 @@ export class Call {
   /** Ends the current wait. */
   wake: () => void = () => undefined;
   readonly ended: Promise<never>;
-  /** From then on, too little time is left to start a command. */
+  /** The time after which too little of the timeout is left to start a command. */
   lateAtMs = 0;
   #reject: (error: Error) => void = () => undefined;
 
@@ -84,7 +84,8 @@ export class Calls {
 
   /**
    * Repeats `attempt` until it succeeds, fails with a `RaftServiceError`, or the call ends. An
-   * attempt without an answer is given up at {@link wakeAll}, and after a time that doubles.
+   * unanswered attempt is abandoned when {@link wakeAll} is called, or after a timeout that doubles
+   * each time.
    */
   async retry<Value>(call: Call, attempt: () => Promise<Value>): Promise<Value> {
     const { electionMs, host } = this.#settings;
@@ -96,7 +97,8 @@ export class Calls {
         maxWaitMs = Math.min(2 * maxWaitMs, 16 * electionMs);
       } catch (error) {
         if (isRaftServiceError(error)) throw error;
-        // The host's advice does not apply, because every call waits for a leader.
+        // Remove the host's advice to use `waitForLeader`, because every call here waits for a
+        // leader.
         call.reason = reasonOf(error).replace(/\. Use waitForLeader.*/, "");
         if (call.error === undefined) await this.#wait(call, host.tickMs);
       }
@@ -108,7 +110,7 @@ export class Calls {
     return this.#clock.monotonicMs() >= call.lateAtMs;
   }
 
-  /** Has every call try again now, because the way to the leader has changed. */
+  /** Makes every call retry now, because the leader or the connection to it has changed. */
   wakeAll(): void {
     for (const call of this.#running) call.wake();
   }

@@ -1,9 +1,10 @@
 /**
- * Lends JSON state to one call of a user's function, through proxies that record every change.
+ * Gives one call of a user's function access to JSON state, through proxies that record every
+ * change.
  *
  * A rollback undoes the changes. A commit replaces each assigned value by its JSON copy, so the
- * state is always exactly what a snapshot of it would restore: a tree without shared objects. Both
- * cost as much as the changes, whatever the size of the state.
+ * state is always exactly what a snapshot of it would restore: a tree without shared objects. The
+ * cost of both is proportional to the changes, not to the size of the state.
  */
 
 import { jsonValues } from "@titan/kv-common";
@@ -24,7 +25,7 @@ const json = jsonValues<unknown>();
 
 export class Draft<State> {
   readonly state: State;
-  /** Why changes are refused. */
+  /** The error message for attempts to change the state. Undefined while changes are allowed. */
   #refusal: string | undefined;
   readonly #proxies = new Map<object, object>();
   readonly #targets = new Map<unknown, object>();
@@ -131,7 +132,10 @@ export class Draft<State> {
     });
   }
 
-  /** An object that has left its place in the state is moved once. Any other is copied. */
+  /**
+   * Returns the value to store at the commit. An object that was removed from its old place in the
+   * state is reused for its first new place. Any other value is copied.
+   */
   #stored(key: string, value: unknown, displaced: Set<unknown>): unknown {
     if (value === ABSENT || value === undefined) return ABSENT;
     const target = this.#targets.get(value);

@@ -11,7 +11,7 @@ import type { Channel } from "./channel.js";
 import { membershipRefused, RaftServiceError } from "./errors.js";
 import { type Packet, unpack } from "./packet.js";
 
-/** What a member asks of the leader. Each may be repeated without further effect. */
+/** A member's request to the leader. Every request is idempotent. */
 export type Request =
   | { readonly type: "command"; readonly session: SessionRequest }
   | { readonly type: "open-session" | "found" }
@@ -47,7 +47,9 @@ export interface ForwarderDeps {
 export class Forwarder {
   readonly #deps: ForwarderDeps;
   readonly #awaited = new Map<number, (reply: Uint8Array | Failure) => void>();
-  /** Starts at random, so that a reply to an earlier process is not taken for one to this. */
+  /**
+   * Starts at a random value, so that a reply meant for an earlier process matches no new request.
+   */
   #lastId: number;
   #client: number | undefined;
   #opening: { readonly call: Call; readonly done: Promise<unknown> } | undefined;
@@ -117,7 +119,8 @@ export class Forwarder {
         const reply = await answer;
         if (!("message" in reply)) return reply;
         const final = toFinal(reply, wasUncertain);
-        // The network may deliver a request twice, so a remote "try again" proves nothing.
+        // The network may deliver a request twice, so a retryable failure from a remote leader does
+        // not prove that the request had no effect.
         const isCertain = leader === undefined && reply.outcome === "not-applied";
         if (id === attempt && (isCertain || final !== undefined)) call.isUncertain = wasUncertain;
         throw final ?? new Error(reply.message);
@@ -142,7 +145,10 @@ export class Forwarder {
     }
   }
 
-  /** An address may lead to another service with the same name and node IDs. */
+  /**
+   * Serves another member's request after checking its founding ID, because an address may lead to
+   * another service with the same name and node IDs.
+   */
   async #serveRemote(founding: number | undefined, request: Request, body: Uint8Array) {
     const isStarting = request.type === "found" || request.type === "enlist";
     if (founding === undefined ? !isStarting : founding !== this.#deps.founding()) {
@@ -153,7 +159,10 @@ export class Forwarder {
     return this.#deps.serve(request, body);
   }
 
-  /** Without a remote leader the request is served here, or the host says why there is no leader. */
+  /**
+   * Sends a request to the leader. Without a remote leader, it is served locally, which either
+   * succeeds or fails with the reason why there is no leader.
+   */
   #send(leader: number | undefined, id: number, request: Request, body: Uint8Array) {
     if (leader === undefined) return this.#deps.serve(request, body).catch(toFailure);
     const { channel } = this.#deps;
@@ -194,7 +203,7 @@ function hasExpired(error: unknown): boolean {
   return ((error as Error).cause as Failure | undefined)?.code === EXPIRED;
 }
 
-/** The error for a failure that another attempt cannot cure. */
+/** Returns the error for a permanent failure, or undefined if a retry may succeed. */
 function toFinal(failure: Failure, wasUncertain: boolean): RaftServiceError | undefined {
   const { code = "", message } = failure;
   const outcome = wasUncertain ? "unknown" : "not-applied";

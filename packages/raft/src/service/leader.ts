@@ -27,7 +27,7 @@ export interface Member {
 }
 
 export const MAX_MEMBERS = 64;
-/** Election timeouts for which one change of members may hold up the others. */
+/** How many election timeouts one membership change may take while it blocks the others. */
 const CHANGE_ELECTIONS = 3;
 
 export class Leader {
@@ -78,7 +78,7 @@ export class Leader {
     await this.#propose({ type: "found", founding }, settings.initial);
   }
 
-  /** Lets a node with an empty directory take an ID, unless another disk has had that ID. */
+  /** Grants an ID to a node with an empty directory, unless another member has or had that ID. */
   async #admit(node: number, address: string): Promise<void> {
     const { group, machine, channel } = this.#member;
     const { addresses, removed } = machine.roster;
@@ -104,7 +104,10 @@ export class Leader {
     await group.addMember(node, { timeoutMs: CHANGE_ELECTIONS * settings.electionMs });
   }
 
-  /** Retires the ID first, so that the node cannot enlist again, and a later leader can finish. */
+  /**
+   * Removes a member. Its ID is first recorded as removed, so that the node cannot enlist again and
+   * a later leader can finish the removal.
+   */
   async #remove(node: number): Promise<void> {
     const { group, machine, channel, settings } = this.#member;
     const { addresses, removed } = machine.roster;

@@ -1,4 +1,4 @@
-/** Puts a service together from this machine's disk, clock and network. */
+/** Creates a service member that uses this machine's disk, clock and network. */
 
 import { reasonOf } from "@titan/platform";
 import { nodeFreeBytes, nodeHostPorts } from "../host/ports.js";
@@ -15,9 +15,12 @@ import { membershipRefused } from "./errors.js";
 import { resolveOptions, type ServiceOptions } from "./options.js";
 import { type ServiceDeps, startService } from "./start-service.js";
 
-/** Failures of a dial that come from the settings of either end, so that waiting cannot help. */
+/** Matches connection failures caused by the settings of either side, which a retry cannot fix. */
 const MISMATCH = /certificate|altnames|SSL routines|unauthorized|wrong-cluster|bad-magic/i;
-/** Ends that disagree on TLS just hang up, but so does a proxy whose server is starting. */
+/**
+ * Matches a closed connection. This may mean that the two sides disagree on TLS, or only that the
+ * server behind a proxy is still starting.
+ */
 const HANG_UP = /closed during the handshake|ECONNRESET|socket disconnected/;
 const MAX_HANG_UPS = 30;
 
@@ -43,7 +46,10 @@ export async function openService<State extends object, Command, Result>(
   return (await startService(deps, settings)) as Service<State, Command, Result>;
 }
 
-/** Dials an ID that nobody has. The refusal names the node, and a second dial checks the rest. */
+/**
+ * Finds the ID of the node at `address`. It first connects with an ID that no node has, because the
+ * refusal names the actual node. A second connection then verifies the other settings.
+ */
 async function identify(tcp: TcpTransportDeps, tls: TcpTlsOptions | undefined, address: string) {
   let found: number | undefined;
   const knock = async (peer: number, secure: TcpTlsOptions | undefined): Promise<void> => {
@@ -67,7 +73,7 @@ async function identify(tcp: TcpTransportDeps, tls: TcpTlsOptions | undefined, a
   return peer;
 }
 
-/** Adds advice to the failures of `find`, and makes those final that waiting cannot cure. */
+/** Adds advice to the errors of `find`, and turns those that a retry cannot fix into refusals. */
 function explained(find: ServiceDeps["identify"]): ServiceDeps["identify"] {
   let hangUps = 0;
   return (address) =>

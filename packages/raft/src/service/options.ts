@@ -103,7 +103,7 @@ const NAMES: OptionNames<AnyOptions> = {
 };
 
 const MIB = 1024 * 1024;
-/** Timers cannot wait longer. */
+/** The longest delay that a timer supports, in milliseconds. */
 const MAX_COUNT = 2 ** 31 - 1;
 const UNSPECIFIED_HOSTS = ["0.0.0.0", "::"];
 

@@ -17,7 +17,7 @@ export interface Greeting {
   readonly address: string;
   readonly founding: Founding | undefined;
   readonly isLeader: boolean;
-  /** The receiver has been removed, and the sender has durably applied that. */
+  /** Whether the receiver has been removed, and the sender has durably applied that removal. */
   readonly isRemoved: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface Greeting {
 const KEPT_ROUNDS = 10;
 
 export class Peers {
-  /** The leader according to greetings, for a node that Raft does not talk to yet. */
+  /** The leader according to greetings. A node uses it until it receives Raft messages. */
   announcedLeader: number | undefined;
   readonly #member: Member;
   readonly #greeted = new Map<number, { address: string; isForeign: boolean; rounds: number }>();
@@ -105,7 +105,8 @@ export class Peers {
     if (greeting.isLeader) this.announcedLeader = from;
     else if (this.announcedLeader === from) this.announcedLeader = undefined;
     const isMove = channel.addresses.get(from) !== address;
-    // A node that cannot show that it belongs here does not displace a working connection.
+    // A node that has not proved that it belongs to this service must not replace the address of a
+    // working connection.
     if (!isMove || isKnown || !channel.connected.has(from)) this.#remember(from, address, false);
     return undefined;
   }

@@ -1,4 +1,4 @@
-/** One running member: the public calls, the background work, and stopping. */
+/** Implements one running member of a service: its public calls, background work and shutdown. */
 
 import { checkOptions, guardListener, reasonOf } from "@titan/platform";
 import { toNodeId } from "../core/ids.js";
@@ -32,7 +32,7 @@ export class RunningService implements Service<unknown, unknown, unknown> {
   #cancelRound = (): void => undefined;
   #isVoter = false;
   #isMaintaining = false;
-  /** A call is waiting to join or leave, and reports a removal itself. */
+  /** Whether a join or leave call is in progress. That call reports a removal, not `onFailure`. */
   #isAttended = false;
 
   constructor(parts: ServiceParts) {
@@ -149,7 +149,7 @@ export class RunningService implements Service<unknown, unknown, unknown> {
     this.#peers.update();
   }
 
-  /** Stops this member without being asked to. */
+  /** Stops this member because it has failed or has been removed. */
   fail(cause: unknown): void {
     if (this.#state !== "running") return;
     const { onFailure = warn, nodeId } = this.#parts.settings;
@@ -204,7 +204,10 @@ export class RunningService implements Service<unknown, unknown, unknown> {
     else if (leader !== this.#leader) this.#parts.calls.wakeAll();
   }
 
-  /** The joining node sees only the message, so the code goes into it. */
+  /**
+   * Handles a request to join. The joining node sees only an error's message, so the code is put
+   * into the message.
+   */
   async #admit(node: number, address: string): Promise<void> {
     const options = { timeoutMs: this.#parts.settings.electionMs };
     await this.#ask("the request", { type: "admit", node, address }, options).catch((error) => {
@@ -221,7 +224,9 @@ export class RunningService implements Service<unknown, unknown, unknown> {
     });
   }
 
-  /** Finishes what a crash may have interrupted, and publishes a changed address. */
+  /**
+   * Finishes a join or removal that a crash may have interrupted, and publishes a changed address.
+   */
   async #maintain(): Promise<void> {
     const { settings, machine, group } = this.#parts;
     if (this.#isMaintaining || this.#isAttended || this.#leader === undefined) return;

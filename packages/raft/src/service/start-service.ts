@@ -27,7 +27,10 @@ export interface ServiceDeps {
 }
 
 const GROUP = 1;
-/** What an entry needs beside the command; the largest header lists the founders. */
+/**
+ * The bytes that an entry may need in addition to its command. The largest header is the list of
+ * initial members.
+ */
 const HEADER_BYTES = 32 * 1024;
 const REFUSAL = /RAFT_SERVICE_MEMBERSHIP_REFUSED: (.*)/s;
 
@@ -88,7 +91,8 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
     const options = { ...settings.host, observer };
     host = await RaftHost.start({ ...parts, ...(freeBytes && { freeBytes }) }, options);
     if (join === undefined || !isEmpty(log.storage(GROUP))) return await open(host);
-    // The group stays closed until the ID is known to be free: an empty disk must not vote.
+    // Open the group only once the ID is known to be unused, because a member that has lost its
+    // disk must not vote.
     const joining = { name: `joining through ${join}`, timeoutMs: settings.joinTimeoutMs };
     await calls.run(joining, (call) => seekAdmission(call, { deps, settings, calls, channel }));
     const admitted = await open(host);
@@ -121,7 +125,7 @@ async function seekAdmission(
   });
 }
 
-/** Returns a function that has `run` called soon, once for all calls until then. */
+/** Returns a function that schedules `run`. All calls made before it runs share that one run. */
 function coalesced(ports: HostPorts, run: () => unknown): () => void {
   let isDue = false;
   return () => {

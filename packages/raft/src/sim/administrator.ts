@@ -27,7 +27,9 @@ export class Administrator {
   #replacement: Replacement | undefined;
   /** Groups in which a change is in progress. */
   readonly #busy = new Map<number, symbol>();
-  /** The `group/node` pairs that must not be added, because the group is being removed there. */
+  /**
+   * The `group/node` pairs in which the node must not be added, because it is deleting that group.
+   */
   readonly #leaving = new Set<string>();
 
   constructor(world: SimWorld) {
@@ -65,8 +67,9 @@ export class Administrator {
   }
 
   /**
-   * Removes a member, and then the group from its host. It must not be added again before that is
-   * done, or it would forget what it acknowledged as a member.
+   * Removes a member from a group, and then deletes the group on that member's host. The member
+   * must not be added back before the deletion is done, or it would lose entries that it has
+   * acknowledged.
    */
   removeGroup({ group, dice, forMs }: Extract<Fault, { kind: "remove-group" }>): void {
     const { settings, trace, nodes, loop } = this.#world;

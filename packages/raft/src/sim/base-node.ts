@@ -1,4 +1,4 @@
-/** What the nodes of all simulations share: a disk, and a process on it that starts and crashes. */
+/** The base class of all simulated nodes: a disk, and a process that can start and crash. */
 
 import type { HostPorts } from "../host/ports.js";
 import { SeededRandom } from "../testing/seeded-random.js";
@@ -30,7 +30,7 @@ export abstract class BaseNode {
     this.disk = this.emptyDisk();
   }
 
-  /** What a new process does. */
+  /** Runs the startup code of a new process. */
   protected abstract boot(): Promise<void>;
   protected abstract onBootFailed(error: unknown): void;
 

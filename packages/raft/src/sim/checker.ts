@@ -1,6 +1,6 @@
 /**
- * Checks the invariants whenever something happens that could break one. It only looks from
- * outside: at writes to the log, events of the protocol, applied commands and answers.
+ * Checks a simulation's invariants after every event that could break one. It observes the nodes
+ * only from outside: their log writes, protocol events, applied commands and answers.
  */
 
 import type { Entry } from "../core/entry.js";
@@ -34,11 +34,11 @@ export interface Violation {
   readonly step: number;
 }
 
-/** What has been seen of a member since its process started. */
+/** The observed state of a member since its process started. */
 interface Progress {
   commit: number;
   term: number;
-  /** Committed entries up to here have been looked at. */
+  /** The index up to which committed entries have been checked. */
   noted: number;
   hasLease: boolean;
   /** The voters at the end of the last step, and after each change since. */
@@ -67,7 +67,7 @@ export class Checker {
 
   // ── the log ──────────────────────────────────────────────────────────────
 
-  /** Checks an update. Call it before the model has taken the update in. */
+  /** Checks a log update. Call it before the update is applied to the node's model of its log. */
   onSubmit(node: SimNode, update: GroupUpdate): void {
     if ("remove" in update) return;
     const model = node.model.submitted(update.group);
@@ -128,7 +128,10 @@ export class Checker {
     this.report("leader-completeness", message);
   }
 
-  /** Nobody may win a later term during a lease. Learning late of an earlier win is harmless. */
+  /**
+   * Checks that no node wins a later term while another holds a lease. A node that only now learns
+   * that it won an earlier term is harmless.
+   */
   #expectNoLease(node: SimNode, group: number, term: number): void {
     for (const { id, handle } of this.#othersWithLease(node, group)) {
       if (handle.term > term) continue;
@@ -161,7 +164,7 @@ export class Checker {
     this.#progress.delete(keyOf(node, group));
   }
 
-  /** Checks how far a member has come, after a step in which its process ran. */
+  /** Checks a member's term, commit index and lease, after a step in which its process ran. */
   checkProgress(node: SimNode, handle: RaftGroup): void {
     const progress = this.#progressOf(node, handle);
     const { term, commitIndex: commit } = handle;
@@ -200,7 +203,8 @@ export class Checker {
       if (problem !== undefined) {
         this.report("state-machine-safety", `group ${handle.id}: ${problem}`);
       }
-      // The leader may be gone before it was checked, and this member's configuration may lag.
+      // Also accept the newest known configuration. The leader may have crashed before it was
+      // checked, and this member's configuration may be out of date.
       const { newestConfig } = facts;
       const either = newestConfig ? [...progress.voters, newestConfig.voters] : progress.voters;
       if (isNew) this.#expectDurable(handle.id, { index, term }, either);

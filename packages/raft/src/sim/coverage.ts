@@ -1,6 +1,6 @@
 /**
- * Rare events that a batch of runs must have seen. Runs that never install a snapshot prove nothing
- * about snapshots.
+ * The rare events (*sites*) that a batch of simulation runs must reach. For example, runs that
+ * never install a snapshot prove nothing about snapshots.
  */
 
 export const SITES = [

@@ -12,13 +12,15 @@ import type { WireMessage } from "../wire/host-message.js";
 
 export type Verdict =
   | "accept"
-  /** One side has committed nothing, and can still take over the other's history. */
+  /** Drop the message. One side has committed nothing, and can still adopt the other's history. */
   | "ignore"
-  /** This member has no entries, but other founders. Only a snapshot replaces those. */
+  /** This member has no entries but different founders, which only a snapshot can replace. */
   | "needs-snapshot"
   /** The sender has another history. */
   | "foreign"
-  /** As `foreign`, and this member has committed nothing that could oppose the sender's leader. */
+  /**
+   * Like `foreign`, but this member has committed nothing, so it must yield to the sender's leader.
+   */
   | "overruled";
 
 type Log = Pick<RaftCore, "termAt" | "commitIndex">;
@@ -49,7 +51,10 @@ export function haveOtherFounders(own: History, theirs: History): boolean {
   return own.founders !== 0 && theirs.founders !== 0 && own.founders !== theirs.founders;
 }
 
-/** A new member is often given `founders` that include itself. It joins as if it had none. */
+/**
+ * Decides for a member that has no entries and different founders. A new member is often given
+ * `founders` that include itself, so it may join as if it had been given none.
+ */
 function compareWithoutEntries(theirs: History, message: WireMessage): Verdict {
   const { type } = message;
   if (!theirs.isCommitted) {
@@ -65,15 +70,19 @@ function acceptOnlyResponse({ type }: WireMessage): Verdict {
   return type.endsWith("-response") ? "accept" : "ignore";
 }
 
-/** For a log of an earlier release, which has entries but no ID. */
+/**
+ * Whether the sender's history contradicts this member's committed entries. This is for a log from
+ * an earlier release, which has entries but no ID.
+ */
 function contradictsCommitted({ start, isCommitted }: History, log: Log): boolean {
   if (!isCommitted || log.commitIndex < start.index) return false;
   return (log.termAt(start.index) ?? start.term) !== start.term;
 }
 
 /**
- * Whether the core would conclude that the sender has the same entries up to `index` or beyond. In
- * one history it would then have the same ID, so the terms agree only by chance.
+ * Whether the Raft core would conclude from the message that the sender has the same entries up to
+ * `index` or beyond. If so, the sender would have the same ID. As the IDs differ, the terms agree
+ * only by chance.
  */
 function reliesOnEntry(message: WireMessage, index: number, log: Log): boolean {
   const has = (position: LogPosition | undefined): boolean =>

@@ -14,7 +14,7 @@ import { MAX_TERMS } from "../../wal/term-codec.js";
 import type { Lineage } from "../wire/host-message.js";
 import type { CheckedGroup } from "./checked-group.js";
 
-/** So many of the newest terms are always kept. */
+/** How many of the newest terms are always kept. */
 const RECENT_TERMS = 32;
 const MAX_PEERS = 1024;
 
@@ -32,14 +32,17 @@ export class TermStarts {
     const { core } = group;
     this.#group = group;
     this.#finalThrough = core.commitIndex;
-    // A crash may have cut a large write short.
+    // A crash may have truncated a large write, so keep only the terms that the log still has.
     const found = stored.filter(
       ({ index, term }) => index <= core.lastIndex && (core.termAt(index) ?? term) === term,
     );
     this.terms = found.length === stored.length ? stored : found;
   }
 
-  /** @param peer leaves out what this peer is known to share */
+  /**
+   * Returns this log's lineage.
+   * @param peer if given, terms before the newest one that this peer is known to share are left out
+   */
   lineage(peer?: NodeId): Lineage {
     const { core } = this.#group;
     const shared = peer === undefined ? undefined : this.#shared.get(peer);
@@ -52,7 +55,8 @@ export class TermStarts {
   }
 
   /**
-   * Notes what a peer has. One that states nothing is sent as little as possible.
+   * Records which terms a peer has. A peer that sends no lineage is assumed to have them all, so
+   * that it is sent as little as possible.
    * @returns the newest term that both logs have
    */
   hear(peer: NodeId, theirs: Lineage | undefined): TermStart | undefined {
@@ -64,7 +68,9 @@ export class TermStarts {
     return shared;
   }
 
-  /** Takes over the terms that this log has in common with a peer's. Call `update` first. */
+  /**
+   * Copies from a peer's lineage the newer terms that this log also contains. Call `update` first.
+   */
   adopt(theirs: Lineage): void {
     const { core } = this.#group;
     const newest = this.terms.at(-1);
@@ -100,7 +106,10 @@ export class TermStarts {
     this.#append([{ index, term, id, previousTerm, isAfterRestart: !this.#hasHadLeader }]);
   }
 
-  /** A fork begins with the first term after a restart, so a full list drops other terms first. */
+  /**
+   * Adds terms, and trims the list to `MAX_TERMS`. A fork begins with the first term after a
+   * restart, so other terms are dropped first.
+   */
   #append(added: readonly TermStart[]): void {
     const terms = [...this.terms, ...added];
     while (terms.length > MAX_TERMS) {

@@ -9,12 +9,15 @@ import { RaftHostError } from "../errors.js";
 import type { ApplyResults, Command } from "../state-machine.js";
 import type { KeptAnswer, SessionTable } from "./session-table.js";
 
-/** What became of an entry, for whoever proposed it. */
+/** The outcome of an entry, as reported to its proposer. */
 export type EntryOutcome =
   | { readonly isApplied: true; readonly result: Uint8Array | undefined }
   | { readonly isApplied: false; readonly error: RaftHostError };
 
-/** Where an entry's outcome comes from: it is known, the state machine's, or an earlier one's. */
+/**
+ * The source of an entry's outcome: it is already known, comes from the state machine, or is the
+ * saved result of an earlier attempt at the same request.
+ */
 type Slot =
   | { readonly kind: "known"; readonly outcome: EntryOutcome }
   | { readonly kind: "command"; readonly at: number; readonly keep: KeptAnswer | undefined }
@@ -23,7 +26,7 @@ type Slot =
 export const NO_RESULT: EntryOutcome = { isApplied: true, result: undefined };
 
 export class ApplyBatch {
-  /** What the state machine is to apply. */
+  /** The commands to pass to the state machine. */
   readonly commands: Command[] = [];
   /** Index of the last command, even if the state machine has that one already. */
   lastCommand: number | undefined;
@@ -37,7 +40,7 @@ export class ApplyBatch {
     this.#skipThrough = skipThrough;
   }
 
-  /** Takes the next entry. @throws RaftHostError `RAFT_HOST_APPLY_FAILED` */
+  /** Adds the next committed entry. @throws RaftHostError `RAFT_HOST_APPLY_FAILED` */
   add(entry: Entry): void {
     const envelope = unwrap(entry.data);
     switch (envelope.kind) {

@@ -10,12 +10,14 @@
 
 import type { SessionRequest } from "../envelope.js";
 
-/** The most sessions of a group. One more ends the least recently used one. */
+/** The maximum number of sessions per group. Opening one more closes the least recently used. */
 export const MAX_SESSIONS = 4096;
-/** The most unconfirmed answers of a client. Further requests are refused. */
+/**
+ * The maximum number of answers that a client has not acknowledged. Further requests are refused.
+ */
 export const MAX_OPEN_REQUESTS = 256;
 
-/** The most bytes of answers in a group. Beyond that the oldest are dropped. */
+/** The maximum total size of a group's answers. Beyond it, the oldest are dropped. */
 export const MAX_KEPT_BYTES = 64 * 1024 * 1024;
 
 export interface KeptAnswer {
@@ -45,8 +47,8 @@ export class SessionTable {
   /** Sessions by client, the least recently used first. */
   readonly #sessions = new Map<number, Session>();
   /**
-   * Non-empty answers, oldest first. One may belong to a session that ended before it came.
-   * Invariant: they take at most `MAX_KEPT_BYTES`.
+   * The non-empty answers, oldest first. An answer may belong to a session that was closed before
+   * the answer arrived. Invariant: they take at most `MAX_KEPT_BYTES`.
    */
   readonly #kept = new Set<KeptAnswer>();
   #keptBytes = 0;
@@ -88,7 +90,7 @@ export class SessionTable {
     }
   }
 
-  /** @param client the index of the entry that opens the session, so that no number comes twice */
+  /** @param client the log index of the entry that opens the session, which makes it unique */
   open(client: number): void {
     this.#sessions.set(client, { answeredThrough: 0, answers: new Map() });
     if (this.#sessions.size <= MAX_SESSIONS) return;

@@ -28,7 +28,7 @@ export class SnapshotFiles {
   readonly #random: Random;
   /** All files, by group, so that opening a group need not look at those of others. */
   readonly #names = new Map<number, Set<string>>();
-  /** Files that are being read or held, and how often. */
+  /** The reference count of each file that is being read or retained. */
   readonly #readers = new Map<string, number>();
   /** Files to be removed once nobody reads them. */
   readonly #toRemove = new Set<string>();
@@ -115,7 +115,7 @@ export class SnapshotFiles {
     decoder.expectComplete();
   }
 
-  /** Keeps a file from being removed, until {@link release} has been called as often. */
+  /** Keeps a file from being removed until each `retain` is matched by a {@link release}. */
   retain(name: string): void {
     this.#readers.set(name, (this.#readers.get(name) ?? 0) + 1);
   }
@@ -187,7 +187,7 @@ async function* readAll(handle: FileHandle, from: number): AsyncGenerator<Uint8A
   }
 }
 
-/** What becomes of a partial file: it gets its final name, or is removed. */
+/** The two ways to end a partial file: give it its final name, or remove it. */
 interface FileEnds {
   finish(): Promise<string>;
   discard(): Promise<void>;

@@ -23,7 +23,7 @@ const MAX_CHUNK_BYTES = 4 * CHUNK_BYTES;
 const CHUNK_HEADER_BYTES = 8;
 const END_BYTES = 20;
 
-/** Puts what a state machine yields, in pieces of any size, into chunks. */
+/** Repacks a state machine's output, which comes in pieces of any size, into encoded chunks. */
 export async function* encodeChunks(pieces: SnapshotChunks): AsyncGenerator<Buffer> {
   let chunk = Buffer.allocUnsafe(CHUNK_HEADER_BYTES + CHUNK_BYTES);
   let filled = 0;
@@ -184,16 +184,16 @@ async function* rest(
 }
 
 /**
- * The header of a snapshot's stream: a frame with the snapshot-request that it answers, without
- * data, and a resume-response that says what the snapshot is called and at which byte the body
- * begins.
+ * The header of a snapshot's stream. It is encoded as a frame with two messages: the
+ * snapshot-request without its data, and a resume-response with the snapshot's name and the byte
+ * offset at which the body begins.
  */
 export interface StreamHeader {
   readonly group: number;
   readonly message: SnapshotRequest;
   readonly name: string;
   readonly offset: number;
-  /** The sender's history; earlier releases state none. */
+  /** Identifies the sender's log (see `group-identity.ts`). Earlier releases do not send it. */
   readonly history?: StatedHistory | undefined;
 }
 

@@ -15,7 +15,10 @@ export function fileData(file: string): Uint8Array {
   return new TextEncoder().encode(`f${file}`);
 }
 
-/** @param file holds the sessions; undefined if there are none */
+/**
+ * Encodes the pointer for a state machine that keeps its state on disk itself.
+ * @param file holds the sessions; undefined if there are none
+ */
 export function durableData(lastCommand: number, file: string | undefined): Uint8Array {
   return new TextEncoder().encode(`h${lastCommand}${file === undefined ? "" : `:${file}`}`);
 }

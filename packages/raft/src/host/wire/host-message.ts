@@ -1,18 +1,21 @@
-/** What hosts say to each other about a group, beside the messages of the protocol. */
+/**
+ * The messages that hosts exchange about a group, in addition to those of the Raft protocol. A
+ * *history* identifies the bootstrap that a log descends from; see `identity/group-identity.ts`.
+ */
 
 import type { LogIndex, LogPosition, Term } from "../../core/ids.js";
 import type { Addressed, PeerMessage } from "../../core/message.js";
 import type { History, TermStart } from "../../core/storage.js";
 
-/** The terms of a member's log, and how far it is committed. */
+/** Where each term of a member's log begins, and how far the log is committed. */
 export interface Lineage {
   readonly committed: LogPosition;
   readonly terms: readonly TermStart[];
-  /** Whether earlier terms are left out, because the addressee is expected to have the first one. */
+  /** Whether earlier terms are left out, because the recipient should have the first listed one. */
   readonly isPartial: boolean;
 }
 
-/** What a message says about its sender's log. Releases up to 0.2.0 state no lineage. */
+/** The description of the sender's log in a message. Releases up to 0.2.0 send no lineage. */
 export interface StatedHistory extends History {
   readonly lineage?: Lineage | undefined;
 }
@@ -49,24 +52,35 @@ export interface LeaseMessage extends Addressed {
   readonly promiseMs: number;
 }
 
-/** Somebody waits for commits at the sender, so its leader is not to delay commit notices. */
+/**
+ * Asks the leader to announce new commit indexes without delay, because the sender's application is
+ * waiting for them.
+ */
 interface NoticeRequest extends Addressed {
   readonly type: "notice-request";
 }
 
-/** Asks for, or states, the history that every message carries. A response repeats the `round`. */
+/**
+ * Asks for or returns a member's history, which is attached to every message. A response repeats
+ * the request's `round`.
+ */
 export interface HistoryQuery extends Addressed {
   readonly type: "history-request" | "history-response";
   readonly round: number;
 }
 
-/** A leader that has just heard from a quorum of its `voters` has the addressee as a member. */
+/**
+ * Tells a member with a different history to stop. The sender is a leader that counts it as a
+ * member, and has just been confirmed by a quorum of its `voters`.
+ */
 interface HistoryClaim extends Addressed {
   readonly type: "history-claim";
   readonly voters: number;
 }
 
-/** Sent only to compare histories, as when two have met; see `identity/conflict.ts`. */
+/**
+ * Messages sent only to compare histories, for example in a conflict; see `identity/conflict.ts`.
+ */
 export type HistoryMessage = HistoryQuery | HistoryClaim;
 
 /** The messages that a hosted group handles itself, without its core. */

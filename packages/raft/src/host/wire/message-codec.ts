@@ -1,6 +1,6 @@
 /**
- * Peer messages as bytes. Sender and addressee are not written: the connection says who they are.
- * The layout of each type is in `docs/formats/raft-frames.md`.
+ * Encodes and decodes the messages between hosts. The sender and recipient are not written, because
+ * the connection identifies them. The layout of each type is in `docs/formats/raft-frames.md`.
  */
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
@@ -52,9 +52,14 @@ export const MESSAGE_CODES = {
   "history-claim": 25,
 } as const satisfies Record<WireMessage["type"], number>;
 
-/** The code of the section that states the history of the messages after it. */
+/**
+ * The code of the section that identifies the sender's log (its *history*) for the messages after
+ * it.
+ */
 export const HISTORY_CODE = 22;
-/** The code of the section that adds a lineage to the history before it. */
+/**
+ * The code of the section that adds a list of terms (a *lineage*) to the preceding history section.
+ */
 export const LINEAGE_CODE = 26;
 
 type FieldsByType = {
@@ -334,7 +339,7 @@ function readFlags(reader: ByteReader): number {
   return flags;
 }
 
-/** Entries follow each other, so only how much the term grows is written, not the index. */
+/** Entries are consecutive, so their indexes are omitted. Each term is written as a delta. */
 function writeAppend(writer: ByteWriter, message: AppendRequest): void {
   writePosition(writer, message.previous);
   writer.varint(message.commit);
