@@ -162,7 +162,8 @@ export class FaultInjector {
   }
 
   /**
-   * Calls at a node, which may refuse: its group or its log may have failed, or it knows no leader.
+   * Runs `call` on a node's group and ignores refusals: the group or its log may have failed, or
+   * the node may know no leader.
    */
   #callAt(node: SimNode, group: number, call: (handle: RaftGroup) => void): void {
     node.process.after(0, () => {

@@ -5,7 +5,7 @@
 import type { SeededRandom } from "../testing/seeded-random.js";
 import type { SimSettings } from "./settings.js";
 
-/** A node's id, or the negative number of a group for its current leader. */
+/** A node's ID, or a negated group number, which stands for that group's current leader. */
 export type FaultTarget = number;
 
 export type Fault =
@@ -27,7 +27,7 @@ export type Fault =
   | { readonly kind: "split"; readonly side: number; readonly forMs: number }
   /** Frames are lost in one direction, and neither end is told. */
   | { readonly kind: "cut"; readonly on: FaultTarget; readonly to: number; readonly forMs: number }
-  /** These percentages of all frames are lost, repeated and overtaken. */
+  /** The given percentages of all network messages are lost, duplicated and reordered. */
   | {
       readonly kind: "weather";
       readonly loss: number;
@@ -106,7 +106,10 @@ export function drawSchedule(random: SeededRandom, settings: SimSettings): Fault
   return schedule;
 }
 
-/** Ways to draw a fault, each with its weight. The order of all draws decides what a seed means. */
+/**
+ * Fault generators, each with its weight. Changing the order of the random draws changes the run
+ * that a seed produces.
+ */
 type Draws = readonly (readonly [weight: number, draw: () => Fault])[];
 
 function drawFault(random: SeededRandom, settings: SimSettings): Fault {

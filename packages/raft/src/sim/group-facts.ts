@@ -1,7 +1,8 @@
 /**
- * What is known of one group, from all of its members: who led which term, what was committed, what
- * was applied. Each fact, once known, holds forever; whatever contradicts one is a violation.
- * The simulator of hosts and the tests' simulator of bare cores both check safety with it.
+ * Collects facts about one group from all of its members: who led each term, and which entries were
+ * committed and applied. A known fact holds forever, so an observation that contradicts it is a
+ * safety violation. Both the host simulator and the tests' simulator of bare Raft cores use this
+ * class.
  */
 
 import { crc32 } from "node:zlib";
@@ -16,11 +17,14 @@ interface KnownEntry {
 
 export interface CommittedEntry {
   readonly term: number;
-  /** A term in which the commit was known: that of the commit, or a later one. */
+  /**
+   * A term in which the entry was seen to be committed. It may be later than the term of the
+   * commit.
+   */
   readonly knownInTerm: number;
 }
 
-/** Who votes; both halves while a joint configuration is in force. */
+/** The voters of a configuration. `outgoing` is non-empty only in a joint configuration. */
 export interface Voters {
   readonly incoming: readonly number[];
   readonly outgoing: readonly number[];
@@ -67,7 +71,7 @@ export class GroupFacts {
     return other === node ? undefined : `nodes ${other} and ${node} both lead term ${term}`;
   }
 
-  /** @returns what contradicts an entry of the same index and term elsewhere */
+  /** @returns a description, if the entry contradicts another one with the same index and term */
   noteEntry(entry: Entry, termBefore: number | undefined): string | undefined {
     const key = `${entry.index}/${entry.term}`;
     const digest = crc32(entry.data, TYPE_FACTORS[entry.type]);

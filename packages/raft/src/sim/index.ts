@@ -2,9 +2,9 @@
 
 export type { Invariant, Violation } from "./checker.js";
 export type { Coverage, Site } from "./coverage.js";
-// What a batch of runs has seen.
+// Coverage of rare events over a batch of runs.
 export { addCoverage, missedSites, SITES } from "./coverage.js";
-// What goes wrong, and when.
+// Faults and their schedule.
 export type { Fault, FaultSchedule, FaultTarget, TimedFault } from "./fault-schedule.js";
 export { drawSchedule } from "./fault-schedule.js";
 // Groups that were bootstrapped separately, and meet.
@@ -18,5 +18,5 @@ export type { ServiceSimResult } from "./service-run.js";
 export { runServiceSeed } from "./service-run.js";
 export type { SimSettings } from "./settings.js";
 export { drawSettings } from "./settings.js";
-// For state machines of one's own.
+// For simulating your own state machine.
 export type { MachinePlace, SimulatedMachine } from "./simulated-machine.js";

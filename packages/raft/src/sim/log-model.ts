@@ -11,7 +11,7 @@ import type { GroupUpdate } from "../wal/group-update.js";
 import type { Checker } from "./checker.js";
 import type { SimNode } from "./sim-node.js";
 
-/** Terms of a group's log, and its vote. */
+/** Models one group's log: the terms of its entries, its current term and its vote. */
 export class GroupModel {
   term = 0;
   vote: number | undefined = undefined;
@@ -112,7 +112,7 @@ export class LogModel {
     return ensure(this.#submitted, group);
   }
 
-  /** @param before called before each update is taken in */
+  /** @param before called before each update is applied to the model */
   submit(batch: Batch, before: (update: GroupUpdate) => void): void {
     this.#pending.push(batch);
     for (const update of batch) {
@@ -127,7 +127,7 @@ export class LogModel {
     for (const done of this.#pending.splice(0, count)) applyTo(this.#durable, done);
   }
 
-  /** `batch` was refused and has left no trace. */
+  /** Removes a batch that the log refused without writing any of it. */
   refuse(batch: Batch): void {
     this.#pending = this.#pending.filter((other) => other !== batch);
     this.#submitted = cloneAll(this.#durable);

@@ -13,7 +13,7 @@ export interface SimOptions {
   readonly settings?: Partial<SimSettings>;
   /** Replaces the faults that the seed would draw. */
   readonly schedule?: FaultSchedule;
-  /** What is replicated. @default registers of the simulator's own */
+  /** The state machine to replicate. @default the simulator's own registers */
   readonly machine?: SimulatedMachine;
   /** Receives a line of text for each notable event. */
   readonly tell?: (line: string) => void;
@@ -67,8 +67,8 @@ const MAX_RUNS = 400;
  * Looks for a small schedule with which the seed still breaks the same invariant. It leaves out
  * halves, then quarters, down to single faults. Each part of a run has its own source of
  * randomness, so leaving a fault out changes little else.
- * @param failed a run that broke one
- * @throws RangeError when it did not
+ * @param failed the result of a run that broke an invariant
+ * @throws RangeError if that run broke none
  */
 export async function shrinkRun(failed: SimResult, options: SimOptions = {}): Promise<ShrunkRun> {
   let { schedule, violation } = failed;

@@ -1,4 +1,7 @@
-/** The object that simulated services replicate, and the checks of what their callers see. */
+/**
+ * Defines the object that simulated services replicate, and checks the results that their callers
+ * get.
+ */
 
 import { reasonOf } from "@titan/platform";
 import type { Service } from "../service/api.js";
@@ -11,7 +14,7 @@ export interface Journal {
 
 export interface Append {
   readonly operation: number;
-  /** `apply` throws after it has changed the state. */
+  /** If true, `apply` throws after it has changed the state. */
   readonly fails: boolean;
 }
 
@@ -22,7 +25,7 @@ const EXPECTED_CODES = ["RAFT_SERVICE_TIMEOUT", "RAFT_SERVICE_REMOVED", "RAFT_SE
 export class ServiceChecker {
   acknowledged = 0;
   readonly #checker: Checker;
-  /** The operation at each position, as the first member to get there applied it. */
+  /** The operation at each position of the journal, as recorded by the first member to apply it. */
   readonly #applied: number[] = [];
   readonly #refused = new Set<number>();
   #lastOperation = 0;

@@ -14,7 +14,7 @@ export class ServiceNode<State, Command, Result> extends SimNode {
   address: string;
   /** Set while the member is open. */
   service: Service<State, Command, Result> | undefined;
-  /** What a new process does. */
+  /** The function that each new process runs. */
   main: () => void = () => undefined;
   readonly #random: SeededRandom;
 
@@ -48,7 +48,8 @@ export class ServiceNode<State, Command, Result> extends SimNode {
       ...this.ports(this.#random),
       clock: {
         ...process.clock,
-        // The end of a stream can wake the code of a dead process, which must get no further.
+        // The end of a stream can resume code of a dead process, so that code's timers must not
+        // fire.
         schedule: (delayMs: number, run: () => void) =>
           process.clock.schedule(delayMs, () => epoch === process.epoch && run()),
       },
@@ -75,7 +76,9 @@ function nodeAt({ nodes }: SimWorld, address: string | undefined): number | unde
 class AddressedTransport extends SimTransport {
   readonly #world: SimWorld;
   readonly #addresses = new Map<number, string>();
-  /** The connections that there would be with the right addresses. */
+  /**
+   * The generation of the connection to each peer, as it would be if the peer's address were right.
+   */
   readonly #generations = new Map<number, number | undefined>();
 
   constructor(world: SimWorld, { id, process }: SimNode) {

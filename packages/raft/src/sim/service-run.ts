@@ -26,7 +26,10 @@ export interface ServiceSimResult {
 
 type Node = ServiceNode<Journal, Append, number>;
 
-/** Faults of processes and the network, and those of disks that stop no member. */
+/**
+ * The faults to inject: those of processes and the network, and the disk faults that stop no
+ * member.
+ */
 const FAULTS: ReadonlySet<Fault["kind"]> = new Set([
   ...(["crash", "crash-all", "pause", "suspend", "slow-disk", "hang-disk", "jump-clock"] as const),
   ...(["isolate", "split", "cut", "weather", "break-streams"] as const),

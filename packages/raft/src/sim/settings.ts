@@ -1,18 +1,21 @@
-/** The sizes, limits and speeds that a seed draws. Limits are small, so that each is met often. */
+/**
+ * The sizes, limits and speeds that are chosen at random from a seed. Limits are small, so that
+ * each is reached often.
+ */
 
 import type { CompactionOptions, GroupOptions, RaftHostOptions } from "../host/options.js";
 import type { SeededRandom } from "../testing/seeded-random.js";
 import type { RaftWalOptions } from "../wal/options.js";
 
 export interface SimSettings {
-  /** Nodes that found the groups: 1 to `founders`. */
+  /** The number of nodes that bootstrap the groups. Their IDs are 1 to `founders`. */
   readonly founders: number;
   /** Further nodes, which are in no group at first. */
   readonly spares: number;
   readonly groups: number;
   /** Whether state machines live in memory or keep themselves on disk. */
   readonly machineKind: "in-memory" | "on-disk";
-  /** State machines answer later, not at once. */
+  /** Whether state machines apply commands after a delay. */
   readonly isApplySlow: boolean;
   /** Bytes that a state takes in a snapshot. */
   readonly stateBytes: number;
@@ -20,7 +23,7 @@ export interface SimSettings {
   readonly clients: number;
   /** Milliseconds between two calls of a client, at most. */
   readonly thinkMs: number;
-  /** Whether members are changed at random; else a wiped node may be replaced by the procedure. */
+  /** Whether members are changed at random. If not, nodes may lose their disks and be replaced. */
   readonly changesMembers: boolean;
   /** The fewest voters that changes leave in a group. A single voter commits by itself. */
   readonly leastVoters: 1 | 2;
@@ -35,7 +38,8 @@ export interface SimSettings {
   /** Within how many milliseconds after the last fault every group must work again. */
   readonly healMs: number;
   /**
-   * How long nobody calls after that, so that groups fall asleep, before they must work once more.
+   * How long clients pause after the recovery, so that idle groups suspend their ticks. The groups
+   * must then work again.
    */
   readonly restMs: number;
   readonly host: Required<

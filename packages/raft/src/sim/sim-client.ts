@@ -1,6 +1,6 @@
 /**
- * A client of one group: one call after another, each of which may fail in every way. Commands
- * without a session are never tried again; those of a session are, until their outcome is known.
+ * A simulated client of one group. It makes one call at a time, and any call may fail. It never
+ * retries a command without a session, and retries one in a session until its outcome is known.
  */
 
 import type { RaftGroup } from "../host/raft-group.js";
@@ -11,7 +11,7 @@ import type { SimWorld } from "./sim-world.js";
 
 const CALL_TIMEOUT_MS = 250;
 /**
- * After this a client counts a call as lost: the process that it called is gone, or stands still.
+ * After this time a client considers a call lost, because the called process has died or stalled.
  */
 const ATTEMPT_TIMEOUT_MS = 400;
 const MAX_ATTEMPTS = 8;
@@ -75,7 +75,7 @@ export class SimClient {
 
   // ── reads ────────────────────────────────────────────────────────────────
 
-  /** Reads at a node, at once, beside what the client does otherwise. */
+  /** Starts an extra read at a node now, alongside the client's regular calls. */
   readAt(node: SimNode): void {
     if (!this.#isStopped) this.#read(node, () => undefined);
   }
@@ -108,7 +108,10 @@ export class SimClient {
     });
   }
 
-  /** After a write, reads at all members that believe they lead, since one of them is stale. */
+  /**
+   * If several members believe that they lead, reads at each of them after a write, since all but
+   * one are stale.
+   */
   #readAtRival(): void {
     const leaders = [...this.#world.nodes.values()].filter((node) => {
       return node.handle(this.#group)?.role === "leader";
@@ -169,7 +172,7 @@ export class SimClient {
       const isOver = outcome.kind === "answered" || request.attempts >= MAX_ATTEMPTS;
       const isEnded = outcome.kind === "failed" && ENDS_SESSION.has(outcome.code);
       const isLost = outcome.kind === "failed" && outcome.code === "RAFT_HOST_ANSWER_LOST";
-      // A request that was given up is never tried again, and so its session is of no use any more.
+      // An abandoned request is never retried, so its session is dropped too.
       if (isEnded || (isOver && outcome.kind !== "answered")) this.#session = undefined;
       if (isOver || isEnded || isLost) this.#request = undefined;
       this.callLater();

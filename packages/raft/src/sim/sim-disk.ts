@@ -1,4 +1,4 @@
-/** A node's disk: how long it takes, what fails on it, and what a power cut leaves. */
+/** Simulates a node's disk: its latency, its failures, and which data survives a power cut. */
 
 import type { MemoryFile } from "../testing/memory-disk.js";
 import { MemoryDisk } from "../testing/memory-disk.js";
@@ -14,7 +14,7 @@ import { US_PER_MS } from "./sim-loop.js";
 import type { SimWorld } from "./sim-world.js";
 
 const MAX_JITTER_US = 80;
-/** At least one of the first so many bytes of a batch is not zero. */
+/** Every batch has a non-zero byte within this many bytes of its start. */
 const FIRST_BYTES = 16;
 /** Where a node keeps its log. */
 export const LOG_DIRECTORY = "/data/wal";
@@ -108,7 +108,7 @@ export class SimDisk {
     this.#slowUntilUs = this.#world.loop.nowUs + forMs * US_PER_MS;
   }
 
-  /** Leaves room for so many bytes more. */
+  /** Limits the disk's capacity so that only `room` more bytes fit. */
   fill(room: number): void {
     this.fileSystem.capacityBytes = this.#disk.usedBytes + room;
     this.hasFailed = true;

@@ -36,8 +36,8 @@ export class SimLoop {
   }
 
   /**
-   * Runs events until it is `endMs`, or `isOver` says so.
-   * @param afterStep called after each event, when all that it has caused at once has happened
+   * Runs events until the time `endMs`, or until `isOver` returns true.
+   * @param afterStep called after each event, once the promise callbacks that it triggered have run
    */
   async runUntil(endMs: number, afterStep: () => void, isOver: () => boolean): Promise<void> {
     const endUs = Math.round(endMs * US_PER_MS);

@@ -1,7 +1,7 @@
 /**
- * The network between nodes. Frames are lost, repeated, delayed and overtaken; links are cut in one
- * direction or both. Each pair of nodes has a connection, as over TCP, whose loss and return both
- * ends hear of, a while later and not at the same time.
+ * Simulates the network between nodes. Frames (batches of messages) can be lost, duplicated,
+ * delayed and reordered, and links can be cut in one direction or both. As with TCP, each pair of
+ * nodes has a connection. Each end learns of its loss or recovery after its own delay.
  */
 
 import { SeededRandom } from "../testing/seeded-random.js";
@@ -9,7 +9,7 @@ import type { SimStream, SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";
 
 export interface Weather {
-  /** Percentages of all frames. */
+  /** The percentages of frames that are lost, duplicated and reordered. */
   readonly loss: number;
   readonly repeat: number;
   readonly overtake: number;
@@ -20,7 +20,7 @@ export const FAIR: Weather = { loss: 0, repeat: 0, overtake: 0 };
 /** Microseconds until the loss or the return of a connection is noticed. */
 const MAX_LOSS_US = 250_000;
 const MAX_RETURN_US = 60_000;
-/** How much later than the others a frame may come that is overtaken. */
+/** The maximum extra delay of a reordered frame. */
 const MAX_OVERTAKEN_US = 60_000;
 
 const STREAM_BREAK_PERCENT = 30;
@@ -82,7 +82,10 @@ export class SimNetwork {
     this.#notifyLater(from, to);
   }
 
-  /** Whether to interrupt a stream now. Some get further, so that resumed ones break too. */
+  /**
+   * Decides at random whether to interrupt a stream now. Streams can make some progress first, so
+   * that resumed streams are interrupted too.
+   */
   isStreamBreaking(): boolean {
     return this.breaksStreams && this.#random.isChance(STREAM_BREAK_PERCENT);
   }

@@ -19,9 +19,9 @@ import { MachineWatch } from "./watched-machine.js";
 
 /** The longest delay before a failed process is started again. */
 const MAX_RESTART_MS = 150;
-/** A process that cannot start tries again so much later. */
+/** The delay before a process that failed to start tries again. */
 const RETRY_MS = 40;
-/** By how much a clock runs too fast or too slow: well within what leases allow for. */
+/** The maximum error of a clock's rate. It is well within the drift that leader leases tolerate. */
 const MAX_DRIFT_PERMILLE = 20;
 
 export class SimNode extends BaseNode {
@@ -39,7 +39,10 @@ export class SimNode extends BaseNode {
   readonly #removals = new Map<number, number>();
   /** Groups whose removal has begun, and has not been seen to end. */
   readonly #beingRemoved = new Set<number>();
-  /** Founders know who else is one; others wait to be added. */
+  /**
+   * Whether this node is an initial member. Those get the list of initial members; other nodes wait
+   * to be added.
+   */
   readonly #isFounder: boolean;
 
   constructor(world: SimWorld, id: number, isFounder: boolean) {
@@ -84,14 +87,14 @@ export class SimNode extends BaseNode {
     this.isDead = true;
   }
 
-  /** The supervisor of the process starts it again, a while after it has failed. */
+  /** Kills the process and starts it again after a random delay, as a supervisor would. */
   restart(): void {
     this.crash(false);
     const delayMs = this.random.between(1, MAX_RESTART_MS);
     this.world.loop.afterMs(delayMs, () => this.start());
   }
 
-  /** Whether the group was removed here before: this node has forgotten what it had of it. */
+  /** Whether this node has deleted the group's data before, or is deleting it. */
   hasForgotten(group: number): boolean {
     return this.#removals.has(group) || this.#beingRemoved.has(group);
   }
@@ -102,8 +105,8 @@ export class SimNode extends BaseNode {
   }
 
   /**
-   * Removes a group of which this node is no member any more, and opens it again `forMs` later.
-   * @param onOver called when it is open again; never when the process dies first
+   * Deletes a group that this node is no longer a member of, and opens it again `forMs` later.
+   * @param onOver called when the group is open again; not called if the process dies first
    */
   removeGroup(group: number, forMs: number, onOver: () => void): void {
     const remove = async (host: RaftHost): Promise<void> => {

@@ -7,12 +7,12 @@ import type { QueuedEvent } from "@titan/platform/testing";
 import type { Clock } from "../wal/ports.js";
 import { type SimLoop, US_PER_MS } from "./sim-loop.js";
 
-/** An arbitrary day, so that wall time looks like one. */
+/** An arbitrary date, so that the wall clock shows a realistic time. */
 const START_WALL_MS = Date.UTC(2026, 0, 1);
 
 export class SimProcess {
   readonly clock: Clock;
-  /** What the wall clock shows beyond the time that has passed. */
+  /** The wall clock's offset from the elapsed time. */
   wallOffsetMs = START_WALL_MS;
   /** Counts the times that the process has ended, to tell its incarnations apart. */
   epoch = 0;
@@ -21,7 +21,9 @@ export class SimProcess {
   onRun: (() => void) | undefined;
   readonly #loop: SimLoop;
   #deferred: (() => void)[] = [];
-  /** For how long the monotonic clock has stood still, and since when it does. */
+  /**
+   * The total time for which the monotonic clock has been stopped, and when the current stop began.
+   */
   #stoppedUs = 0;
   #suspendedAtUs: number | undefined;
 
@@ -70,7 +72,9 @@ export class SimProcess {
     this.#wakeClock();
   }
 
-  /** @param isSuspended the machine stands still, and its monotonic clock with it */
+  /**
+   * @param isSuspended whether the whole machine is suspended, which also stops its monotonic clock
+   */
   pause(isSuspended = false): void {
     this.isPaused = true;
     if (isSuspended) this.#suspendedAtUs ??= this.#loop.nowUs;

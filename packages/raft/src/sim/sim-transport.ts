@@ -75,7 +75,10 @@ export class SimTransport implements Transport {
     return Promise.resolve();
   }
 
-  /** @param generation of the peer's end; undefined when there is no connection */
+  /**
+   * Records that the connection to `peer` has changed, and notifies the handler.
+   * @param generation the generation of the peer's transport; undefined when there is no connection
+   */
   hearOf(peer: number, generation: number | undefined): void {
     const known = this.#peers.get(peer);
     if (known === generation) return;

@@ -46,7 +46,7 @@ export class SimWorld {
   readonly nodes = new Map<number, SimNode>();
   /** Nodes whose process has run in this step, and which the checker looks at after it. */
   readonly touched = new Set<SimNode>();
-  /** The node that each group's leadership was last asked to go to. */
+  /** For each group, the target of the last requested leadership transfer. */
   readonly transfers = new Map<number, number>();
   readonly #clients = new Map<number, readonly SimClient[]>();
   readonly #roles = new Map<string, Role>();
@@ -203,7 +203,7 @@ export class SimWorld {
     this.#roles.set(key, event.role);
     if (was === "candidate" && event.role === "follower") this.coverage.hit("candidate-deposed");
     if (event.role !== "leader") return;
-    // A new leader may not know yet what is committed, so it is read at once.
+    // A new leader may not know yet which entries are committed, so test it with a read at once.
     this.#clients.get(group)?.[0]?.readAt(node);
     if (this.transfers.get(group) === node.id) this.coverage.hit("transfer-completed");
     this.transfers.delete(group);

@@ -1,14 +1,14 @@
 /**
- * What is replicated in a run: the simulator's own registers, or a user's state machine. The
- * simulator puts a number before each command, by which it knows the command again wherever it is
- * applied, and compares members after each.
+ * Describes the state machine that a run replicates: the simulator's own registers, or a user's.
+ * The simulator prefixes each command with a number to recognize it wherever it is applied, and
+ * compares the members after each command.
  */
 
 import type { StateMachine } from "../host/state-machine.js";
 import type { SeededRandom } from "../testing/seeded-random.js";
 import type { FileSystem } from "../wal/ports.js";
 
-/** Where a state machine is to live. */
+/** The node, group and directory that a state machine belongs to. */
 export interface MachinePlace {
   readonly node: number;
   readonly group: number;
@@ -22,7 +22,7 @@ export interface MachinePlace {
  * randomness.
  */
 export interface SimulatedMachine {
-  /** Makes the state machine of a member; again after each start of its process. */
+  /** Creates a member's state machine. It is called again after each start of the process. */
   create(place: MachinePlace): StateMachine;
   /** The next command of a client. */
   command(random: SeededRandom): Uint8Array;

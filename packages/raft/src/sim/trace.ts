@@ -8,7 +8,7 @@ export class Trace {
   #bytes = 0;
   readonly #sink: ((line: string) => void) | undefined;
 
-  /** @param sink gets what happens in words, for people who replay a run */
+  /** @param sink receives a line of text for each logged event, to help with debugging a run */
   constructor(sink?: (line: string) => void) {
     this.#sink = sink;
   }

@@ -27,7 +27,10 @@ export function withOperation(operation: number, command: Uint8Array): Uint8Arra
   return bytes;
 }
 
-/** How far a member's state machine has come, and a digest of all commands up to there. */
+/**
+ * Tracks the last index that a member's state machine has applied, and a digest (`chain`) of all
+ * commands up to it.
+ */
 export class MachineWatch {
   /** The index of the last applied command. */
   index = 0;
@@ -142,7 +145,10 @@ export class MachineWatch {
     );
   }
 
-  /** @param held may be the index of a snapshot, and so of an entry that is not a command */
+  /**
+   * Checks the state that an on-disk state machine was opened with.
+   * @param held its last index, which may be a snapshot's and so need not belong to a command
+   */
   #opened(held: number): void {
     const facts = this.#facts;
     if (held > facts.lastCommitted) {

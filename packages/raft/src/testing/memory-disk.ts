@@ -1,6 +1,6 @@
 /**
- * The disk behind this package's `MemoryFileSystem`: the shared disk model, with each open question
- * of a power cut or a failed sync put to a `choose` function.
+ * The disk behind this package's `MemoryFileSystem`. It wraps the shared disk model, and lets a
+ * `choose` function decide which data survives a power cut or a failed sync.
  */
 import {
   type Choose,
@@ -73,7 +73,10 @@ export class MemoryDisk {
     this.#tree.dropUnreferenced();
   }
 
-  /** Cuts the power, and keeps what `choose` says. @returns whether anything could be lost */
+  /**
+   * Simulates a power cut, in which `choose` decides which data survives.
+   * @returns whether any data was unsynced, and so could be lost
+   */
   cutPower(choose: Choose): boolean {
     const files = [...this.#tree.referenced().values()];
     const isDirty = this.#tree.unsynced.length > 0 || files.some((file) => file.isDirty);

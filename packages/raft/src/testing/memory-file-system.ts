@@ -1,9 +1,10 @@
 /**
- * A file system in memory that fails on demand: power cuts, failed syncs and writes, a full disk,
- * slow and hanging calls. The same calls with the same answers of `fate` and `choose` give the same
- * outcome. What a call changes is visible at once, however late the caller is answered.
+ * An in-memory file system that fails on demand: power cuts, failed syncs and writes, a full disk,
+ * and slow or hanging calls. It is deterministic, given the same results from `fate` and `choose`.
+ * A call's changes are visible at once, even if its completion is delayed.
  *
- * Directories, files and handles are the platform's. This adds only when calls end, and how.
+ * Directories, files and handles come from the platform package. This module adds only delays and
+ * failures.
  */
 
 import { posix } from "node:path";
@@ -117,8 +118,8 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /**
-   * @internal A call that answers by promise.
-   * @param ends done when the answer comes: `end` when it is good, `fail` when it is not
+   * @internal Runs an asynchronous call.
+   * @param ends callbacks for the call's completion: `end` on success, `fail` on failure
    */
   async run<Result>(
     operation: DiskOperation,
@@ -127,7 +128,7 @@ export class MemoryFileSystem implements FileSystem {
   ): Promise<Result> {
     const { clock, fate } = this.#options;
     const { delayMs = 0, error } = fate?.(operation) ?? {};
-    // What a call changes is there at once; only the answer is late.
+    // The call takes effect at once. Only its completion is delayed.
     const result = error === undefined ? effect() : undefined;
     if (delayMs !== 0) {
       await new Promise<void>((resolve) => {
@@ -166,7 +167,10 @@ export class MemoryFileSystem implements FileSystem {
   }
 }
 
-/** The platform's handle, but a sync ends well after a close, and fails sector by sector. */
+/**
+ * Extends the platform's handle: a sync in progress succeeds even if the handle is closed
+ * meanwhile, and a failed sync decides sector by sector what was written.
+ */
 class FatedHandle extends MemoryFileHandle {
   readonly #fileSystem: MemoryFileSystem;
   readonly #file: DiskFile;

@@ -11,7 +11,7 @@ export class SeededRandom implements Random {
   #c: number;
   #counter = 1;
 
-  /** @param stream tells apart sources of one seed that must not influence each other */
+  /** @param stream selects one of several independent sequences for the same seed */
   constructor(seed: number, stream = 0) {
     this.#a = seed | 0;
     this.#b = Math.floor(seed / MAX_BOUND) | 0;

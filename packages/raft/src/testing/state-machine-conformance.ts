@@ -35,7 +35,7 @@ export interface StateMachineSubject<Machine extends StateMachine> {
 const COMMANDS = 40;
 const BATCHES = [1, 7, 2, 13];
 const FIRST_INDEX = 2;
-/** Indexes have gaps, as where a log holds entries that are not commands. */
+/** Commands skip an index after this many, as in a log that also has other entries. */
 const GAP_EVERY = 5;
 
 type OnDiskSubject = StateMachineSubject<OnDiskStateMachine>;

@@ -6,7 +6,7 @@ import { type NodeId, toNodeId } from "../core/ids.js";
 import type { PeerState, Transport, TransportHandler } from "../transport/transport.js";
 import { gather } from "./gather.js";
 
-/** A network to examine, without nodes. */
+/** The transport implementation under test. It starts as a network without nodes. */
 export interface TransportSubject {
   /** Creates the transport of node `id`, without starting it. */
   create(id: number): Transport;
@@ -14,7 +14,7 @@ export interface TransportSubject {
   addressOf(transport: Transport): string;
   /** Lets a little time go by, a few milliseconds or a step of a virtual clock. */
   pass(): Promise<void>;
-  /** Ends what the subject itself holds; all transports are closed before. */
+  /** Releases the subject's own resources. It is called after all transports are closed. */
   close(): Promise<void>;
 }
 

@@ -28,7 +28,8 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
 
   /** Discards the waiting chunks, and makes the iteration throw. */
   fail(failure: Error): void {
-    // An end that follows discarded chunks would make a truncated stream look complete.
+    // If chunks are discarded, fail even after `end`. Otherwise a truncated stream would look
+    // complete.
     const isCutShort = this.#end === "ended" && this.#chunks.length > 0;
     if (this.#end === "open" || isCutShort) this.#end = { failure };
     this.#releaseWaiters();

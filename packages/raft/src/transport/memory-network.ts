@@ -141,7 +141,7 @@ export class MemoryTransport implements Transport {
     if (frame.length === 0 || frame.length > maxFrameBytes) return false;
     if (peer.queuedBytes + frame.length > maxQueuedBytes) return false;
     peer.queuedBytes += frame.length;
-    // This copies a plain Uint8Array, as a socket would. Of a Buffer it makes only a view.
+    // `slice` copies a plain Uint8Array, as a socket would. For a Buffer, it only creates a view.
     peer.batch.push(frame.slice());
     if (peer.batch.length === 1) this.#network.later(() => this.#deliver(to, peer));
     return true;

@@ -1,6 +1,6 @@
 /**
- * Listens, and answers the handshakes of incoming connections. At most `maxHandshakes` may be
- * unfinished, each for `handshakeTimeoutMs` in all, however much it sends.
+ * Listens for incoming connections and answers their handshakes. At most `maxHandshakes` may be
+ * unfinished. Each must finish within `handshakeTimeoutMs`, even if the peer keeps sending.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -22,7 +22,9 @@ import {
 import { isAuthorized, type TcpContext } from "./tcp-options.js";
 
 export interface TcpAcceptorEvents {
-  /** Whether the dialling node is known, and has room for what it wants. */
+  /**
+   * Checks that the connecting node is acceptable, and that its connection is within the limits.
+   */
   checkHello(hello: Hello): Verdict;
   onAgreed(purpose: Purpose, agreed: AgreedSocket): void;
 }
@@ -165,7 +167,8 @@ export class TcpAcceptor {
       if ("fault" in decoded) {
         const isTls = received[0] === TLS_HANDSHAKE_RECORD;
         this.#note(decoded.fault, socket, isTls ? UNEXPECTED_TLS : "the handshake failed");
-        // A peer of another version is told this one's. Another protocol gets no answer.
+        // A peer with another protocol version is told this node's version. Other protocols get no
+        // answer.
         if (decoded.fault === "wrong-version") this.#refuse(socket, handshake, decoded.fault, 0);
         else socket.destroy();
         return;

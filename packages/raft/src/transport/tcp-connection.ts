@@ -1,11 +1,13 @@
 /**
- * A connection after its handshake, with records and keep-alives in both directions.
+ * A connection after its handshake. It carries records and keep-alives (*beats*) in both
+ * directions.
  *
- * All records sent in one callback of the event loop leave in one write, and more gather while the
- * kernel is busy with an earlier one. The sender bounds them by `queuedBytes`.
+ * All records sent in one callback of the event loop go out in one write. While a write is in
+ * progress, further records are queued. The sender must limit that queue by checking `queuedBytes`.
  *
- * The end that dialled may propose a rest in place of a keep-alive. Once the other end has confirmed
- * it, neither sends or expects keep-alives until the time is over or any other record passes.
+ * Instead of a keep-alive, the end that dialled may propose a *rest*, which is a pause of the
+ * keep-alives. Once the other end has confirmed it, neither end sends or expects keep-alives until
+ * the rest is over or any other record is sent.
  */
 
 import type { Socket } from "node:net";
@@ -31,16 +33,25 @@ export interface AgreedSocket {
 }
 
 export interface TcpConnectionEvents {
-  /** Largest body of a kind; below 0 for kinds that are not expected. */
+  /**
+   * Returns the largest allowed body for a kind of record, or a negative number if that kind is not
+   * expected.
+   */
   maxBytes(kind: number): number;
   onRecord(kind: RecordKind, body: Uint8Array): void;
-  /** Only at the end that dialled: for how long the idle connection may rest now, or 0. */
+  /**
+   * Returns how long the idle connection may rest now, or 0. Only the end that dialled defines
+   * this.
+   */
   restMs?(): number;
-  /** Called once, never within a call of the connection. */
+  /** Called once, and never synchronously from a method of the connection. */
   onClosed(reason: string): void;
 }
 
-/** About the memory of a queued record beside its body, so that tiny ones are bounded too. */
+/**
+ * The approximate memory overhead of a queued record. Counting it also limits the number of tiny
+ * records.
+ */
 const WAITING_RECORD_BYTES = 64;
 const REST_BYTES = 4;
 const MAX_REST_MS = 60_000;
@@ -60,7 +71,7 @@ export class TcpConnection {
   /** Whether anything but a beat has been sent since the last call of `beat`. */
   #hasSent = false;
   #silentBeats = 0;
-  /** The beats that are left of a rest. */
+  /** The number of keep-alive intervals left in the current rest. */
   #restBeats = 0;
   /** Whether the last record sent proposes a rest. */
   #hasProposedRest = false;
@@ -188,7 +199,8 @@ export class TcpConnection {
       if (this.#hasProposedRest) this.#restBeats = Math.floor(beats);
     } else if (this.queuedBytes === 0) {
       this.send(RECORD_KIND.rest, encodeRest(restMs));
-      // It lasts a little longer here, so that the next proposal comes before a keep-alive is due.
+      // The rest is a little longer at this end, so that the next proposal arrives before a
+      // keep-alive is due.
       this.#restBeats = Math.ceil(beats) + 2;
     }
   }

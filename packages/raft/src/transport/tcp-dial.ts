@@ -29,7 +29,9 @@ const UNAUTHORIZED =
 const HUNG_UP =
   "the connection was closed during the handshake, as when the peer is stopping or only one end uses TLS";
 
-/** Ends an attempt unless it is over, and counts `fault` if there is one. */
+/**
+ * Fails the connection attempt unless it has already settled, and counts `fault` if one is given.
+ */
 type Fail = (why: string, fault?: TcpFault, found?: number) => void;
 
 /**

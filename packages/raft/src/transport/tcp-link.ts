@@ -23,7 +23,7 @@ export class TcpLink {
   readonly #closed = new AbortController();
   #connection: TcpConnection | undefined;
   #cancelRedial: (() => void) | undefined;
-  /** Failures since the last connection that lasted. */
+  /** The number of failures since the last connection that stayed up for `maxRedialMs`. */
   #failures = 0;
   #upSinceMs = 0;
 
@@ -95,7 +95,8 @@ export class TcpLink {
   #onConnected(agreed: AgreedSocket): void {
     this.#upSinceMs = this.#context.clock.monotonicMs();
     this.#connection = new TcpConnection(this.#context, agreed, {
-      // Frames go one way only, since each end dials for its own.
+      // No records are expected here, because the peer dials its own connection for the frames it
+      // sends.
       maxBytes: () => -1,
       onRecord: () => undefined,
       restMs: () => this.#context.restMs(this.peer, "frames"),

@@ -218,7 +218,7 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
   };
 }
 
-/** A callback that fails or returns nonsense allows no rest. */
+/** Wraps the `restMs` callback, so that an exception or an invalid result counts as 0. */
 function guardedRest(restMs: TcpContext["restMs"]): TcpContext["restMs"] {
   return (peer, purpose) => {
     try {

@@ -1,7 +1,7 @@
 /**
- * All connections with one node: the link for frames to it, the one for frames from it, and
- * streams. A node whose address is not known is a guest: it is listened to, and forgotten when it
- * has gone.
+ * Manages all connections with one node: one for outgoing frames (batches of messages), one for
+ * incoming frames, and one per stream. A node whose address is unknown is a *guest*: its
+ * connections are accepted, and it is forgotten when the last one closes.
  */
 
 import { hostLookups } from "@titan/platform/host-lookups";
@@ -115,7 +115,7 @@ export class TcpPeer {
     }
   }
 
-  /** Whether there is room for what the peer has dialled for. */
+  /** Checks that the connection that the peer requests is within the stream limit. */
   checkHello({ purpose }: Hello): Verdict {
     if (purpose === "frames") return "welcome";
     const { maxStreamsPerPeer } = this.#context.limits;
@@ -140,7 +140,10 @@ export class TcpPeer {
     for (const stream of this.#incomingStreams) stream.connection.destroy(reason);
   }
 
-  /** Makes room for a new stream: its sender has the answers to earlier ones, or does not care. */
+  /**
+   * Closes the streams that have been answered, to make room for a new one. Their sender has
+   * received those answers, or no longer needs them.
+   */
   #dropAnswered(): void {
     for (const stream of this.#incomingStreams) {
       if (!stream.isAnswered) continue;
@@ -162,7 +165,8 @@ export class TcpPeer {
   }
 
   #acceptFrames(agreed: AgreedSocket): void {
-    // The peer may have rebooted, which a resting connection would notice only at its next use.
+    // The peer may have rebooted. A connection whose keep-alives are paused would notice that only
+    // at its next use, so probe it now.
     this.#link?.wake();
     for (const stream of this.#outgoingStreams) stream.connection.wake();
     // A peer has only one such connection, so when it dials again the old one is dead.

@@ -67,17 +67,26 @@ export function encodeRecords(records: readonly OutgoingRecord[]): Uint8Array[] 
 }
 
 export interface RecordReaderDeps {
-  /** Largest body of a kind; below 0 for kinds that are not expected. */
+  /**
+   * Returns the largest allowed body for a kind of record, or a negative number if that kind is not
+   * expected.
+   */
   readonly maxBytes: (kind: number) => number;
-  /** A body is a view of what was pushed when it came in one piece, else bytes of its own. */
+  /**
+   * Receives each record. A body that arrived in one chunk is a view of that chunk; any other is a
+   * copy.
+   */
   readonly onRecord: (kind: RecordKind, body: Uint8Array) => void;
 }
 
-/** The first allocation for a body at most. It grows as the bytes arrive. */
+/** The maximum initial size of a body's buffer. The buffer grows as the bytes arrive. */
 const INITIAL_BODY_BYTES = 1024 * 1024;
 const NOTHING = Buffer.alloc(0);
 
-/** Splits incoming bytes into records. It allocates for what arrives, not for what is announced. */
+/**
+ * Splits incoming bytes into records. Memory use follows the bytes received, not the length that a
+ * header announces.
+ */
 export class RecordReader {
   readonly #deps: RecordReaderDeps;
   readonly #header = Buffer.alloc(RECORD_HEADER_BYTES);
@@ -104,7 +113,7 @@ export class RecordReader {
     this.#isStopped = true;
   }
 
-  /** @returns what is wrong with the bytes, if anything is; push no more then */
+  /** @returns the fault, if the bytes are invalid. Do not call `push` again after a fault. */
   push(chunk: Buffer): TcpFault | undefined {
     let at = 0;
     while (at < chunk.length && !this.#isStopped) {

@@ -103,7 +103,10 @@ export class TcpOutgoingStream implements OutgoingStream {
   }
 }
 
-/** The receiving end of a stream. It reads on only when the handler has taken what has come. */
+/**
+ * The receiving end of a stream. It pauses reading until the handler has consumed the received
+ * chunks.
+ */
 export class TcpIncomingStream {
   readonly connection: TcpConnection;
   /** The handler has finished, and the sender only has to hang up. */

@@ -1,10 +1,10 @@
 /**
- * Hosts that reach one another over TCP, with or without TLS.
+ * A transport that connects hosts over TCP, with or without TLS.
  *
- * Each node dials each peer: frames go over the connection that their sender dialled, and each
- * stream has one of its own. A connection counts once both ends have said who they are and whom
- * they mean, to which cluster they belong and which version they speak. Anything wrong is dropped
- * and counted; see `TcpFault`. The bytes are described in docs/formats/raft-transport.md.
+ * Each node dials each peer. Frames (batches of messages) go over the connection that their sender
+ * dialled, and each stream has its own connection. A connection is used only after a handshake has
+ * checked both node IDs, the cluster name and the protocol version. Invalid data is dropped and
+ * counted; see `TcpFault`. The format is described in docs/formats/raft-transport.md.
  *
  * Bounds: `maxQueuedBytes` of frames per peer; one connection for frames and `maxStreamsPerPeer`
  * streams per peer and direction; `maxGuests` nodes whose address is not known; `maxHandshakes`
@@ -188,7 +188,8 @@ export class TcpTransport implements Transport {
 
   #beatLater(): void {
     const { clock, limits } = this.#context;
-    // Each beat schedules the next, so a stalled process does not count many silent periods.
+    // Each keep-alive round schedules the next, so a stall of this process counts as only one
+    // interval of silence from the peers.
     this.#cancelBeat = clock.schedule(limits.keepAliveMs, () => {
       for (const peer of this.#peers.values()) peer.beat();
       this.#beatLater();

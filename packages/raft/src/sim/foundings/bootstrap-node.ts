@@ -15,7 +15,10 @@ import { logWithoutHistory, transportWithoutHistory } from "./earlier-release.js
 
 const GROUP = 1;
 
-/** Remembers its first and last command. Commands are numbers from 1, each proposed once. */
+/**
+ * A state machine that remembers its first and last command. Commands are numbers from 1, each
+ * proposed once.
+ */
 class Chain implements InMemoryStateMachine {
   readonly kind = "in-memory";
   first = 0;
@@ -48,7 +51,10 @@ class Chain implements InMemoryStateMachine {
 }
 
 export class BootstrapNode extends BaseNode {
-  /** Both take effect at the next start. */
+  /**
+   * Changes to `founders` (the initial members) and `isEarlierRelease` take effect at the next
+   * start.
+   */
   founders: readonly number[] | undefined;
   isEarlierRelease = false;
   group: RaftGroup | undefined;
@@ -63,7 +69,9 @@ export class BootstrapNode extends BaseNode {
     this.#foundings = world;
   }
 
-  /** The history ID in the log, once it is final. */
+  /**
+   * The random ID that identifies the log's bootstrap (its *history*), once that ID is committed.
+   */
   get storedId(): number | undefined {
     const { history } = this.#log?.storage(GROUP).initialState().hardState ?? {};
     return history?.isCommitted === true ? history.id : undefined;

@@ -1,6 +1,7 @@
 /**
- * A simulation in which nodes bootstrap separate groups and then meet. It uses the same event loop,
- * network and disks as `SimWorld`.
+ * A simulation in which nodes bootstrap separate groups and then come into contact. Each bootstrap
+ * starts its own *history*, and histories must never mix. A *storm* is a period of random faults.
+ * It uses the same event loop, network and disks as `SimWorld`.
  */
 
 import type { RaftGroup } from "../../host/raft-group.js";
@@ -11,9 +12,12 @@ import { BootstrapNode } from "./bootstrap-node.js";
 
 const STORM_MS = 900;
 const CALL_TIMEOUT_MS = 300;
-/** Ample for a commit to reach all disks, and for a member to stop that wrongly would. */
+/** Long enough for a commit to reach all disks, and for any wrongful stop of a member to happen. */
 const CALM_MS = 800;
-/** Far more than a run sends. Mixed logs can reject each other's entries without end. */
+/**
+ * Far more bytes than a correct run sends. The limit detects mixed logs, which can reject each
+ * other's entries forever.
+ */
 const MAX_FRAME_BYTES = 2_000_000;
 
 export class BootstrapWorld {
@@ -21,7 +25,10 @@ export class BootstrapWorld {
   readonly random: SeededRandom;
   /** Nodes that may stop. While it is undefined, no two histories are in contact. */
   mayStop: ReadonlySet<BootstrapNode> | undefined;
-  /** Both histories began in contact, where emptied disks can stop a member in other ways too. */
+  /**
+   * Set if both histories were in contact from the start. Emptied disks can then stop a member with
+   * other errors too.
+   */
   allowsAnyFailure = false;
   /** Bytes that all nodes have received. */
   frameBytes = 0;
@@ -30,7 +37,7 @@ export class BootstrapWorld {
   readonly #nodes = new Map<number, BootstrapNode>();
   /** For each command, the one that was applied before it. */
   readonly #predecessors = new Map<number, number>();
-  /** The first command of the state on each disk that has been calm. */
+  /** For each disk that has passed `expectWorking`, the first command of its state. */
   readonly #firstCommands = new Map<object, number>();
   #commands = 0;
   #stormEndMs = 0;
@@ -56,8 +63,7 @@ export class BootstrapWorld {
   }
 
   /**
-   * Bootstraps a group of `voters` on those that are `present`, in a storm, and waits until it
-   * works.
+   * Bootstraps a group of `voters` on the `present` nodes during a storm, and waits until it works.
    */
   async found(voters: readonly number[], present = voters): Promise<void> {
     const nodes = this.nodes(present);
@@ -177,7 +183,10 @@ export class BootstrapWorld {
 
   // ── inside ───────────────────────────────────────────────────────────────
 
-  /** A snapshot of another history would replace a state without any command being applied. */
+  /**
+   * Checks that the first command of each state is unchanged. `onApply` would miss a snapshot from
+   * another history, which replaces the state without applying any command.
+   */
   #checkStates(): void {
     for (const { id, disk, chain } of this.#nodes.values()) {
       const first = this.#firstCommands.get(disk);

@@ -1,5 +1,6 @@
 /**
- * Scenarios in which two separately bootstrapped groups meet, each with the members that must stop.
+ * Scenarios in which two separately bootstrapped groups (*foundings*) come into contact. Each
+ * scenario specifies which members must stop.
  */
 
 import { SeededRandom } from "../../testing/seeded-random.js";
@@ -46,7 +47,10 @@ export async function runFoundings(
   return { seed, scenario, traceHash: base.trace.hash, steps, ...(violation && { violation }) };
 }
 
-/** A majority or all are emptied and found the group again. Then the old disks of the rest return. */
+/**
+ * A majority or all of the nodes lose their disks and bootstrap the group again. Then the remaining
+ * nodes come back with their old disks.
+ */
 async function foundAgain(world: BootstrapWorld, areAllEmptied: boolean): Promise<void> {
   const voters = world.random.isChance(70) ? [1, 2, 3] : [1, 2, 3, 4, 5];
   const majority = voters.slice(0, Math.ceil(voters.length / 2));
@@ -56,7 +60,7 @@ async function foundAgain(world: BootstrapWorld, areAllEmptied: boolean): Promis
   const kept = new Map(strays.map((node) => [node, node.disk]));
   await empty(world, world.nodes(voters));
   await world.found(voters, areAllEmptied ? voters : majority);
-  // Term IDs would tell them apart too, but release 0.2.0 compares only this ID.
+  // Term IDs would also distinguish the two bootstraps, but release 0.2.0 compares only this ID.
   if (firstId !== undefined && world.node(1).storedId === firstId) {
     world.base.checker.report("state-machine-safety", "two foundings have the same ID");
   }
@@ -67,7 +71,10 @@ async function foundAgain(world: BootstrapWorld, areAllEmptied: boolean): Promis
   await meet(world, strays, world.nodes(majority));
 }
 
-/** Either history may win, or neither. They must only not mix. */
+/**
+ * Two nodes lose their disks and bootstrap again while the third keeps running. Either log may win,
+ * or neither, but they must not mix.
+ */
 async function foundBesideSurvivor(world: BootstrapWorld): Promise<void> {
   const nodes = world.nodes([1, 2, 3]);
   await world.found([1, 2, 3]);
@@ -146,11 +153,15 @@ async function empty(world: BootstrapWorld, nodes: readonly BootstrapNode[]): Pr
     node.crash(false);
     node.disk = node.emptyDisk();
   }
-  // Frames that are in flight go to processes that have ended, or arrive now.
+  // Wait until the messages in flight have arrived, or were dropped because their recipient has
+  // ended.
   await world.run(100);
 }
 
-/** Brings both sides together on a bad network. The strays must stop, and the others continue. */
+/**
+ * Connects both sides over a faulty network. The `strays` must stop, and the `others` must
+ * continue.
+ */
 async function meet(
   world: BootstrapWorld,
   strays: readonly BootstrapNode[],
