@@ -17,7 +17,8 @@ export type PeerAddress = string;
 export type PeerState = "up" | "down";
 
 /**
- * What a transport calls. No method may throw, and none is called within a call of the transport.
+ * The callbacks that a transport invokes. None may throw, and none is called synchronously from a
+ * method of the transport.
  */
 export interface TransportHandler {
   /**

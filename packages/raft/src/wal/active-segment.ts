@@ -138,7 +138,10 @@ export class ActiveSegment {
     }
   }
 
-  /** A durable write covers only its own bytes, so all before them must be synced. */
+  /**
+   * Whether one call can write and sync. Such a call syncs only its own bytes, so all earlier bytes
+   * must already be synced.
+   */
   get canWriteDurably(): boolean {
     return this.isSynced && this.#handle.writeDurably !== undefined;
   }

@@ -22,13 +22,19 @@ export interface AppendReceipt {
   readonly isDurable: boolean;
 }
 
-/** Makes records for at most `room` bytes, a frame around them included. */
+/**
+ * Builds the records of a late batch. Together with their frame, they may take at most `room`
+ * bytes.
+ */
 type LateRecords = (room: number) => readonly WalRecord[];
 
 interface Item {
   readonly bytes: number;
   readonly mustSync: boolean;
-  /** A function is called once all earlier batches are applied. `undefined` asks for a sync only. */
+  /**
+   * The batch's records, or a function that builds them once all earlier batches are applied.
+   * `undefined` requests only a sync.
+   */
   readonly records: readonly WalRecord[] | LateRecords | undefined;
   readonly resolve: (receipt: AppendReceipt) => void;
   readonly reject: (error: unknown) => void;
@@ -102,7 +108,7 @@ export class AppendQueue {
     return { bytes, isDurable: active.isSynced };
   }
 
-  /** Resolves when nothing waits. */
+  /** Resolves when the queue is empty. */
   async settle(): Promise<void> {
     while (this.#draining !== undefined) await this.#draining;
   }
@@ -203,7 +209,10 @@ export class AppendQueue {
     if (this.#deps.active.isHalfFull) this.#deps.preparer.begin();
   }
 
-  /** After a failure all that wait fail too: later batches were checked against earlier ones. */
+  /**
+   * Rejects all queued batches after a failure, because each was validated against the earlier
+   * ones.
+   */
   #refuseAll(error: unknown): void {
     this.#queuedBytes = 0;
     const refusal = this.#deps.health.refusal() ?? error;

@@ -17,7 +17,10 @@ export function writeU64(buffer: Buffer, value: number, at: number): void {
   buffer.writeUInt32LE(Math.floor(value / TWO_TO_32), at + 4);
 }
 
-/** Reads 8 bytes; a number past 2^53 comes back as NaN, which no check lets pass. */
+/**
+ * Reads an 8-byte integer. A value of 2^53 or more is returned as NaN, which fails every later
+ * check.
+ */
 export function readU64(buffer: Buffer, at: number): number {
   const high = buffer.readUInt32LE(at + 4);
   return high < 2 ** 21 ? high * TWO_TO_32 + buffer.readUInt32LE(at) : Number.NaN;

@@ -35,7 +35,9 @@ export type RaftWalErrorCode =
   /** The batch contradicts the log: a gap, a term that goes back, a changed vote, … */
   | "RAFT_WAL_INVALID_UPDATE";
 
-/** What became of the write. `"unknown"`: it may or may not be there after the next open. */
+/**
+ * The outcome of a failed write. With `"unknown"`, it may or may not be there after the next open.
+ */
 export type WalOutcome = "not-applied" | "unknown";
 
 export interface RaftWalErrorInit {
@@ -67,7 +69,10 @@ export function isRaftWalError(value: unknown): value is RaftWalError {
 
 const OUT_OF_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 
-/** A lack of space or descriptors, which leaves the log healthy; `undefined` for other failures. */
+/**
+ * Returns the error for a lack of disk space or file descriptors, which leaves the log usable.
+ * Returns `undefined` for other failures.
+ */
 export function toShortage(error: unknown, file: string): RaftWalError | undefined {
   if (isOutOfDescriptors(error)) {
     const message = `out of file descriptors for ${file}: ${reasonOf(error)}; raise the open file limit (ulimit -n)`;

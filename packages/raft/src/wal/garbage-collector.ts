@@ -27,11 +27,14 @@ const MAX_COPY_BYTES = 256 * 1024;
 export interface CollectReport {
   readonly segmentsFreed: number;
   readonly bytesFreed: number;
-  /** Bytes of live records that were copied on. */
+  /** Bytes of live records that were copied to the end of the log. */
   readonly bytesCopied: number;
 }
 
-/** A segment that cannot go yet, and who needs it: the host may snapshot and compact those groups. */
+/**
+ * A segment that cannot be deleted yet, with the groups that need it. The host may snapshot and
+ * compact those groups.
+ */
 export interface PinnedSegment {
   readonly segment: number;
   readonly fileBytes: number;
@@ -175,7 +178,10 @@ export class GarbageCollector {
     }
   }
 
-  /** Lets the log begin after `segment`, durably, and removes its file. @returns its bytes */
+  /**
+   * Durably records that the log starts after `segment`, and removes its file.
+   * @returns the bytes freed
+   */
   async #free(segment: number): Promise<number> {
     const { fileSystem, directory, files, active, queue, health, options } = this.#deps;
     const trim = () => {

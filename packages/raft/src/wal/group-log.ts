@@ -25,7 +25,7 @@ import { readEntries } from "./entries/entry-reader.js";
 import type { LogsByGroup } from "./logs-by-group.js";
 import { RECORD_HEADER_BYTES, recordBytes, type WalRecord, withTerms } from "./record.js";
 
-/** The records of which only the newest counts. */
+/** The kinds of record of which only a group's newest one is live. */
 type StateKind = "hard-state" | "snapshot" | "compact" | "config";
 
 /** Where a record begins. */
@@ -158,7 +158,7 @@ export class GroupLog implements LogStorage {
       case "install":
         this.#dropFrom(0);
         this.#compacted = { index: record.snapshot.meta.index, term: record.snapshot.meta.term };
-        // This record also stands for the compaction that it implies; a copy writes both.
+        // An install record also implies a compaction. Garbage collection copies it as two records.
         this.#takeSnapshot(record, place.segment);
         this.#note("compact", record, place.segment);
         return undefined;

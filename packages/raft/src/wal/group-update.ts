@@ -112,7 +112,10 @@ export function toRecords(
   return records;
 }
 
-/** Most appends carry a hard state, so an empty list stands in for terms that have not changed. */
+/**
+ * Replaces an unchanged list of terms by an empty list, which means "keep the earlier terms". This
+ * saves space, because most appends include a hard state.
+ */
 function abridge(next: HardState, log: GroupLog, accepted: AcceptedState): HardState {
   const terms = next.history?.terms;
   const isUnchanged = terms === accepted.terms && terms === log.hardState.history?.terms;
@@ -147,7 +150,9 @@ function acceptInstall(group: number, { meta }: Snapshot, accepted: AcceptedStat
   accepted.snapshot = meta.index;
 }
 
-/** Entries that are compacted already are left out, as the core's own storage does. */
+/**
+ * Validates entries, and drops those that are already compacted, as the core's own storage does.
+ */
 function acceptEntries(
   group: number,
   entries: readonly Entry[],

@@ -27,9 +27,12 @@ export class WalHealth {
     return new RaftWalError({ code: "RAFT_WAL_POISONED", message }, { cause: failure });
   }
 
-  /** Poisons the log. @returns the typed failure; whatever was in flight has an unknown outcome */
+  /**
+   * Poisons the log. The outcome of any write in progress is then unknown.
+   * @returns the failure as a `RaftWalError`
+   */
   poison(action: "write" | "sync", file: string, cause: unknown): RaftWalError {
-    // A file that is gone has one code, whether a write or a sync has noticed it.
+    // A missing file is always reported as `RAFT_WAL_SYNC_FAILED`, even if a write noticed it.
     const isNotDurable = action === "sync" || findDisplacement(cause) !== undefined;
     const failure = new RaftWalError(
       {

@@ -1,6 +1,7 @@
 /**
- * The file `raft-wal.node`: the node ID that a log belongs to. A log holds votes and
- * acknowledgements, which are worthless in another node's name. Earlier releases ignore the file.
+ * Manages the file `raft-wal.node`, which records the node ID that a log belongs to. A log holds
+ * votes and acknowledgements, which are valid only for the node that gave them. Earlier releases
+ * ignore the file.
  */
 
 import { readSmallFile, reasonOf, replaceFile } from "@titan/platform";

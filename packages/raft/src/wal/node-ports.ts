@@ -9,7 +9,10 @@ import {
 } from "@titan/platform";
 import type { FileSystem, ProcessIdentity, WalPorts } from "./ports.js";
 
-/** This machine's disk. The type shows only the log's port, so a subclass need not offer more. */
+/**
+ * This machine's file system. The type declares only what the log needs, so that a subclass need
+ * not implement more.
+ */
 export interface NodeFileSystem extends FileSystem {
   resolve(path: string): string;
   holdDirectory(directory: string): DirectoryRef | undefined;
@@ -27,8 +30,8 @@ export function nodePorts(): WalPorts {
 }
 
 /**
- * Leaves the namespace out of start tokens. Releases without directory guards compare the form
- * `boot/ticks`, and would take a lock with any other form for that of a dead process.
+ * Omits the namespace from start tokens. Releases without directory guards expect the form
+ * `boot/ticks`, and would conclude from any other form that the lock's owner is dead.
  */
 class LogProcesses extends NodeProcessTable {
   override self(): ProcessIdentity {

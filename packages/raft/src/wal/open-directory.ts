@@ -10,7 +10,7 @@ const SEGMENT_NAMES = /^raft-\d{10}\.wal$/;
 const MAX_ANCESTORS = 64;
 
 export interface LockedDirectory {
-  /** Its paths below the directory lead to this very directory, wherever that is moved. */
+  /** A file system whose paths under the directory keep referring to it, even if it is moved. */
   readonly fileSystem: FileSystem;
   /** Makes appends fail once a copy of this log has taken the directory's path, or a segment is removed. */
   watchPath(logId: LogId): void;
@@ -59,8 +59,8 @@ async function lockDirectory(ports: WalPorts, directory: string): Promise<Locked
 }
 
 /**
- * Makes the directory with its parents, and their names durable. An empty one counts as new, and so
- * do all above it: a process may have made them and died before it synced their names.
+ * Creates the directory and its parents, and syncs their directory entries. It also syncs them for
+ * an existing empty directory, because the process that created it may have died before syncing.
  */
 export async function makeDurableDirectory(
   fileSystem: FileSystem,

@@ -138,8 +138,8 @@ export class RaftWal {
   }
 
   /**
-   * The group's log, for its core. Shows a batch once it is written. An unknown group is empty. After
-   * a group's removal take a new view before using its number again.
+   * Returns the group's log, for its Raft core. A batch becomes visible once it is written. An
+   * unknown group is empty. After removing a group, call this again before reusing its number.
    */
   storage(group: number): LogStorage {
     return this.#context.logs.of(group);
@@ -287,7 +287,7 @@ export class RaftWal {
     const { options, logs } = this.#context;
     const { maxIndexBytes } = options;
     if (logs.indexBytes < maxIndexBytes) return;
-    // Groups that were compacted lately keep room for as many entries again.
+    // Recently compacted groups still have spare capacity in their indexes, so release that first.
     for (const log of logs.byGroup.values()) log.trimIndex();
     if (logs.indexBytes < maxIndexBytes) return;
     const message = `the index uses ${logs.indexBytes} of ${maxIndexBytes} bytes; compact a group`;

@@ -139,8 +139,8 @@ export function decodeRecordHeader(
 }
 
 /**
- * The record whose header is at `at`. Data of entries and snapshots are views of `buffer`.
- * @returns `undefined` when the payload is not what the header vouches for
+ * Decodes the record whose header is at `at`. Data of entries and snapshots are views of `buffer`.
+ * @returns `undefined` if the payload is invalid or does not match the header's length and digest
  */
 export function decodeRecord(
   buffer: Buffer,
@@ -262,7 +262,7 @@ function encodeTerms({ terms }: History): Uint8Array {
   return writer.finish();
 }
 
-/** The same hard state with other terms in its history. */
+/** Returns a copy of the hard state with the list of terms in its history replaced. */
 export function withTerms(hardState: HardState, terms: History["terms"]): HardState {
   if (hardState.history === undefined) return hardState;
   const { id, founders, start, isCommitted } = hardState.history;

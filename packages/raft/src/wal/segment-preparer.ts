@@ -11,7 +11,7 @@ import type { Segment } from "./segment-files.js";
 import { encodeSegmentHeader, type LogId } from "./segment-header.js";
 
 const CHUNK_BYTES = 1024 * 1024;
-/** Zeros are synced in slices: one huge sync would hold up the small ones of the log beside it. */
+/** The zeros are synced in slices, because one huge sync would delay the log's own syncs. */
 const SYNC_SLICE_BYTES = 4 * CHUNK_BYTES;
 const ZEROS = Buffer.alloc(CHUNK_BYTES);
 
@@ -34,7 +34,9 @@ export class SegmentPreparer {
     this.#nextNumber = nextNumber;
   }
 
-  /** Begins to make a segment unless one is ready or in progress. Failures show in `take`. */
+  /**
+   * Starts creating a segment unless one is ready or in progress. Failures are reported by `take`.
+   */
   begin(): void {
     if (this.#ready !== undefined || this.#inFlight !== undefined) return;
     this.#start().catch(() => undefined);

@@ -33,7 +33,8 @@ export class StallWatch {
     const watch = (): void => {
       cancel = this.#clock.schedule(sliceMs, () => {
         slices += 1;
-        // Timer intervals are counted, so that a frozen process does not blame the disk.
+        // Count timer intervals instead of elapsed time, so that a frozen process is not mistaken
+        // for a stalled disk.
         const elapsedMs = slices * sliceMs;
         if (slices % SLICES === 0) this.#observer.onStall?.({ operation, elapsedMs });
         watch();
@@ -50,7 +51,7 @@ export class StallWatch {
     return this.#clock.monotonicMs() - start;
   }
 
-  /** As {@link StallWatch.time}, blocking: a stall can only be told afterwards. */
+  /** The blocking version of {@link StallWatch.time}. It can report a stall only afterwards. */
   timeSync(operation: WriteStall["operation"], run: () => void): number {
     const start = this.#clock.monotonicMs();
     run();

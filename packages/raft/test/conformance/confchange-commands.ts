@@ -16,7 +16,10 @@ const REASONS: Partial<Record<NonNullable<RaftError["reason"]>, string>> = {
   "multiple-voters": "more than one voter changed without entering joint config",
 };
 
-/** One file: a configuration that starts out empty, and a log that grows by one per command. */
+/**
+ * Runs one script file. The configuration starts empty, and each command advances the log by one
+ * index.
+ */
 export class ConfChangeScript {
   #membership: Membership = EMPTY_MEMBERSHIP;
   #lastIndex = 0;
@@ -57,7 +60,10 @@ export class ConfChangeScript {
   }
 }
 
-/** Reads `v1 l2 r3`, and says what cannot be read in the format's words. */
+/**
+ * Parses member changes such as `v1 l2 r3`. Invalid input throws the messages that the scripts
+ * expect.
+ */
 export function readChanges(input: string): MemberChange[] {
   for (const token of input.split(" ")) {
     if (input !== "" && token.length < 2) throw new Error(`unknown token ${token}`);

@@ -12,7 +12,7 @@
 
 export interface Argument {
   readonly key: string;
-  /** None for a bare word. */
+  /** Empty for an argument without `=`. */
   readonly values: readonly string[];
 }
 

@@ -1,4 +1,7 @@
-/** The commands of interaction scripts. */
+/**
+ * Implements the commands of interaction scripts, the etcd/raft test scripts that drive a whole
+ * cluster.
+ */
 
 import {
   type ConfigTransition,
@@ -21,13 +24,13 @@ export function playDirective(env: InteractionEnv, directive: Directive): string
   try {
     run(env, directive.command, directive.args, directive.input);
   } catch (error) {
-    // An error is told whatever the level, and ends the directive.
+    // An error is printed at every log level, and ends the directive.
     const text = renderError(error);
     if (env.output.isQuiet) return text;
     env.output.write(text);
     return env.output.take();
   }
-  // Commands that take no input may be followed by more of the same.
+  // For a command that takes no input, each input line is run as a further command.
   const more = directive.command === "propose-conf-change" ? "" : directive.input;
   for (const line of more === "" ? [] : more.split("\n")) {
     const { command, args } = parseCommandLine(line);
@@ -98,7 +101,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   "transfer-leadership": (env, args) =>
     transferLeadership(env.node(number(valueOf(args, "from"))), number(valueOf(args, "to"))),
 
-  // Commands of our own, for what the format has none for.
+  // These commands are extensions to the etcd/raft script format.
   "read-index": (env, args) => firstNode(env, args).core.readIndex(number(args[1]?.key)),
   "report-snapshot": (env, args) =>
     firstNode(env, args).core.reportSnapshot(
@@ -204,7 +207,7 @@ function proposeConfChange(env: InteractionEnv, args: readonly Argument[], input
   }
 }
 
-/** Lease reads forbid it. The scripts' library only logs that. */
+/** Ignores the error thrown when lease reads are enabled, because etcd/raft only logs it. */
 function forgetLeader(node: ScriptNode): void {
   try {
     node.core.forgetLeader();
@@ -213,7 +216,7 @@ function forgetLeader(node: ScriptNode): void {
   }
 }
 
-/** Without a leader the request is lost. The scripts' library only logs that. */
+/** Ignores the error thrown when there is no leader, because etcd/raft only logs it. */
 function transferLeadership(node: ScriptNode, to: number): void {
   try {
     node.core.transferLeadership(to);

@@ -1,6 +1,6 @@
 /**
- * Plays interaction scripts: whole clusters, command by command. The order in which `stabilize`
- * does things is part of what the scripts expect.
+ * The cluster on which etcd/raft's interaction scripts run, one command at a time. The scripts'
+ * expected output depends on the order of the steps in `stabilize`.
  */
 
 import {
@@ -101,7 +101,7 @@ export class InteractionEnv {
     return count;
   }
 
-  /** Lets `nodes` work and talk among each other until nothing moves. */
+  /** Lets `nodes` do their work and receive their messages until nothing is left to do. */
   stabilize(nodes: readonly ScriptNode[]): void {
     for (let moved = true; moved; ) {
       moved = false;
@@ -179,7 +179,10 @@ export class InteractionEnv {
     if (ready.apply !== undefined) node.applyWork.push(ready.apply);
   }
 
-  /** Blocking storage: the answers of an append are stepped as soon as it returns. */
+  /**
+   * Simulates synchronous storage: the responses of an append are delivered as soon as it is
+   * stored.
+   */
   #handleAtOnce(node: ScriptNode, ready: Ready): void {
     const responses = ready.append?.responses ?? [];
     if (ready.append !== undefined) node.store(ready.append);
@@ -199,7 +202,7 @@ export class InteractionEnv {
   }
 }
 
-/** What the file format prints for an error that a call has thrown. */
+/** Returns the text that the scripts expect for an error. */
 export function renderError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (error instanceof RangeError) return settingRefusal(error);
@@ -208,7 +211,7 @@ export function renderError(error: unknown): string {
   return STORAGE_REFUSALS[error.code] ?? error.message;
 }
 
-/** How the format says that a node cannot be made with such settings. */
+/** Returns the text that the scripts expect when a node's settings are invalid. */
 function settingRefusal(error: RangeError): string {
   const known = SETTING_REFUSALS.find(([start]) => error.message.startsWith(start));
   return known?.[1] ?? error.message;

@@ -1,7 +1,8 @@
 /**
- * The commands of quorum scripts, `committed` and `vote`. Beside the result each prints what is
- * inconsistent: a result that changes with the order of the halves, with an empty or equal second
- * half, when computed the slow way, or when an index that is too low already is lowered.
+ * Implements the commands of quorum scripts, `committed` and `vote`. Each prints its result, and
+ * also any inconsistency. The result must not change when the halves of a joint quorum are swapped,
+ * when the second half is empty or equal to the first, when it is computed the slow way, or when an
+ * index that is already below it is lowered.
  */
 
 import type { NodeId } from "../../src/core/ids.js";
@@ -17,7 +18,7 @@ import type { Directive } from "./datadriven.js";
 
 interface Input {
   readonly voters: ReadonlySet<NodeId>;
-  /** Undefined unless a joint quorum is asked about. */
+  /** The second half of a joint quorum; undefined for a simple quorum. */
   readonly joined: ReadonlySet<NodeId> | undefined;
   readonly idx: readonly string[];
   readonly votes: readonly string[];
@@ -82,7 +83,10 @@ function vote(input: Input, votes: ReadonlyMap<NodeId, boolean>): string {
   return `${note}${RESULT_NAMES[result]}\n`;
 }
 
-/** By definition: the largest of the given indexes that enough voters have reached. */
+/**
+ * Computes the commit index directly from its definition: the largest index that a majority has
+ * reached.
+ */
 function slowCommitted(voters: ReadonlySet<NodeId>, acked: ReadonlyMap<NodeId, number>): number {
   if (voters.size === 0) return Number.POSITIVE_INFINITY;
   let best = 0;
@@ -93,7 +97,7 @@ function slowCommitted(voters: ReadonlySet<NodeId>, acked: ReadonlyMap<NodeId, n
   return best;
 }
 
-/** A bar per voter: how many voters have a lower index. */
+/** Draws a bar for each voter, whose length is the number of voters with a lower index. */
 function describe(voters: ReadonlySet<NodeId>, acked: ReadonlyMap<NodeId, number>): string {
   if (voters.size === 0) return "<empty majority quorum>";
   const size = voters.size;
@@ -128,7 +132,10 @@ function readInput(directive: Directive): Input {
   };
 }
 
-/** Words go to voters in the order of the halves, without repetition; `_` is no information. */
+/**
+ * Assigns the words to the voters of the first half and then the second, each voter once. `_` means
+ * that a voter has no value.
+ */
 function assign(input: Input, words: readonly string[]): Map<NodeId, string> {
   const order = new Set([...input.voters, ...(input.joined ?? [])]);
   const given = new Map<NodeId, string>();

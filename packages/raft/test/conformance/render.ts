@@ -86,7 +86,7 @@ export function renderMessage(message: Message, indent = ""): string {
   return renderFields(fieldsOf(message), indent);
 }
 
-/** The message to the append thread that an append task stands for. */
+/** Renders an append task as etcd/raft's `MsgStorageAppend` message. */
 export function renderAppendTask(id: number, task: AppendTask, withResponses: boolean): string {
   const hard = task.hardState;
   return renderFields(
@@ -105,7 +105,7 @@ export function renderAppendTask(id: number, task: AppendTask, withResponses: bo
   );
 }
 
-/** The message to the apply thread that an apply task stands for. */
+/** Renders an apply task as etcd/raft's `MsgStorageApply` message. */
 export function renderApplyTask(id: number, task: ApplyTask, withResponses: boolean): string {
   return renderFields(
     {
@@ -120,7 +120,7 @@ export function renderApplyTask(id: number, task: ApplyTask, withResponses: bool
   );
 }
 
-/** @param messages lines for what the host is to send or to pass to its storage */
+/** @param messages the rendered messages that the host must send or pass to its storage */
 export function renderReady(ready: Ready, messages: readonly string[]): string {
   const lines: string[] = [];
   const { softState, append, apply } = ready;

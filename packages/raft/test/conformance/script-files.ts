@@ -1,6 +1,6 @@
 /**
- * Finds scripts below a folder, whatever the folders in between are called, and plays each with the
- * driver of its kind: which one that is shows in its first command.
+ * Finds the scripts in a folder and its subfolders, and runs them. A script's first command
+ * determines which driver runs it.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -15,7 +15,10 @@ import { playQuorum } from "./quorum-commands.js";
 const QUORUM_COMMANDS: ReadonlySet<string> = new Set(["committed", "vote"]);
 const CONFCHANGE_COMMANDS: ReadonlySet<string> = new Set(["simple", "enter-joint", "leave-joint"]);
 
-/** A text without any output section, like a note on where the files come from, is no script. */
+/**
+ * Only files with an output section are scripts. This excludes, for example, a note on their
+ * origin.
+ */
 const OUTPUT_SECTION = /^----$/m;
 
 /** @returns paths relative to `folder`, in order */
@@ -26,7 +29,10 @@ export function findScripts(folder: string): string[] {
     .sort();
 }
 
-/** Plays `text` directive by directive. `seed` draws the timeouts that the script leaves open. */
+/**
+ * Runs the script `text`, one directive at a time. `seed` determines the timeouts that the script
+ * does not set.
+ */
 export function* playScript(
   text: string,
   seed: number,

@@ -26,11 +26,11 @@ export interface NodeSettings {
   readonly core: RaftCoreOptions;
 }
 
-/** Ticks of the scripts' nodes, unless they say otherwise. */
+/** The default timeouts of the scripts' nodes, in ticks. */
 const ELECTION_TICKS = 3;
 const HEARTBEAT_TICKS = 1;
 
-/** What the scripts assume where they say nothing: no limits, and none of the safer defaults. */
+/** The defaults that the scripts assume: no limits, and the optional safety features off. */
 const SCRIPT_OPTIONS: RaftCoreOptions = {
   electionTicks: ELECTION_TICKS,
   heartbeatTicks: HEARTBEAT_TICKS,
@@ -47,7 +47,10 @@ const SCRIPT_OPTIONS: RaftCoreOptions = {
   shareCommitInElections: false,
 };
 
-/** Offers the latest state of the node's state machine as snapshot, whatever the log holds. */
+/**
+ * Storage whose snapshot is always the latest state of the node's state machine, regardless of the
+ * log.
+ */
 class ScriptStorage extends MemoryStorage {
   readonly history: Snapshot[];
 
@@ -115,7 +118,10 @@ export class ScriptNode {
     for (const entry of task.entries) this.#applyEntry(entry);
   }
 
-  /** Reports blocking storage as done: what this node says to itself, in order. */
+  /**
+   * Passes the node's responses to itself to its core, in order, once synchronous storage has
+   * finished.
+   */
   acknowledge(responses: readonly Message[]): void {
     for (const response of responses) this.core.step(response);
   }

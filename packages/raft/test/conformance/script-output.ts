@@ -1,6 +1,6 @@
 /**
- * What a script command prints. At level `none` everything is silenced but returned errors; the
- * other levels filter log lines alone, of which this driver prints none.
+ * Collects the output of a script command. The level `none` suppresses everything except returned
+ * errors. The other levels only filter log lines, which this driver never prints.
  */
 const LEVELS = ["debug", "info", "warn", "error", "fatal", "none"] as const;
 

@@ -1,8 +1,11 @@
 /**
- * Groups under random loss, delay, repetition, reordering, partitions, slow disks, crashes, membership
- * changes, transfers and compaction, with every safety property checked after each step, and progress
- * demanded once the faults stop. The core alone, so that thousands of steps take milliseconds; the
- * simulator of `src/sim` runs whole hosts.
+ * A randomized simulation of one Raft group. It injects message loss, delay, duplication and
+ * reordering, partitions, slow disks, crashes, membership changes, leadership transfers and
+ * compaction. It checks every safety property after each step, and requires progress once the
+ * faults stop.
+ *
+ * It runs only the Raft core, so thousands of steps take milliseconds. The simulator in `src/sim`
+ * runs whole hosts.
  */
 
 import {
@@ -27,7 +30,7 @@ const MAX_IN_FLIGHT = 400;
 /** What went wrong in a run. */
 export interface CoreViolation {
   readonly violation: string;
-  /** An assertion of the core itself noticed it. */
+  /** Whether one of the core's own assertions detected the violation. */
   readonly isSelfReported: boolean;
 }
 
@@ -52,11 +55,11 @@ class CoreWorld {
   #inFlight: PeerMessage[] = [];
   #proposals = 0;
   #reads = 0;
-  /** Nodes of the one side of a partition, by bit; 0: there is none. */
+  /** A bit mask of the nodes on one side of the partition, or 0 if there is none. */
   #split = 0;
-  /** Links on which nothing arrives for now, though nothing is lost: `from * 8 + to`. */
+  /** The links whose messages are being delayed (not lost), encoded as `from * 8 + to`. */
   readonly #held = new Set<number>();
-  /** The node whose disk hangs; 0: none. */
+  /** The node whose disk hangs, or 0 if there is none. */
   #stalled = 0;
   readonly #weights: (typeof PROFILES)[number];
   readonly #actions: Readonly<Record<Action, (node: WorldNode) => void>> = {
@@ -111,10 +114,10 @@ class CoreWorld {
   }
 
   /**
-   * Faults stop: everything is delivered in order, disks and clocks run. Then a leader commits what it
-   * inherited though nobody proposes anything, new proposals are applied, all members catch up, and
-   * whoever leads stays leader.
-   * @returns what does not come about
+   * Ends all faults and checks liveness. With messages delivered in order and all disks and clocks
+   * running, a leader must commit its inherited entries without any new proposal, new proposals
+   * must be applied, all members must catch up, and the leader must stay leader.
+   * @returns a description of the first expectation that is not met
    */
   whatStandsStill(): string | undefined {
     this.#split = 0;
@@ -136,7 +139,7 @@ class CoreWorld {
     return undefined;
   }
 
-  /** Lets calm rounds pass until `isThere`. */
+  /** Runs fault-free rounds until `isThere` is true. Returns false if the rounds run out first. */
   #until(isThere: () => boolean, { proposes = false, rounds = 400 } = {}): boolean {
     for (let round = 0; round < rounds; round += 1) {
       this.#calmRound();
@@ -151,7 +154,7 @@ class CoreWorld {
     return false;
   }
 
-  /** Somebody whom all voters follow, and who has applied all that it has. */
+  /** Finds a leader that all voters follow and that has applied its whole log. */
   #settledLeader(): WorldNode | undefined {
     return this.#nodes.find(({ id, core }) => {
       const { role, commitIndex, appliedIndex, lastIndex, config } = core.status();
@@ -164,7 +167,10 @@ class CoreWorld {
     });
   }
 
-  /** Members do: who was removed may campaign in vain. */
+  /**
+   * Whether all current members have applied the leader's log. Removed nodes are ignored, since
+   * they may keep campaigning without success.
+   */
   #haveAllCaughtUp(): boolean {
     const leader = this.#settledLeader();
     if (leader === undefined) return false;
@@ -192,7 +198,7 @@ class CoreWorld {
     }
   }
 
-  /** Settings that differ from seed to seed: small limits, so that each is met often. */
+  /** Chooses the seed's settings at random. Limits are small, so that each is reached often. */
   #drawOptions(): RaftCoreOptions {
     const isStrict = this.#next(4) > 0;
     return {
@@ -210,7 +216,8 @@ class CoreWorld {
   }
 
   /**
-   * What every host owes its node: the core waits for a snapshot until it is notified of its fate.
+   * Reports all pending snapshots as failed. A host must do this, because the core waits until it
+   * is told a snapshot's outcome.
    */
   #reportLostSnapshots(): void {
     for (const { core } of this.#nodes) {
@@ -220,7 +227,7 @@ class CoreWorld {
     }
   }
 
-  /** A disk or a state machine that has something to do does it. */
+  /** Completes one pending write or apply task on a random node. */
   #finishAny(pending: (node: WorldNode) => number, what: "write" | "apply"): void {
     const isStuck = (node: WorldNode): boolean => what === "write" && node.id === this.#stalled;
     const busy = this.#nodes.filter((node) => pending(node) > 0 && !isStuck(node));
@@ -231,7 +238,7 @@ class CoreWorld {
     this.#keep(node.collect());
   }
 
-  /** Somebody who leads, mostly; `node` otherwise. */
+  /** Usually picks a current leader, and otherwise returns `node`. */
   #leaderOr(node: WorldNode): WorldNode {
     const leaders = this.#nodes.filter(({ core }) => core.role === "leader");
     return leaders.length === 0 || this.#next(4) === 0 ? node : this.#pick(leaders);
@@ -239,7 +246,7 @@ class CoreWorld {
 
   #deliverAny(): void {
     if (this.#inFlight.length === 0) return;
-    // Mostly one of the oldest; now and then any, so that others come late.
+    // Usually pick one of the oldest messages, but sometimes any, so that messages are reordered.
     const reach = this.#next(8) === 0 ? this.#inFlight.length : 8;
     const at = this.#next(Math.min(reach, this.#inFlight.length));
     const message = this.#inFlight[at];
@@ -250,7 +257,7 @@ class CoreWorld {
     if (fate >= 9 && !isCut) this.#deliver(message);
   }
 
-  /** Nothing arrives at the node, or nothing from it; or everything does again. */
+  /** Delays all messages to the node or all messages from it, or releases all delayed links. */
   #holdLinks(id: number): void {
     if (this.#next(2) === 0) {
       this.#held.clear();
@@ -288,7 +295,7 @@ class CoreWorld {
     const transition = this.#pick(["auto", "auto", "implicit", "explicit"] as const);
     const isLeaving = this.#next(4) === 0;
     const changes = isLeaving ? [] : parseMemberChanges(text);
-    // A host has to know the configuration to change it sensibly: never propose to lose all voters.
+    // Like a sensible host, never propose a change that removes all voters.
     const voters = new Set<number>(node.core.status().config.voters);
     for (const { operation, node: id } of changes) {
       if (operation === "add-voter") voters.add(id);
@@ -302,7 +309,10 @@ class CoreWorld {
     });
   }
 
-  /** A strict leader takes no learner for a voter that lags far behind. */
+  /**
+   * Checks that a leader with strict validation does not promote a learner that lags too far
+   * behind.
+   */
   #checkPromotions(leader: WorldNode, changes: readonly MemberChange[]): void {
     if (this.#options.configChangeValidation !== "strict") return;
     const { members, lastIndex } = leader.core.status();
@@ -319,7 +329,7 @@ class CoreWorld {
     this.#history.forget(node);
   }
 
-  /** Calls into a node; a refusal is as good an answer as any. */
+  /** Runs `call` on a node, and ignores Raft errors other than broken invariants. */
   #act(node: WorldNode, call: () => void): void {
     try {
       call();

@@ -1,4 +1,7 @@
-/** What happens how often, in different kinds of weather: bugs hide in different corners. */
+/**
+ * The actions of the core simulation, and profiles that give each action a weight. Different
+ * profiles expose different bugs.
+ */
 
 export const ACTIONS = [
   "deliver",
@@ -44,7 +47,7 @@ const MIXED: Weights = {
   campaign: 12,
 };
 
-/** Leaders come and go, members hardly. */
+/** Frequent elections and few membership changes. */
 const ELECTIONS: Weights = {
   ...MIXED,
   "change-members": 2,
@@ -54,7 +57,7 @@ const ELECTIONS: Weights = {
   "stall-disk": 8,
 };
 
-/** Long partitions, behind which old leaders continue for a while. */
+/** Long partitions, in which old leaders keep running for a while. */
 const PARTITIONS: Weights = {
   ...MIXED,
   tick: 250,
@@ -65,7 +68,7 @@ const PARTITIONS: Weights = {
   hold: 6,
 };
 
-/** Members change all the time, and are slow to hear of it. */
+/** Frequent membership changes, which members are slow to apply. */
 const MEMBERS: Weights = { ...MIXED, "change-members": 90, apply: 50, transfer: 20, compact: 5 };
 
 export const PROFILES: readonly Weights[] = [MIXED, ELECTIONS, PARTITIONS, MEMBERS];

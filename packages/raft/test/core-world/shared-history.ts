@@ -1,15 +1,16 @@
 /**
- * What all members together have done, and what must hold over it at any time (Raft paper, figure 3):
+ * Records the actions of all members, and checks the properties that must always hold (Raft paper,
+ * figure 3):
  *
  * - election safety: a term has at most one leader, and a node votes once in it;
  * - log matching: entries of the same index and term are the same, and so are those before them;
- * - leader completeness: who leads has everything that was ever committed;
- * - state machine safety: whoever applies an index applies the same entry, to the same state;
- * - durability: what is acknowledged is on the disk of who acknowledges it, and what a leader commits
- *   is on the disks of a quorum;
+ * - leader completeness: a leader has every entry that was ever committed;
+ * - state machine safety: all members apply the same entry at an index, and reach the same state;
+ * - durability: a member acknowledges only entries on its disk, and a leader commits only entries
+ *   on the disks of a quorum;
  * - terms never go back, and a vote never changes within one;
- * - a configuration change follows a commit of its own term, where that is promised;
- * - reads see all that anyone had applied when they were asked for.
+ * - with strict validation, a configuration change comes after a commit in its own term;
+ * - a read sees every entry that any member had applied when the read began.
  */
 
 import type { ConfigState, Entry, HardState, PeerMessage } from "../../src/core/index.js";
@@ -22,12 +23,12 @@ export class SharedHistory {
   readonly #checkedTerms = new Set<number>();
   readonly #votes = new Map<string, number>();
   readonly #applied = new Map<number, string>();
-  /** Configurations by the index that they were reached with. */
+  /** The configuration in effect at each applied index. */
   readonly #configs = new Map<number, string>();
   readonly #checkedCommit = new Map<number, number>();
   readonly #readFloors = new Map<number, number>();
   readonly #hardStates = new Map<number, HardState>();
-  /** Terms of which an entry is committed. */
+  /** The terms that have a committed entry. */
   readonly #committedTerms = new Set<number>();
   readonly #isStrict: boolean;
   highestApplied = 0;
@@ -48,12 +49,14 @@ export class SharedHistory {
     return this.#applied.size;
   }
 
-  /** A read is asked for. */
+  /** Records the lowest index that a read starting now may return. */
   beginRead(context: number): void {
     this.#readFloors.set(context, this.highestApplied);
   }
 
-  /** `response` is about to be heard. */
+  /**
+   * Checks, before it is delivered, that a vote or acknowledgement is backed by the node's storage.
+   */
   checkPromise(node: WorldNode, response: PeerMessage): void {
     if (response.type === "vote-response" && response.granted) {
       const key = `${node.id} ${response.term}`;
@@ -66,7 +69,8 @@ export class SharedHistory {
     }
     if (response.type === "append-response" && response.rejectedHint === undefined) {
       const lastIndex = node.storage.lastIndex();
-      // Overwritten since, in a later term: then the answer is of an earlier one, and ignored.
+      // The entries may have been overwritten in a later term. The response is then stale, and is
+      // ignored.
       const isLate = node.core.term > response.term;
       demand(
         isLate || lastIndex >= response.index,
@@ -84,7 +88,7 @@ export class SharedHistory {
     demand(state.term > before.term || keepsVote, `${id} changes its vote in term ${state.term}`);
   }
 
-  /** `entry` is in a log, behind one of term `before`. */
+  /** Checks an entry in a node's log. `before` is the term of the preceding entry. */
   checkEntry(id: number, entry: Entry, before: number | undefined): void {
     const isEarly = entry.type !== "normal" && !this.#committedTerms.has(entry.term);
     const what = `configuration change ${entry.index} ${entry.term} precedes every commit of its term`;
@@ -101,7 +105,7 @@ export class SharedHistory {
     this.highestApplied = Math.max(this.highestApplied, entry.index);
   }
 
-  /** @param config of that index; undefined where the member does not know it */
+  /** @param config the configuration at `index`; undefined if the member does not know it */
   checkState(id: number, index: number, hash: number, config: ConfigState | undefined): void {
     refuse(id, this.#facts.noteState(index, hash));
     if (config === undefined) return;
@@ -111,7 +115,7 @@ export class SharedHistory {
     this.#configs.set(index, text);
   }
 
-  /** To call for each node after each step. */
+  /** Checks one node. Call it for each node after each step. */
   checkNode(node: WorldNode, nodes: readonly WorldNode[]): void {
     const { role, term, appliedIndex, commitIndex, lastIndex } = node.core;
     demand(appliedIndex <= commitIndex && commitIndex <= lastIndex, "applied <= commit <= last");
@@ -122,7 +126,7 @@ export class SharedHistory {
     }
   }
 
-  /** After a crash, the node begins again. */
+  /** Resets what is tracked for a node after it has crashed. */
   forget(node: WorldNode): void {
     this.#checkedCommit.delete(node.id);
     this.#hardStates.set(node.id, node.storage.initialState().hardState);
@@ -135,14 +139,14 @@ export class SharedHistory {
     this.#checkElection(node, term);
     const { firstIndex } = node.core.status();
     for (const [index, committed] of this.#facts.committed) {
-      // A late winner of an earlier term is no leader to those who have moved on.
+      // A node that wins an old term late need not have the entries committed since that term.
       if (index < firstIndex || committed.knownInTerm >= term) continue;
       const isThere = node.logTerm(index) === committed.term;
       demand(isThere, `the leader of term ${term} lacks committed entry ${index}`);
     }
   }
 
-  /** Who leads was given the votes of a quorum, all of them stored. */
+  /** Checks that a new leader is a voter, and has the durable votes of a quorum. */
   #checkElection(node: WorldNode, term: number): void {
     const { incoming, outgoing } = votersOf(node);
     const isVoter = incoming.includes(node.core.id) || outgoing.includes(node.core.id);

@@ -1,12 +1,13 @@
 /**
- * One member of a simulated group: a core, a disk that takes its time, and a state machine whose state
- * is a hash over all that was applied.
+ * One member of a simulated group: a Raft core, a slow disk, and a state machine whose state is a
+ * hash of all applied entries.
  *
- * What is handed out to be written waits in a queue until the world lets the disk work. A crash loses
- * the queue, but for as many of the oldest writes as the disk had made durable without saying so yet.
- * State that need not be synced is not written at all before something else is, as hosts do it.
+ * Writes wait in a queue until the simulation lets the disk run. A crash loses the queue, except
+ * for some of the oldest writes, which were durable but not yet reported. As in a real host, hard
+ * state that needs no sync is written only with the next write.
  *
- * Invariant: a response of an append task leaves only when that task, and all before it, is durable.
+ * Invariant: an append task's responses are sent only when that task and all earlier ones are
+ * durable.
  */
 
 import {
@@ -31,17 +32,22 @@ import {
 import { bytes } from "../support/test-node.js";
 import { demand, SharedHistory } from "./shared-history.js";
 
-/** What a node brings back from a crash knows of committed entries by what its state machine holds. */
+/**
+ * Storage that, after a crash, reports a commit index at least as high as the state machine's
+ * index.
+ */
 class WorldStorage extends MemoryStorage {
   knownCommit = 0;
-  /** Terms of the log as the core gave it out to be written, done or not. */
+  /**
+   * The terms of the entries that the core has asked to write, whether or not they are written yet.
+   */
   logTerms: ReadonlyMap<number, number> = new Map();
 
   durableTerm(index: LogIndex): Term | undefined {
     return super.term(index);
   }
 
-  /** A core that reads what is being replaced has forgotten that it replaced it. */
+  /** Fails if the core reads the stored term of an entry that it has already asked to replace. */
   override term(index: LogIndex): Term | undefined {
     const term = super.term(index);
     const newest = this.logTerms.get(index);
@@ -78,20 +84,20 @@ export class WorldNode {
   config: ConfigState;
   readonly #init: WorldNodeInit;
   #writes: AppendTask[] = [];
-  /** State that waits for the next write. */
+  /** Hard state that will be stored with the next write. */
   #lazyState: HardState | undefined;
   #applies: ApplyTask[] = [];
   /** Terms of the log as the core sees it, durable or not, from `#logStart` on. */
   #logTerms = new Map<number, number>();
-  /** Where changes of the configuration are in the log. */
+  /** The indexes of the configuration changes in the log. */
   readonly #configs = new Set<number>();
   /** A member needs a newer snapshot than there is. */
   isSnapshotNeeded = false;
   #stateIndex = 0;
   #stateHash = 0;
   /**
-   * What a crash leaves of the state machine. It lags while the configuration of the point that has been
-   * reached is not known; see `#isConfigKnown`.
+   * The state machine's state after a crash. It is not updated while the configuration at the
+   * applied index is unknown; see `#isConfigKnown`.
    */
   #durable: DurableState;
 
@@ -133,7 +139,7 @@ export class WorldNode {
     return [...this.#configs].some((index) => index > appliedIndex && index <= commitIndex);
   }
 
-  /** Takes all work that the core has. @returns what may be sent at once */
+  /** Takes all pending work from the core. @returns the messages that may be sent at once */
   collect(): PeerMessage[] {
     const sent: PeerMessage[] = [];
     while (this.core.hasReady) {
@@ -152,7 +158,7 @@ export class WorldNode {
     return sent;
   }
 
-  /** The disk finishes its oldest write. @returns what may be sent now */
+  /** Completes the oldest pending write. @returns the messages that may be sent now */
   finishWrite(): PeerMessage[] {
     const task = this.#writes.shift();
     if (task === undefined) return [];
@@ -179,7 +185,7 @@ export class WorldNode {
     this.core.step(task.response);
   }
 
-  /** Power is cut; `durable` of the writes in progress had reached the disk. */
+  /** Simulates a power cut in which the first `durable` pending writes had reached the disk. */
   crash(durable: number): void {
     for (const task of this.#writes.slice(0, durable)) this.#store(task);
     this.#writes = [];
@@ -218,7 +224,7 @@ export class WorldNode {
   }
 
   #restore(snapshot: Snapshot): void {
-    // What was handed out before comes before it.
+    // Finish the apply tasks that were issued before the snapshot.
     while (this.#applies.length > 0) this.finishApply();
     this.storage.applySnapshot(snapshot);
     this.config = snapshot.meta.config;
@@ -228,7 +234,7 @@ export class WorldNode {
   }
 
   #apply(entry: Entry): void {
-    // Behind a snapshot that was restored meanwhile.
+    // Skip an entry that is covered by a snapshot restored meanwhile.
     if (entry.index <= this.#stateIndex) return;
     if (entry.type !== "normal") this.config = this.core.applyConfigChange(entry);
     this.#init.history.checkApplied(this.id, entry, this.#stateIndex);
@@ -238,14 +244,15 @@ export class WorldNode {
   }
 
   /**
-   * Behind a snapshot that the core has restored meanwhile, changes are answered with the snapshot's
-   * configuration. It is the one of this point only from the change on that made it.
+   * Whether `config` is the configuration at the applied index. Once the core has restored a
+   * snapshot, applying an older change returns the snapshot's configuration, which is valid only
+   * from its `changedAt` on.
    */
   get #isConfigKnown(): boolean {
     return this.config.changedAt <= this.#stateIndex;
   }
 
-  /** The state machine has reached another index. */
+  /** Checks and saves the state after the state machine has reached a new index. */
   #settleState(): void {
     const { config } = this;
     const [index, hash] = [this.#stateIndex, this.#stateHash];

@@ -10,7 +10,10 @@ import type { ResolvedWalOptions } from "../options.js";
 
 /** Memory that an entry takes beside its data: the object, its buffer, and the slots in lists. */
 const OVERHEAD_BYTES = 200;
-/** Each append leaves a mark for eviction. Beyond this many, the oldest is evicted early. */
+/**
+ * Each append adds a *mark* to a queue that sets the order of eviction. With more marks than this,
+ * the oldest is evicted even if the cache has room.
+ */
 const MAX_MARKS = 65_536;
 
 /** The cached end of one group's log. Owned by the group, filled and emptied by the cache. */
@@ -54,7 +57,10 @@ export class EntryCache {
     return this.#bytes;
   }
 
-  /** Adds entries that follow the tail, after {@link EntryCache.dropFrom} of the first one's index. */
+  /**
+   * Appends entries to a tail. Call {@link EntryCache.dropFrom} with the first entry's index before
+   * this.
+   */
   append(tail: CachedTail, entries: readonly Entry[]): void {
     const last = entries.at(-1);
     if (last === undefined || this.#maxBytes === 0) return;
@@ -108,7 +114,8 @@ export class EntryCache {
       this.#marks = this.#marks.slice(this.#nextMark);
       this.#nextMark = 0;
     }
-    // After a truncation a mark may stand for newer entries of the same indexes: they go early.
+    // After a truncation, a mark may cover newer entries at the same indexes, which are then
+    // evicted early.
     this.dropThrough(mark.tail, mark.through);
   }
 

@@ -64,7 +64,7 @@ export class EntryIndex {
     return this.#words[this.#slot(index)] ?? 0;
   }
 
-  /** @returns undefined for a hole and outside */
+  /** @returns undefined for a hole and for an index out of range */
   placeAt(index: number): EntryPlace | undefined {
     const segment = this.segmentAt(index);
     if (segment === 0) return undefined;
@@ -76,7 +76,7 @@ export class EntryIndex {
     return this.#words[this.#slot(index) + 2] ?? 0;
   }
 
-  /** @returns undefined for a hole and outside */
+  /** @returns undefined for a hole and for an index out of range */
   termAt(index: number): number | undefined {
     if (this.segmentAt(index) === 0) return undefined;
     const slot = this.#slot(index);
@@ -166,12 +166,15 @@ export class EntryIndex {
     return true;
   }
 
-  /** Freed slots keep their words until they are used again: make holes of them. */
+  /** Turns the slots in `[from, to)` into holes. Freed slots still contain their old values. */
   #clear(from: number, to: number): void {
     if (from < to) this.#words.fill(0, this.#slot(from), this.#slot(to));
   }
 
-  /** Copies the slots to an array with room for `needed`, `before` free ones in front. */
+  /**
+   * Copies the slots to a new array with room for `needed` entries, leaving `before` free slots in
+   * front.
+   */
   #move(needed: number, before: number): void {
     const used = this.#head * WORDS;
     const slots = this.#words.subarray(used, used + this.#count * WORDS);
@@ -188,12 +191,16 @@ export class EntryIndex {
       return;
     }
     const capacity = this.#words.length / WORDS;
-    // An eighth, not a half: a log that is compacted and refilled must not copy back and forth.
+    // Shrink only below an eighth of the capacity, so that a log that is compacted and refilled is
+    // not copied each time.
     if (capacity > MIN_CAPACITY && this.#count * 8 < capacity) this.#move(this.#count, 0);
   }
 }
 
-/** Leaves a quarter to spare, so that a sliding log is not copied every few entries. */
+/**
+ * Returns a capacity with at least 25% to spare, so that a log that keeps being appended to and
+ * compacted is not copied every few entries.
+ */
 function roomFor(count: number): number {
   const needed = Math.ceil(count * 1.25);
   let capacity = MIN_CAPACITY;

@@ -1,8 +1,10 @@
 /**
- * The file `raft-wal.id`: which log this directory holds. It is made after the first segment and
- * never changes, so a directory that has it but no segments has lost its log, which is not the same
- * as being new: a member that forgets its votes must not vote again.
- * The ID is the identity in the header of each segment.
+ * Manages the file `raft-wal.id`, which identifies the log in a directory. The same ID is in the
+ * header of each segment.
+ *
+ * The file is created after the first segment and never changes. So a directory that has it but no
+ * segments has lost its log, and must not be treated as new: a member that has forgotten its votes
+ * must not vote again.
  */
 
 import { readSmallFile, replaceFile } from "@titan/platform";

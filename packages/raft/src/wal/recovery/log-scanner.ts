@@ -1,14 +1,14 @@
 /**
- * Reads a log in order, and tells a torn tail from damage.
+ * Reads a log's *frames* (checksummed batches) in order, and distinguishes a torn tail from damage.
  *
- * Where no frame can be read, either the last batches were not synced when the power went, or
- * durable bytes have rotted. Each frame records how far the file was durable when it was written:
- * it vouches for those bytes. So the place is damaged if a later frame vouches for it, or if a
- * later segment has a frame (a segment is synced before the next is begun). Otherwise it belongs to
- * the unsynced tail and may be discarded.
+ * An unreadable frame either was not yet synced when the power failed, or was corrupted after it
+ * became durable. Each frame records how far the file was durable when it was written, and so
+ * *vouches* for those bytes. An unreadable position is therefore damage if a later frame vouches
+ * for it, or if a later segment has a frame (a segment is synced before the next is begun).
+ * Otherwise it belongs to the unsynced tail and may be discarded.
  *
- * Rot in the very last batch before an unclean stop therefore looks like a torn tail. A clean close
- * writes an empty frame that vouches for the last batch.
+ * Corruption of the very last batch before an unclean stop therefore looks like a torn tail. A
+ * clean close writes an empty frame that vouches for the last batch.
  */
 
 import { type DamagedRegion, type LostEntries, region } from "../damage.js";
@@ -19,7 +19,7 @@ import type { ReadFrame, SegmentReader, SegmentSet } from "./segment-reader.js";
 
 const SALVAGE_BYTES = 1024 * 1024;
 
-/** Called for each frame, in order. @returns what is wrong with its contents, in words */
+/** Called for each frame, in order. @returns a description of any problem with its contents */
 export type OnFrame = (
   segment: number,
   frame: ReadFrame,
@@ -29,7 +29,7 @@ export type OnFrame = (
 export interface LogTail {
   readonly segment: number;
   readonly offset: number;
-  /** Up to here the last whole frame vouches that the file was durable. */
+  /** The offset up to which the last whole frame proves that the file was durable. */
   readonly syncedOffset: number;
   /** The offset after the last non-zero byte, where torn batches end. */
   readonly contentEnd: number;
@@ -66,15 +66,16 @@ export async function scanLog(
 ): Promise<ScanResult> {
   const start = firstOfLastRun(set.readers.map(({ number }) => number));
   const scan = await new LogScanner(set, start, onFrame).run();
-  // Only a surviving frame may say where the log begins: a torn one relied on copies that are torn
-  // too. An older segment that a crash has left must not be replayed: a record in it may have been
-  // ignored because of one in a segment that is gone, and would now count.
+  // Only an intact frame can tell where the log begins, because the copied records that a torn
+  // frame relied on may be torn too. An older segment left over by a crash must not be replayed: a
+  // record in it may have been ignored because of a record in a deleted segment, and would now take
+  // effect.
   if (scan.firstSegment === start || restart === undefined) return scan;
   restart();
   return new LogScanner(set, scan.firstSegment, onFrame).run();
 }
 
-/** The first of those numbers that lead to the last one without a gap. */
+/** Returns the start of the last run of consecutive numbers, for example 4 for [1, 2, 4, 5]. */
 function firstOfLastRun(numbers: readonly number[]): number {
   let first = numbers.at(-1) ?? 1;
   while (numbers.includes(first - 1)) first -= 1;
@@ -128,7 +129,10 @@ class LogScanner {
     };
   }
 
-  /** Hands out frames from `offset` while each continues the last. @returns where that ends */
+  /**
+   * Passes frames to `onFrame` from `offset` on, as long as each follows from the previous one.
+   * @returns the offset after the last such frame
+   */
   async #walk(reader: SegmentReader, offset: number): Promise<number> {
     let at = offset;
     for (;;) {
@@ -153,7 +157,10 @@ class LogScanner {
     );
   }
 
-  /** Where to continue after a stop at `offset`; notes damage on the way. */
+  /**
+   * Finds where to continue after reading has stopped at `offset`, and records any damage in
+   * between.
+   */
   async #findNext(
     position: number,
     offset: number,
@@ -167,7 +174,8 @@ class LogScanner {
       if (typeof first !== "string" && this.#continues(first)) return begin;
     }
     const later = await this.#laterSegment(position);
-    // No frame is missing between here and the next segment: what is bad is the beginning of that.
+    // If no frame is missing between here and the next segment, the damage is at that segment's
+    // start.
     const isComplete =
       later?.position === position + 1 && this.#expected?.sequence === later.firstSequence;
     if (isComplete) return begin;
@@ -178,7 +186,7 @@ class LogScanner {
       return { position, offset: witness.offset };
     }
     if (later === undefined) return undefined;
-    // The tail of a segment before one that is missing is no damage of its own.
+    // If the next segment is missing, do not also report the rest of this one as damaged.
     const isMissing = following !== undefined && following.number !== reader.number + 1;
     if (!isMissing) await this.#note(reader, offset, reader.fileBytes);
     this.#expected = undefined;
@@ -229,7 +237,8 @@ class LogScanner {
       problem ?? (typeof found === "string" ? found : "frames are missing before this position");
     const groups = new Set<number>();
     for (let at = from; at < to; at += SALVAGE_BYTES) {
-      // Headers that straddle two pieces are found in the second: it begins a header earlier.
+      // Each piece overlaps the previous one, so that a header on the boundary is found in the
+      // later piece.
       const begin = Math.max(from, at - RECORD_HEADER_BYTES + 8);
       const bytes = await reader.bytes(begin, Math.min(at + SALVAGE_BYTES, to) - begin);
       for (const header of salvageRecordHeaders(bytes, reader.header.salt)) {

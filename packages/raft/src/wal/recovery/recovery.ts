@@ -17,7 +17,7 @@ import { closeAll, openSegments, type SegmentSet } from "./segment-reader.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** What opening found and did. */
+/** A summary of the recovery that ran when the log was opened. */
 export interface RecoveryReport {
   readonly segments: number;
   readonly frames: number;
@@ -91,7 +91,7 @@ async function reopen(context: WalContext, set: SegmentSet, logId: LogId): Promi
   for (const { number, header } of set.readers) {
     if (isNeeded(number)) files.add({ number, bytes: header.bytes, salt: header.salt });
   }
-  // Only when the tail is durable may files go that it says are not needed.
+  // The tail says which files are no longer needed, so make it durable before deleting them.
   const prepared = await reviveTail(context, set, tail);
   const unneeded = set.readers.map(({ number }) => number).filter((number) => !isNeeded(number));
   try {
@@ -120,7 +120,10 @@ async function reopen(context: WalContext, set: SegmentSet, logId: LogId): Promi
   };
 }
 
-/** Writes the unvouched end of the log again, zeros what was torn behind it, and syncs both. */
+/**
+ * Rewrites the frames at the end of the log that are not proven durable, overwrites the torn data
+ * after them with zeros, and syncs.
+ */
 async function reviveTail(
   context: WalContext,
   set: SegmentSet,

@@ -72,7 +72,7 @@ export class SegmentReader {
     return this.#window.subarray(0, length);
   }
 
-  /** The frame at `offset`, or what is wrong, in words. */
+  /** Returns the frame at `offset`, or a description of why it cannot be read. */
   async frame(offset: number): Promise<ReadFrame | string> {
     const { salt } = this.header;
     const head = await this.bytes(offset, FRAME_HEADER_BYTES);
@@ -135,7 +135,8 @@ export interface SegmentSet {
 }
 
 /**
- * @param expectedId what the directory's identity says, when there is one
+ * Opens a reader for each segment in the directory.
+ * @param expectedId the ID in the directory's identity file, if there is one
  * @throws RaftWalError `RAFT_WAL_READ_FAILED`, `RAFT_WAL_NEWER_FORMAT`
  */
 export async function openSegments(

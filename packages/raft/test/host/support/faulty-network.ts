@@ -33,7 +33,10 @@ export class FaultyNetwork {
     this.#inner = new MemoryNetwork({ clock, latencyMs: 1 });
   }
 
-  /** A host that is gone is not reported as down, like one that lost power; see `tellDown`. */
+  /**
+   * Creates a node's transport. As after a power loss, a closed peer is not reported as down; see
+   * `tellDown`.
+   */
   transport(id: number): Transport {
     const inner = this.#inner.transport(id);
     const end: End = {
