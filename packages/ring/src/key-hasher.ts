@@ -1,15 +1,22 @@
 /**
- * Hashes keys with xxhash-wasm. Its module loads asynchronously, from the first key on. Until then,
- * for short tags, and where there is no WebAssembly, `xxh64.ts` computes the same hashes.
+ * Hashes keys with xxhash-wasm. Its module starts loading asynchronously at the first key.
+ * `xxh64.ts` computes the same hashes until it has loaded, for short hash tags, and where there is
+ * no WebAssembly.
  */
 
 import xxhash from "xxhash-wasm";
 import type { U64 } from "./u64.js";
 import { xxh64 } from "./xxh64.js";
 
-/** The module's memory grows to its largest input and never shrinks. This much fits as it is. */
+/**
+ * The module's memory grows to fit its largest input and never shrinks. Inputs up to this size need
+ * no growth.
+ */
 const MAX_WASM_BYTES = 65_536;
-/** A shorter hash tag is hashed in JavaScript in less time than making a view of it takes. */
+/**
+ * For a hash tag shorter than this, hashing in JavaScript is faster than creating a view for
+ * WebAssembly.
+ */
 const MIN_VIEW_BYTES = 32;
 
 export class KeyHasher {

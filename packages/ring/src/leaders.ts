@@ -4,9 +4,11 @@ import type { Placement } from "./placement.js";
 import type { ResolvedNode } from "./ring-node.js";
 
 /**
+ * Orders each shard's replicas so that the preferred leader comes first.
  * @param placement replicas by shard, in any order
- * @param previous whose leaders stay as long as nobody leads too much
- * @returns the same replicas: the one to lead first, the others as before, then those that are new
+ * @param previous the earlier placement, whose leaders are kept unless a node would lead too much
+ * @returns the same replicas: the leader, then the others in their previous order, then the new
+ *   ones
  */
 export function assignLeaders(
   placement: readonly (readonly string[])[],

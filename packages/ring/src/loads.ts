@@ -1,4 +1,7 @@
-/** A placement while it is computed: which node has which shard, and how full each node is. */
+/**
+ * The working state of a placement in progress: which node has which shard, and how full each node
+ * is.
+ */
 
 import { compareIds, type ResolvedNode } from "./ring-node.js";
 
@@ -92,7 +95,8 @@ export class Loads {
   }
 
   /**
-   * Makes one of `allowed` take `shard`, by moving another shard of it to a node with room.
+   * Places `shard` on one of the `allowed` nodes, after moving another of that node's shards to a
+   * node with room.
    * @returns whether that could be done
    */
   makeRoom(shard: number, allowed: readonly ResolvedNode[]): boolean {
@@ -199,7 +203,10 @@ export class Loads {
   }
 }
 
-/** Shares are quotients: 3 times a third must not round up to 2. */
+/**
+ * A tolerance for floating-point error in shares. For example, 3 times a third must not round up to
+ * 2.
+ */
 const ROUNDING = 1e-9;
 
 /** How far a node would be outside its bounds after a change of its size. */

@@ -4,7 +4,7 @@ import { checkPlacement, type Placement } from "./placement.js";
 import { checkRing, type Ring } from "./ring.js";
 import { TOKEN_SPACE, type Token } from "./token.js";
 
-/** A replica to be made, and the one that it makes superfluous. Make first, then remove. */
+/** One move: create a replica on `to`, and then remove the one on `from`. */
 export interface ReplicaMove {
   readonly shard: number;
   /** Undefined when there is one replica fewer than before. */

@@ -11,17 +11,23 @@ import { U64 } from "./u64.js";
 
 export const POINTS_PER_VIRTUAL_NODE = 4;
 
-/** Points of one or more nodes. Invariant: ascending by (token, owner's place), no two alike. */
+/**
+ * The points of one or more nodes. Invariant: they are sorted by token and then by owner index,
+ * without duplicates.
+ */
 export interface Points {
   readonly count: number;
   /** Upper and lower halves of the tokens, unsigned. */
   readonly hi: Uint32Array;
   readonly lo: Uint32Array;
-  /** Places of the owners in the ring's list of nodes. */
+  /** The index of each point's owner in the ring's list of nodes. */
   readonly owner: Uint32Array;
 }
 
-/** All points of the nodes at their places. @param counts virtual nodes of each */
+/**
+ * Creates the sorted points of all nodes.
+ * @param counts the number of virtual nodes of each node
+ */
 export function createPoints(ids: readonly string[], counts: readonly number[]): Points {
   const total = counts.reduce((sum, count) => sum + count * POINTS_PER_VIRTUAL_NODE, 0);
   const hi = new Uint32Array(total);
@@ -49,7 +55,8 @@ function sorted({ count, hi, lo, owner }: Points): Points {
     (a, b) =>
       (hi[a] as number) - (hi[b] as number) ||
       (lo[a] as number) - (lo[b] as number) ||
-      // Two nodes may meet in a token: which of them owns it must not depend on who came first.
+      // If two nodes have the same token, its owner must not depend on the order in which they
+      // joined.
       (owner[a] as number) - (owner[b] as number),
   );
   const take = (from: Uint32Array) => order.map((at) => from[at] as number);

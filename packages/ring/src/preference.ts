@@ -16,7 +16,7 @@ export function choosePreferred(
   const chosen: ResolvedNode[] = [];
   if (wanted === 0) return chosen;
   const perZone = new Map<string, number>();
-  /** Those skipped because their zone had one, in order. */
+  /** The nodes that were skipped because their zone was already used, in order. */
   let passed: ResolvedNode[] = [];
   const consider = (node: ResolvedNode, allowed: number): void => {
     const { zone } = node;

@@ -26,7 +26,10 @@ export interface ResolvedNode {
 
 const WEIGHTS = { least: 0.01, most: 1000 };
 
-/** Nodes may have other fields, such as an address. These were probably meant for the ring. */
+/**
+ * Field names that are probably a mistake for `weight` or `zone`, and cause a warning. Other extra
+ * fields, such as an address, are allowed.
+ */
 const MISNAMED: readonly (readonly [field: "weight" | "zone", names: RegExp])[] = [
   ["weight", /^(w[eight]{4,6}s?|vnodes|virtualNodes)$/i],
   ["zone", /^zones?$/i],

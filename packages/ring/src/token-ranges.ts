@@ -62,7 +62,7 @@ export class TokenRanges {
     const total = BigInt(count);
     return new TokenRanges(
       Array.from({ length: count }, (_, at) => ((BigInt(at) * TOKEN_SPACE) / total) as Token),
-      // As a callback of `map`, this function gets an index in second place.
+      // When this function is passed to `map`, its second argument is an index.
       typeof options === "number" ? {} : options,
     );
   }
@@ -86,8 +86,8 @@ export class TokenRanges {
     const low = token.lo >>> 0;
     let from = 1;
     let to = this.starts.length;
-    // Invariant: range `from - 1` begins at or before the token, range `to` behind it or not at
-    // all.
+    // Invariant: range `from - 1` begins at or before the token. Range `to`, if it exists, begins
+    // after it.
     while (from < to) {
       const middle = (from + to) >>> 1;
       const upper = this.#hi[middle] as number;

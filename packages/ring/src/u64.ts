@@ -73,7 +73,10 @@ export class U64 {
   }
 }
 
-/** The upper 32 bits of the product of two unsigned 32-bit numbers. No step leaves 2^53. */
+/**
+ * The upper 32 bits of the product of two unsigned 32-bit numbers. No intermediate value exceeds
+ * 2^53.
+ */
 function multiplyHigh(a: number, b: number): number {
   const a0 = a & 0xffff;
   const a1 = a >>> 16;

@@ -1,5 +1,5 @@
 export { freeAddress, freeAddresses, zipf } from "@titan/platform";
-// Histories: what concurrent clients did, and whether it can have been.
+// Histories of concurrent client operations, and their linearizability check.
 export type { HistoryCounts, RecordedCall } from "./history/history.js";
 export { History } from "./history/history.js";
 export type { HistoryVerdict } from "./linearizability/check-history.js";

@@ -45,7 +45,10 @@ export class Cluster {
     return service;
   }
 
-  /** @returns the leader, then the others */
+  /**
+   * Bootstraps a service of `count` members.
+   * @returns the leader's ID, followed by the IDs of two others
+   */
   async found(count: number): Promise<[number, number, number]> {
     const ids = Array.from({ length: count }, (_, at) => at + 1);
     for (const id of ids) this.peers[id] = this.node(id).address;
@@ -56,7 +59,10 @@ export class Cluster {
     return [leader, second, third];
   }
 
-  /** Starts a node, after killing its earlier process. Nodes that are no founders join node 1. */
+  /**
+   * Starts a node, after killing its earlier process. A node that is not an initial member joins
+   * through node 1.
+   */
   open(id: number, options: Options = {}): Promise<Member> {
     const node = this.node(id);
     node.crash(false);

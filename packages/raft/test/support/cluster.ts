@@ -33,7 +33,7 @@ export class Cluster {
     return node;
   }
 
-  /** Messages are sent, and to their ends, until nothing moves. */
+  /** Delivers `messages`, and all messages that follow from them, until none is left. */
   settle(...messages: readonly PeerMessage[]): void {
     this.#inFlight.push(...messages);
     for (const node of this.nodes.values()) this.#inFlight.push(...node.drain());
@@ -59,7 +59,7 @@ export class Cluster {
     for (let i = 0; i < count; i += 1) this.settle(...this.node(id).tick());
   }
 
-  /** Everyone's clock runs, evenly. */
+  /** Ticks every node `count` times, in turn. */
   tickAll(count = 1): void {
     for (let i = 0; i < count; i += 1) for (const id of this.nodes.keys()) this.tick(id);
   }

@@ -94,7 +94,7 @@ export function timeoutNow(init: Head): TimeoutNow {
   return { type: "timeout-now", ...head(init) };
 }
 
-/** Those of one type. */
+/** Filters messages by type. */
 export function ofType<T extends PeerMessage["type"]>(
   messages: readonly PeerMessage[],
   type: T,

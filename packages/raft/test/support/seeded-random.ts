@@ -1,8 +1,8 @@
-/** Randomness for tests: seeded, and with the seed in the hands of whoever reruns a failure. */
+/** Seeded randomness for tests, so that a failure can be reproduced by setting `TITAN_SEED`. */
 
 import type { Random } from "../../src/core/index.js";
 
-/** TITAN_SEED, or one drawn now. */
+/** Returns `TITAN_SEED` if it is set, and otherwise a random seed. */
 export function testSeed(): number {
   const given = process.env["TITAN_SEED"];
   return given === undefined || given === "" ? Math.floor(Math.random() * 2 ** 31) : Number(given);

@@ -1,4 +1,7 @@
-/** One node with storage in memory that does its work at once, and remembers what it did. */
+/**
+ * A Raft core with in-memory storage. It does all its work synchronously, and records it for
+ * assertions.
+ */
 
 import {
   type AppendTask,
@@ -32,15 +35,18 @@ export interface TestNodeInit {
   readonly term?: number;
   readonly vote?: number;
   readonly commit?: number;
-  /** Where the log ended that was removed with the group: term and index. */
+  /**
+   * The term and index of the last entry of an earlier log that was deleted when the group was
+   * removed.
+   */
   readonly forgotten?: readonly [term: number, index: number];
-  /** What the node starts from, in place of `voters` and `log`. */
+  /** A snapshot to start from, instead of `voters` and `log`. */
   readonly snapshot?: Snapshot;
   readonly options?: RaftCoreOptions;
   readonly random?: Random;
 }
 
-/** Settings of the paper: none of the extensions. */
+/** The settings that match the Raft paper, with all extensions turned off. */
 export const PAPER: RaftCoreOptions = {
   preVote: false,
   checkQuorum: false,
@@ -105,7 +111,10 @@ export class TestNode {
     return this.drain();
   }
 
-  /** Does all work there is: stores, applies, and hears what that tells. */
+  /**
+   * Stores and applies all pending work, passes the results back to the core, and returns the
+   * messages for other nodes.
+   */
   drain(): PeerMessage[] {
     const sent: PeerMessage[] = [];
     while (this.core.hasReady) {

@@ -1,7 +1,7 @@
 /** Records what concurrent clients of one process do, in the order in which it happens. */
 import type { Action, Answer, Operation } from "../linearizability/operation.js";
 
-/** A call in progress. Exactly one of the three is to be called, once. */
+/** A call in progress. Call exactly one of its methods, once, to record the outcome. */
 export interface RecordedCall {
   /** The operation took effect, with this answer. */
   answered(answer?: Answer): void;
@@ -11,7 +11,7 @@ export interface RecordedCall {
   unknown(): void;
 }
 
-/** How many calls ended how. */
+/** The number of calls with each outcome. */
 export interface HistoryCounts {
   readonly answered: number;
   readonly notApplied: number;
@@ -25,7 +25,7 @@ export class History {
   #time = 0;
   #nextId = 0;
 
-  /** To be called before the request is sent. */
+  /** Records the start of a call. Call it before sending the request. */
   invoke(process: string, key: string, action: Action): RecordedCall {
     const id = this.#nextId++;
     const begun = { id, process, key, action, invokedAt: this.#time++ };

@@ -1,4 +1,4 @@
-/** Histories and their check alone, for programs that start no processes. */
+/** Exports only histories and their checks, for programs that do not start processes. */
 export { checkHistory } from "../linearizability/check-history.js";
 export type { Action, Answer } from "../linearizability/operation.js";
 export { renderCounterexample } from "../linearizability/render.js";

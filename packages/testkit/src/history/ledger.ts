@@ -38,8 +38,9 @@ export class Ledger {
   }
 
   /**
-   * @param required for a read beside writes: the keys that were acknowledged when it began. Other
-   * keys may then be missing, and unrecorded ones present.
+   * Yields each way in which the `found` contents contradict the recorded writes.
+   * @param required for a read that ran concurrently with writes, the keys that were acknowledged
+   *   when it began. Other keys may then be missing, and unrecorded ones present.
    */
   *violations(found: Found, required?: readonly string[]): Generator<Violation> {
     const held = new Map<string, string[]>(this.keys().map((key) => [key, []]));

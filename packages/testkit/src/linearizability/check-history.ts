@@ -10,15 +10,15 @@ export interface HistoryVerdict {
   readonly isLinearizable: boolean;
   /** One counterexample for each key whose answers no order explains. */
   readonly violations: readonly Counterexample[];
-  /** Keys whose history has more possibilities than the limits allow: nothing is known of them. */
+  /** The keys whose check exceeded the search limits, and so has no result. */
   readonly undecided: readonly string[];
   readonly keys: number;
   readonly operations: number;
 }
 
 /**
- * `isLinearizable` only when every key was decided.
- * @param operations of any keys, in any order
+ * Checks a history. `isLinearizable` is true only if no key has a violation or is undecided.
+ * @param operations the operations on any keys, in any order
  */
 export function checkHistory(
   operations: readonly Operation[],

@@ -1,17 +1,20 @@
 /**
- * Decides whether the history of one key is linearizable: whether every operation can have taken effect at one
- * moment between its invocation and its answer, one after another.
+ * Decides whether the history of one key is linearizable, that is, whether each operation can have
+ * taken effect at a single moment between its invocation and its answer.
  *
- * The search is that of Wing and Gong ("Testing and verifying concurrent objects", 1993) in the just-in-time
- * form, with memory of configurations, of Lowe ("Testing for linearizability", 2017): it goes through invocations and answers
- * in order and keeps the set of configurations, each a state and which of the operations in flight have
- * taken effect. At an answer only those survive that can have that operation take effect by then. So work grows
- * with the number of operations times what was concurrent, not exponentially with the history.
+ * It uses the search of Wing and Gong ("Testing and verifying concurrent objects", 1993), in Lowe's
+ * just-in-time form with memoization ("Testing for linearizability", 2017). The search goes through
+ * the invocations and answers in order, and keeps a set of *configurations*. Each is a state of the
+ * key, together with the in-flight operations that have taken effect. At an answer, it keeps only
+ * the configurations in which that operation can have taken effect. The work therefore depends on
+ * the number of operations and their concurrency, and is not exponential in the length of the
+ * history.
  *
- * What keeps the set small, all without losing an order (each is checked against a slow twin in the tests):
- * - an operation that only looks takes effect as soon as it fits;
- * - a put that nobody sees has no moment of its own, see `Configuration.absorbed`;
- * - an operation that was never answered takes effect only when somebody could tell.
+ * Three optimizations keep the set small without losing a valid order. The tests compare each with
+ * a slow reference implementation.
+ * - A read-only operation takes effect as soon as its answer fits the state.
+ * - A put whose value is never read is not ordered separately; see `Configuration.absorbed`.
+ * - An unanswered operation takes effect only when another operation could observe that.
  *
  * A *blind write*, such as a put, leaves the same value whatever the previous one was. An
  * *unanswered* operation has an unknown outcome. A *beginning* is a point of the history with only
@@ -39,7 +42,7 @@ export type KeyVerdict =
   | {
       readonly type: "violation";
       readonly failed: Operation;
-      /** A moment shortly before it at which there was only one possibility. */
+      /** A point shortly before the failure at which only one configuration was possible. */
       readonly since: Beginning;
     }
   /** The search has exceeded `maxConfigurations`. */
@@ -54,7 +57,7 @@ export interface CheckLimits {
 }
 
 const DEFAULT_MAX_CONFIGURATIONS = 100_000;
-/** This many beginnings let a counterexample show what led to the failure. */
+/** How many beginnings are kept, so that a counterexample can show what led to the failure. */
 const KEPT_BEGINNINGS = 8;
 
 /** @param operations of one key, in any order */
@@ -177,7 +180,10 @@ class Search {
     return reached;
   }
 
-  /** The configuration after `next` took effect; undefined when it cannot, has already, or would make no difference. */
+  /**
+   * Returns the configuration after `next` takes effect. Returns undefined if it cannot take
+   * effect, already has, or would change nothing.
+   */
   #take(configuration: Configuration, next: Pending): Configuration | undefined {
     const { state, done, absorbed, spent } = configuration;
     if (((next.isAnswered ? done : spent) & next.bit) !== 0n) return undefined;
@@ -195,7 +201,10 @@ class Search {
     };
   }
 
-  /** Writes in flight that nobody would have seen if they had taken effect right before `next`. */
+  /**
+   * Returns the bits of the in-flight writes that `next` would hide if they took effect just before
+   * it.
+   */
   #hiddenBy({ operation, isBlind }: Pending, state: Value): bigint {
     if (isBlind) return this.#pending.blindBits;
     const isRemoval = operation.action.kind === "delete" && state !== undefined;

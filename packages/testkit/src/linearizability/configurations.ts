@@ -6,16 +6,16 @@
 import type { Value } from "./operation.js";
 
 /**
- * One possible state. Each pending operation is a bit: in `done` and `absorbed` if it is answered
- * in the end, in `spent` if it never is.
+ * One possible state. Each pending operation has a bit. Answered operations use the masks `done`
+ * and `absorbed`, and unanswered ones use `spent`.
  */
 export interface Configuration {
   readonly state: Value;
   /** The operations that have taken effect. */
   readonly done: bigint;
   /**
-   * Blind writes that may be taken either way: as still to come, or as having been overwritten by the last
-   * blind write, unseen. Without this, n concurrent puts would make 2^n configurations.
+   * The blind writes that may count either as still pending, or as already overwritten by the last
+   * blind write without being read. Without this, n concurrent puts would give 2^n configurations.
    */
   readonly absorbed: bigint;
   /** The unanswered operations that have taken effect. */
@@ -34,7 +34,9 @@ export class ConfigurationSet {
     return this.#size;
   }
 
-  /** @returns whether it was not covered by one that is there already */
+  /**
+   * @returns whether it was added, which it is not if an existing configuration already covers it
+   */
   add(configuration: Configuration): boolean {
     const { state, done, absorbed, spent } = configuration;
     const rest = `${done.toString(36)}|${absorbed.toString(36)}|${state === undefined ? "" : `=${state}`}`;

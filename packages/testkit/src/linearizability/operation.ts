@@ -3,7 +3,7 @@
 /** The value of a key; `undefined` when it has none. */
 export type Value = string | undefined;
 
-/** What was asked for. */
+/** The requested operation and its arguments. */
 export type Action =
   | { readonly kind: "get" }
   | { readonly kind: "put"; readonly value: string }
@@ -13,7 +13,7 @@ export type Action =
   /** Adds to a decimal number; a missing key counts as 0. */
   | { readonly kind: "increment"; readonly delta: number };
 
-/** What the answer said. Fields that are left out were not told, and are not checked. */
+/** The operation's response. Omitted fields were not reported, and are not checked. */
 export interface Answer {
   /** What a get read, or the number after an increment, as text. */
   readonly value?: Value;

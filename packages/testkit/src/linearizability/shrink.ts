@@ -7,7 +7,7 @@ import { isObserver } from "./register.js";
 /** A violation, with only the operations that are needed to show it. */
 export interface Counterexample {
   readonly key: string;
-  /** What the key held when it begins. */
+  /** The key's value at the start of the counterexample. */
   readonly initial: Value;
   /** Sorted by invocation. No order of these operations explains all answers. */
   readonly operations: readonly Operation[];
@@ -15,7 +15,7 @@ export interface Counterexample {
   readonly failed: Operation;
 }
 
-/** Checks at most so many smaller histories. */
+/** The maximum number of smaller histories to check. */
 const MAX_CHECKS = 2_000;
 
 /**
@@ -31,7 +31,7 @@ export function shrink(
 ): Counterexample {
   const isRelevant = (operation: Operation): boolean =>
     operation.invokedAt >= since.time && operation.invokedAt < failed.returnedAt;
-  // What was in flight when it failed counts for what it may have done, not for what it saw later.
+  // Of the operations in flight at the failure, keep only those that may have changed the state.
   const window = [...since.carried, ...all.filter(isRelevant)].filter(
     (operation) => operation.returnedAt <= failed.returnedAt || !isObserver(operation),
   );
@@ -72,7 +72,7 @@ function asUnanswered(operation: Operation): Operation {
   return { ...operation, returnedAt: Number.POSITIVE_INFINITY, answer: undefined };
 }
 
-/** Whether one of the others saw, or waited for, what the operation wrote. */
+/** Whether another operation read or expected the value that this operation wrote. */
 function isSeen(operation: Operation, others: readonly Operation[]): boolean {
   const written = writtenBy(operation);
   return others.some((other) => {

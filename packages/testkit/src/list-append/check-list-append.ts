@@ -23,7 +23,7 @@ interface Read {
 interface List {
   readonly key: string;
   readonly appends: Map<string, Append>;
-  /** Of committed transactions. */
+  /** The reads of this list by committed transactions. */
   readonly reads: Read[];
   longest?: Read;
 }

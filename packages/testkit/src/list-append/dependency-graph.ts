@@ -1,4 +1,7 @@
-/** Which transaction must precede which. A cycle means that no serial order exists. */
+/**
+ * A graph of the ordering constraints between transactions. A cycle means that no serial order
+ * exists.
+ */
 import type { Anomaly, ListTransaction } from "./transaction.js";
 
 type Kind = "write-write" | "write-read" | "read-write" | "real-time";
@@ -13,7 +16,10 @@ interface Edge {
 
 type Component = ReadonlySet<ListTransaction>;
 
-/** Most severe first: the kind of one edge, and the kinds allowed in the rest of the cycle. */
+/**
+ * The types of cycle, most severe first. Each has the kind of edge that it must contain, and the
+ * kinds allowed in the rest of the cycle.
+ */
 const CYCLES: readonly (readonly [Anomaly["type"], Kind, readonly Kind[]])[] = [
   ["G0", "write-write", ["write-write"]],
   ["G1c", "write-read", ["write-write", "write-read"]],
@@ -68,7 +74,10 @@ export class DependencyGraph {
     }
   }
 
-  /** Omits edges that others imply, which leaves about one per concurrent caller. */
+  /**
+   * Adds an edge to each transaction from those that returned before it began. Edges implied by
+   * others are omitted, which leaves about one per concurrent caller.
+   */
   #addRealTime(committed: readonly ListTransaction[]): void {
     const returns = committed
       .filter(({ outcome }) => outcome === "ok")

@@ -13,7 +13,10 @@ export interface Ending {
 export interface ProcessOptions {
   /** The name in error messages. */
   readonly name: string;
-  /** A Node program. It may tell its parent `{ type: "listening" }` when it serves. */
+  /**
+   * The path of a Node program. It may send `{ type: "listening" }` to its parent once it is
+   * serving.
+   */
   readonly script: string;
   readonly args: readonly string[];
   /** Variables to add to this process's environment. */
@@ -50,7 +53,7 @@ export class ManagedProcess {
     return this.#child !== undefined;
   }
 
-  /** Whether SIGSTOP holds it. */
+  /** Whether the process is paused by SIGSTOP. */
   get isStopped(): boolean {
     return this.#isStopped;
   }
@@ -64,7 +67,7 @@ export class ManagedProcess {
     return this.#output;
   }
 
-  /** How it ended when nobody asked it to; undefined when it never did. */
+  /** How the process first ended without being asked to; undefined if that has not happened. */
   get unexpectedEnding(): Ending | undefined {
     return this.#unexpected;
   }

@@ -79,7 +79,10 @@ export class ProcessCluster {
     return node;
   }
 
-  /** Resolves when all nodes that run serve. @throws Error with the output of one that ended instead */
+  /**
+   * Resolves when all running nodes are serving.
+   * @throws Error with the output of a node that ended before it was serving
+   */
   async listening(): Promise<void> {
     const running = this.#nodes.filter(({ process }) => process.isRunning);
     await Promise.all(running.map(({ process }) => process.listening()));

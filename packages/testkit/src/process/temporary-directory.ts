@@ -3,7 +3,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** Runs `body` with a new directory, which is removed afterwards. @param name begins its name */
+/**
+ * Runs `body` with a new directory, which is removed afterwards.
+ * @param name the prefix of the directory's name
+ */
 export async function withTemporaryDirectory<T>(
   name: string,
   body: (directory: string) => Promise<T>,

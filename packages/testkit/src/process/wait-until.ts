@@ -4,15 +4,16 @@ const FIRST_PAUSE_MS = 2;
 const MAX_PAUSE_MS = 100;
 
 export interface WaitOptions {
-  /** What is waited for, for the error. */
+  /** A description of the condition, for the error message. */
   readonly what: string;
   /** @default 120_000 */
   readonly timeoutMs?: number;
 }
 
 /**
- * Resolves with what `probe` gives once it is not undefined or false. A probe that throws has not succeeded yet.
- * @throws Error naming what was waited for and the probe's last error, after the timeout
+ * Calls `probe` until it returns something other than undefined or false, and resolves with that.
+ * If the probe throws, it is retried.
+ * @throws Error after the timeout, with the condition's description and the probe's last error
  */
 export async function waitUntil<Found>(
   probe: () => Promise<Found | undefined | false> | Found | undefined | false,

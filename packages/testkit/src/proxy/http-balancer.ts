@@ -12,8 +12,8 @@ import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream";
 
 /**
- * What happens to the answer of a request that has been passed on: it is replaced by an error page
- * with this status, or the connection is closed in its place.
+ * A fault that replaces the response to a forwarded request. A number sends an error page with that
+ * status, and "drop" closes the connection.
  */
 export type HttpFault = number | "drop";
 
@@ -22,7 +22,7 @@ export class HttpBalancer {
   targets: readonly string[];
   /** Decides the fault of each request, by its path at the target. */
   faultOf: (path: string) => HttpFault | undefined = () => undefined;
-  /** Served outside the prefix, by path. */
+  /** Static files that are served outside the prefix, by path. */
   readonly files = new Map<string, { readonly type: string; readonly body: string }>();
   /** The paths of the requests whose responses are open. */
   readonly open = new Map<ServerResponse, string>();
@@ -34,7 +34,7 @@ export class HttpBalancer {
   private constructor(targets: readonly string[], prefix: string) {
     this.targets = targets;
     this.#prefix = prefix;
-    // Otherwise a slow test could send on a connection just as it is closed.
+    // Disables the idle timeout, or a slow test could send on a connection just as it is closed.
     this.#server.keepAliveTimeout = 0;
   }
 

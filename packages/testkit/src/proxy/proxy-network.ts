@@ -9,14 +9,20 @@ import { FAIR, TcpProxy, type Weather } from "./tcp-proxy.js";
 /** A node's position in the list of targets, from 0. */
 export type Place = number;
 
-/** The start of a connection between nodes says who dials whom (docs/formats/raft-transport.md). */
+/**
+ * The layout of the handshake's first message, which names both nodes
+ * (docs/formats/raft-transport.md).
+ */
 const HELLO = { magic: "TRFT", fromAt: 8, toAt: 16, bytes: 24 };
 
 export class ProxyNetwork {
   readonly #proxies: TcpProxy[] = [];
   /** The links that are blocked or delayed, by `from>to`. */
   readonly #weather = new Map<string, Weather>();
-  /** A hello names the node that it is for, so each proxy learns the id of the node behind it. */
+  /**
+   * Maps Raft node IDs to places. A proxy learns its node's ID from the recipient named in a
+   * handshake.
+   */
   readonly #placeOfNumber = new Map<string, Place>();
 
   /** @param targets where each node listens, `host:port` */
@@ -41,7 +47,10 @@ export class ProxyNetwork {
     this.#set(from, to, { isBlocked: true, delayMs: 0 });
   }
 
-  /** {@link ProxyNetwork.block} both ways between each node of one group and each of the other. */
+  /**
+   * Partitions two sets of nodes, by calling {@link ProxyNetwork.block} in both directions for each
+   * pair.
+   */
   part(one: readonly Place[], other: readonly Place[]): void {
     for (const a of one) {
       for (const b of other) {
@@ -61,7 +70,7 @@ export class ProxyNetwork {
     this.#proxyOf(place).sever();
   }
 
-  /** Everything gets through again. */
+  /** Removes all blocks and delays. */
   heal(): void {
     this.#weather.clear();
     for (const proxy of this.#proxies) proxy.changed();
@@ -71,7 +80,7 @@ export class ProxyNetwork {
     await Promise.all(this.#proxies.map((proxy) => proxy.close()));
   }
 
-  /** Puts a proxy before one more node, on the same host. @returns its place */
+  /** Adds a proxy in front of one more node, on the same host. @returns the node's place */
   async add(target: string): Promise<Place> {
     const place = this.#proxies.length;
     this.#proxies[place] = await TcpProxy.listen({

@@ -1,19 +1,20 @@
 /**
- * A TCP proxy that blocks, delays and resets connections, in userspace so that it needs no rights.
+ * A TCP proxy that blocks, delays and resets connections. It runs in userspace, so it needs no
+ * privileges.
  *
- * On a real network that drops everything, nothing arrives and nobody is told. So a blocked
- * direction holds its bytes, bounded by the sockets' buffers, and delivers them when it is healed,
- * as TCP would by retransmitting. `sever` is the other kind of fault: both ends are told at once.
+ * When a real network drops all packets, neither end is notified. So a blocked direction holds its
+ * bytes, up to the size of the socket buffers, and delivers them once it is healed, as TCP would by
+ * retransmitting. In contrast, `sever` resets the connection, which both ends notice at once.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 
-/** From the one that dialled to the server, or back. */
+/** "forth" is from the connecting side to the server, and "back" is the reverse. */
 export type Direction = "forth" | "back";
 
 /** The network conditions of one direction of one connection. */
 export interface Weather {
-  /** Nothing gets through, and nobody is told. */
+  /** Whether all traffic is held back, without either end being notified. */
   readonly isBlocked: boolean;
   /** How long bytes take, in milliseconds. They stay in order. */
   readonly delayMs: number;
@@ -21,7 +22,7 @@ export interface Weather {
 
 export const FAIR: Weather = { isBlocked: false, delayMs: 0 };
 
-/** A connection through the proxy. `dialler` is what `identify` made of its first bytes. */
+/** A connection through the proxy. `dialler` is the result of `identify` for its first bytes. */
 export interface ProxiedConnection {
   readonly dialler: string | undefined;
 }
@@ -31,7 +32,10 @@ export interface TcpProxyOptions {
   readonly target: string;
   /** The IPv4 address that the proxy listens at. @default "127.0.0.1" */
   readonly host?: string;
-  /** What each direction of a connection is like. Asked again after {@link TcpProxy.changed}. */
+  /**
+   * Returns the conditions of one direction of a connection. It is called again after
+   * {@link TcpProxy.changed}.
+   */
   readonly weather?: (connection: ProxiedConnection, direction: Direction) => Weather;
   /**
    * Identifies the connecting side from its first bytes. It returns undefined if it needs more bytes,
@@ -130,7 +134,7 @@ class Link implements ProxiedConnection {
       new Flow(this.#far, this.#near, weather("back")),
     ];
     for (const socket of [this.#near, this.#far]) {
-      // An end that fails or is gone altogether takes the other with it.
+      // When one socket fails or closes, close the other too.
       socket.on("error", () => this.destroy());
       socket.once("close", () => this.destroy());
     }
@@ -198,7 +202,7 @@ class Flow {
     this.update();
   }
 
-  /** Reads and writes as far as the weather allows now. */
+  /** Forwards data, and pauses or resumes reading, according to the current network conditions. */
   update(): void {
     if (!this.#isBegun || this.#isStopped) return;
     const { isBlocked } = this.#weather();

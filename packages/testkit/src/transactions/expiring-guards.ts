@@ -1,6 +1,7 @@
 /**
- * Transactions write a value on one shard while a guard with a TTL exists on another, and some renew
- * the guard. Once a reader has found the guard expired, neither key may change again.
+ * A workload that checks that expiry is final. Transactions write a value on one shard only while a
+ * *guard*, a key with a TTL on another shard, exists. Some also renew the guard. Once a reader has
+ * found the guard expired, neither key may change again.
  */
 import { collect, type Value, type Write } from "./database.js";
 import { type Caller, countCommit, type Environment, sample, type Workload } from "./workload.js";
@@ -30,7 +31,8 @@ export class ExpiringGuards implements Workload {
     const guard = this.#current ?? (await this.#create(caller));
     if (guard === undefined) return;
     const write = this.#write(caller, guard);
-    // If the commit stalls, the read comes while it still locks the expired guard.
+    // Read after at most one TTL. If the commit stalls, the read then happens while the commit
+    // still locks the expired guard.
     await Promise.race([write, caller.sleep(guard.ttlMs)]);
     await Promise.all([write, this.#read(caller, guard)]);
   }

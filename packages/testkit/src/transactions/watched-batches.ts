@@ -1,7 +1,8 @@
 /**
- * Batches and transactions overwrite keys on several shards, beside plain writes. A watch must
- * deliver each committed one once on all its keys, in an order that is strictly serializable, and no
- * other. Within a shard, it must deliver a write before any that began after its acknowledgement.
+ * A workload that checks watches. Batches and transactions overwrite keys on several shards,
+ * alongside single-key writes. A watch must deliver each committed write exactly once for each of
+ * its keys, in a strictly serializable order, and must deliver no uncommitted write. Within a
+ * shard, it must deliver a write before any write that began after the first was acknowledged.
  */
 import { checkListAppend } from "../list-append/check-list-append.js";
 import { type ListTransaction, renderAnomaly } from "../list-append/transaction.js";
@@ -47,7 +48,8 @@ export class WatchedBatches implements Workload {
     if (this.#state === "starting") return caller.sleep(50);
     const keys = sample(caller.random, this.#keys, caller.random.pick([1, 2, 2, 3]));
     await this.#write(caller, keys);
-    // The lowest shard applies its part after the decision, and its other key has no lock to wait for.
+    // Try to overtake that write on its lowest shard, which applies its part only after the commit
+    // decision. The shard's other key is not locked, so a write to it does not wait.
     const tag = this.#env.tags.find((one) => keys.some((key) => key.endsWith(one)));
     const next = this.#keys.find((key) => this.#tagOf(key) === tag && !keys.includes(key));
     if (next !== undefined && keys.length > 1) await this.#write(caller, [next]);

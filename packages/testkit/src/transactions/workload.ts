@@ -11,7 +11,7 @@ export interface Caller {
   readonly random: TestRandom;
   /** The true time, which is the same for all callers. */
   readonly nowMs: number;
-  /** A string without spaces that no caller has had before. */
+  /** Returns a string without spaces that is unique among all callers. */
   unique(): string;
   sleep(ms: number): Promise<void>;
   /** Makes a call that faults may cause to fail. */

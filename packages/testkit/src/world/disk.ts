@@ -1,4 +1,7 @@
-/** A machine's disk: the store's file system in memory, with latency, that outlives processes. */
+/**
+ * A simulated machine's disk: the store's in-memory file system with added latency. Its contents
+ * outlive processes.
+ */
 import { MemoryDisk, MemoryFileSystem, type Operation } from "@titan/bitcask/testing";
 import type { TestRandom } from "./test-random.js";
 
@@ -46,7 +49,10 @@ export class Disk {
     return this.#mounted.paths().filter((path) => this.#mounted.file(path).openHandles > 0);
   }
 
-  /** Each unsynced name, size and sector is lost, kept, or left at a state in between. */
+  /**
+   * Simulates a power cut. Each unsynced name, size and sector is lost, kept, or left in an
+   * intermediate state.
+   */
   cutPower(): void {
     const random = this.#random;
     const [lost, kept] = random.pick([
@@ -61,7 +67,10 @@ export class Disk {
     this.#files = this.#files.crash(choice, { capacityBytes: this.#files.capacityBytes });
   }
 
-  /** Lets other programs take all but so many bytes. Infinity gives the space back. */
+  /**
+   * Limits the capacity so that only `bytes` are free, as if other programs had filled the disk.
+   * Infinity removes the limit.
+   */
   leaveFree(bytes: number): void {
     this.#files.capacityBytes = this.#files.snapshot().usedBytes() + bytes;
   }

@@ -128,7 +128,7 @@ class Server {
   readonly #routes = new Map<string, readonly [Method, Handler]>();
   readonly #sessions = new Set<Session>();
   #port = 0;
-  /** Set once it is shutting down. */
+  /** Called when the last session has ended. It is set only once the server is shutting down. */
   #onDrained: (() => void) | undefined;
 
   constructor(options: ServerOptions) {
@@ -205,7 +205,7 @@ class Server {
   }
 }
 
-/** What nice-grpc does with a call that no interceptor answers. */
+/** Runs the handler of a call that has passed the interceptors, as nice-grpc does. */
 function serve(call: Call, method: Method, handle: Handler, metadata: Metadata): void {
   const inbox = new Inbox();
   const requests = inbox.read();

@@ -45,7 +45,9 @@ export interface KeepaliveOptions {
   readonly "grpc.keepalive_timeout_ms"?: number;
 }
 
-/** grpc-js's words for a call that no server has seen. The SDK relies on them. */
+/**
+ * The error message of grpc-js for a call that never reached a server. The SDK relies on this text.
+ */
 export const NOT_CONNECTED = "No connection established. Last error: connect ECONNREFUSED";
 
 export function messageFrame(id: number, codec: Codec, message: unknown): Frame {
@@ -55,8 +57,8 @@ export function messageFrame(id: number, codec: Codec, message: unknown): Frame 
 }
 
 /**
- * Hands on the frames of a connection, and ends it when a ping goes unanswered.
- * @returns a function that ends it; `onEnd` is called in either case
+ * Passes a connection's frames to `onFrame`, and ends the connection when a ping goes unanswered.
+ * @returns a function that ends the connection; `onEnd` is called however it ends
  */
 export function openSession(
   endpoint: Endpoint,

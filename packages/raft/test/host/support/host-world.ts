@@ -1,4 +1,7 @@
-/** Hosts in one process, each on a disk in memory that can lose power, under one virtual clock. */
+/**
+ * Runs several hosts in one process under one virtual clock. Each has an in-memory disk that can
+ * lose power.
+ */
 
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import type { GroupInit } from "../../../src/host/group/open-group.js";
@@ -24,7 +27,7 @@ export interface HostWorldOptions {
   readonly wal?: RaftWalOptions;
   /** Bytes that are free where the log of a host is. @default not watched */
   readonly freeBytes?: (id: number) => number;
-  /** The clock of a host, made from the true one. @default the true one */
+  /** Derives a host's clock from the shared virtual clock. @default the shared clock */
   readonly clockOf?: (id: number, clock: ManualClock) => Clock;
 }
 
@@ -44,7 +47,7 @@ export class HostWorld {
     this.random = new SeededRandom(options.seed ?? 1);
   }
 
-  /** Starts a host on an empty disk, or on what is left of its last. */
+  /** Starts a host on an empty disk, or on the given disk, such as the one that `kill` returns. */
   async start(
     id: number,
     fileSystem = new MemoryFileSystem({ clock: this.clock }),
@@ -74,7 +77,7 @@ export class HostWorld {
     return machine;
   }
 
-  /** Hosts 1 to `count`, each with the group opened. */
+  /** Starts hosts 1 to `count` if necessary, and opens the group on each. */
   async startGroup(
     count: number,
     machineOf: (id: number) => StateMachine,
@@ -103,19 +106,20 @@ export class HostWorld {
     return machine;
   }
 
-  /** Cuts the power of a host. What was not synced is lost, but for what `choice` keeps. */
+  /** Cuts the power of a host. Unsynced data is lost, unless `choice` keeps it. */
   async kill(id: number, choice?: readonly number[]): Promise<MemoryFileSystem> {
     const { fileSystem, host } = this.machine(id);
     const survivor = fileSystem.crash(choice);
     this.machines.delete(id);
-    // The process is gone: it says nothing any more. Closing only stops its timers.
+    // A dead process sends nothing, so close its transport first. Closing the host only stops its
+    // timers.
     await this.network.end(id)?.close();
     void host.close().catch(() => undefined);
     await this.flush();
     return survivor;
   }
 
-  /** Lets time pass, a millisecond after the other. */
+  /** Advances virtual time, one millisecond at a time. */
   async run(milliseconds: number): Promise<void> {
     for (let passed = 0; passed < milliseconds; passed += 1) {
       this.clock.advance(1);
@@ -142,7 +146,7 @@ export class HostWorld {
     return promise;
   }
 
-  /** The host that leads the group, as a majority of the voters sees it. */
+  /** Waits until a majority of the voters follows one leader, and returns that leader's group. */
   async leader(group = 1): Promise<RaftGroup> {
     let found: RaftGroup | undefined;
     await this.until(() => {

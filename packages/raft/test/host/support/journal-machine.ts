@@ -18,12 +18,12 @@ export function bytes(words: string): Uint8Array {
   return encoder.encode(words);
 }
 
-/** Answers a command with how many there are by then. */
+/** An in-memory state machine. Each command's result is the number of commands applied so far. */
 export class JournalMachine implements InMemoryStateMachine {
   readonly kind = "in-memory";
   lines: string[] = [];
   restores = 0;
-  /** When set, answers come by promise. */
+  /** When set, `apply` returns a promise. */
   isSlow = false;
   /** Indexes of all commands that it was ever given. */
   readonly given: number[] = [];
@@ -47,7 +47,7 @@ export class JournalMachine implements InMemoryStateMachine {
   }
 }
 
-/** What survives of a {@link DiskJournalMachine}: what it synced. */
+/** The synced state of a {@link DiskJournalMachine}, which survives a restart. */
 export interface JournalDisk {
   lines: string[];
   index: number;

@@ -14,7 +14,7 @@ export class StubLog extends MemoryGroupLogs {
   readonly waiting: Waiting[] = [];
   /** Every batch that was asked for. */
   readonly batches: (readonly GroupUpdate[])[] = [];
-  /** Writes go through at once. */
+  /** While true, writes complete without waiting for `letThrough`. */
   isOpen = true;
   /** Batches that hold an update of this group are refused whole. */
   refusedGroup = 0;
@@ -31,14 +31,14 @@ export class StubLog extends MemoryGroupLogs {
     });
   }
 
-  /** Writes what waits. */
+  /** Completes all waiting writes. */
   letThrough(): void {
     for (const { updates, resolve } of this.waiting.splice(0)) {
       void super.append(updates).then(resolve);
     }
   }
 
-  /** What waits fails. */
+  /** Rejects all waiting writes with `error`. */
   fail(error: Error): void {
     for (const { reject } of this.waiting.splice(0)) reject(error);
   }

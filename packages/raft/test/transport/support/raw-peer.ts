@@ -1,4 +1,4 @@
-/** The other end of a connection, made by hand: says what it likes, when it likes. */
+/** A raw TCP peer, through which a test can send any bytes at any time. */
 
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -7,7 +7,10 @@ import { encodeRecords, type RecordKind } from "../../../src/transport/tcp-recor
 
 export const CLUSTER = "hostile";
 
-/** One event loop iteration after another until something is so; the runner's timeout bounds it. */
+/**
+ * Polls once per event loop iteration until `isSo` is true. Only the test runner's timeout limits
+ * the wait.
+ */
 export async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -62,7 +65,7 @@ export function helloBytes(hello: Partial<Hello> = {}): Buffer {
   return encodeHello({ version, purpose: "frames", cluster, from: 2, to: 1, ...hello });
 }
 
-/** A port that takes connections and leaves it to the test what comes back. */
+/** A server that accepts connections and lets the test decide what to send back. */
 export class RawServer {
   readonly peers: RawPeer[] = [];
   readonly #server: Server;

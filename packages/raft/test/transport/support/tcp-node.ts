@@ -1,4 +1,4 @@
-/** A transport under test, with a clock in the test's hand, and all that it tells. */
+/** A TCP transport under test, with a manual clock and a record of everything that it reports. */
 
 import { ManualClock } from "@titan/bitcask/testing";
 import type { TcpFault } from "../../../src/transport/tcp-faults.js";
@@ -9,14 +9,17 @@ import { CLUSTER } from "./raw-peer.js";
 
 export class TcpNode implements TransportHandler {
   readonly clock = new ManualClock();
-  /** How long the process has stood still, all in all: no timer ran then. */
+  /**
+   * The total time for which the process has been stalled. It advances the clocks without firing
+   * timers.
+   */
   stoodStillMs = 0;
   readonly frames: string[] = [];
   readonly states: string[] = [];
   readonly faults: TcpFault[] = [];
   readonly transport: TcpTransport;
   streamWork: TransportHandler["onStream"] = async () => undefined;
-  /** Draws of chance, each the largest or the smallest that there may be. */
+  /** If true, every random number is the largest possible. Otherwise it is 0. */
   isLucky = false;
 
   constructor(options: TcpTransportOptions = {}, id = 1) {

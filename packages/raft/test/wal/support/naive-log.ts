@@ -1,4 +1,4 @@
-/** What the log promises, as plainly as it can be said: one object per group, copied for each batch. */
+/** A simple reference model of the write-ahead log: one object per group, copied for each batch. */
 
 import type { Entry } from "../../../src/core/entry.js";
 import { toLogIndex } from "../../../src/core/ids.js";
@@ -75,14 +75,14 @@ function plainEntry({ index, term, type, data }: Entry): string {
   return `${index}@${term} ${type} ${Buffer.from(data).toString("hex")}`;
 }
 
-/** Objects with the same content, whatever the order in which it was set. */
+/** A JSON replacer that sorts object keys, so that equal objects give equal text. */
 function sortedKeys(_key: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The state as text that two equal states share. */
+/** Renders the state as text, so that two states can be compared. */
 export function describeState(state: NaiveState): string {
   const lines = [...state]
     .sort(([a], [b]) => a - b)
@@ -102,7 +102,7 @@ export function describeState(state: NaiveState): string {
   return lines.join("\n");
 }
 
-/** What `wal` shows through its views, as {@link describeState} would say it. */
+/** Renders the contents of `wal` in the same format as {@link describeState}. */
 export function describeWal(wal: RaftWal): string {
   const state = new Map<number, NaiveGroup>();
   for (const id of wal.groupIds()) {

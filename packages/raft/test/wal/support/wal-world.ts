@@ -1,4 +1,7 @@
-/** A machine for logs: a disk in memory, a manual clock, seeded randomness and fake processes. */
+/**
+ * A test environment for the write-ahead log: an in-memory disk, a manual clock, seeded randomness
+ * and fake processes.
+ */
 
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import type { RaftWalOptions } from "../../../src/wal/options.js";
@@ -7,7 +10,7 @@ import { RaftWal } from "../../../src/wal/raft-wal.js";
 
 export const DIRECTORY = "/data/raft";
 
-/** Small enough that a test meets every boundary. */
+/** Limits that are small enough for a test to reach all of them. */
 export const SMALL: RaftWalOptions = {
   segmentBytes: 4096,
   maxBatchBytes: 2048,
@@ -27,7 +30,7 @@ export function createWorld(fileSystem = new MemoryFileSystem(), seed = 1): Worl
     fileSystem,
     clock: new ManualClock(),
     random: new SeededRandom(seed),
-    // A fresh boot: whoever held the lock before is dead.
+    // Simulates a fresh boot, so that any earlier holder of the lock counts as dead.
     processes: new FakeMachine().start(nextPid++),
   };
 }
@@ -36,7 +39,7 @@ export function openWal(world: WalPorts, options: RaftWalOptions = {}): Promise<
   return RaftWal.open(DIRECTORY, world, { ...SMALL, ...options });
 }
 
-/** The world after a power cut in which all that was not synced is lost, or what `choice` says. */
+/** Returns the environment after a power cut. Unsynced data is lost, unless `choice` keeps it. */
 export function crash(world: World, choice?: readonly number[]): World {
   return createWorld(world.fileSystem.crash(choice));
 }

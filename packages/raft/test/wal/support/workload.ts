@@ -60,7 +60,7 @@ export class WorkloadPlanner {
     this.#groupCount = groupCount;
   }
 
-  /** Everything drawn so far has been written. */
+  /** Records that all batches generated so far have been written, so that they may be compacted. */
   markWritten(): void {
     for (const plan of this.#groups.values()) plan.stable = plan.last;
   }
