@@ -54,10 +54,13 @@ function planned(flags = []) {
 
 const pidFile = (id) => join(dataDir, `${id}.pid`);
 const logFile = (id) => join(dataDir, `${id}.log`);
-/** How a node was started, so that it is started again the same. */
+/** Records each node's arguments, so that a restart uses the same ones. */
 const planFile = join(dataDir, "background.json");
 
-/** When a process began; undefined when there is none. Numbers of processes are used again. */
+/**
+ * Returns a process's start time, or undefined if there is no such process. This detects a reused
+ * process ID.
+ */
 function beginningOf(pid) {
   try {
     return execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { onStopRequest } from "./stop-request.mjs";
 import { ensureInstalled, ROOT, runNode } from "./toolchain.mjs";
 
-/** What a stop does. Before there is a cluster, it ends this process. */
+/** Handles a stop request. Until the cluster has been started, it exits this process. */
 let stop = () => process.exit(143);
 let reload = () => undefined;
 onStopRequest(
@@ -26,9 +26,9 @@ const defaults = [
   ...(process.env.TITAN_API_ADDR === "" ? [] : ["--api"]),
 ];
 
-// In a session of its own, so that a Ctrl-C reaches it through us alone. On Windows, such a process has
-// no console to print to, so there it shares ours. The IPC channel tells it when we are gone, so that
-// it never outlives this terminal.
+// The cluster runs in its own session, so that Ctrl-C reaches it only through this process. On
+// Windows, a detached process has no console to print to, so there it shares ours. The IPC channel
+// tells it when this process is gone, so that it never outlives this terminal.
 const isWindows = process.platform === "win32";
 const cluster = spawn(
   process.execPath,
@@ -41,12 +41,12 @@ const cluster = spawn(
   { cwd: ROOT, detached: !isWindows, stdio: ["ignore", "inherit", "inherit", "ipc"] },
 );
 if (isWindows) {
-  // A signal would kill it at once. The console sends it Ctrl-C and the hangup itself, and another
-  // request would force its nodes to exit.
+  // On Windows a signal would kill the cluster at once. The console itself sends it Ctrl-C and the
+  // hangup, and a second request would force its nodes to exit.
   stop = (signal) => signal === "SIGTERM" && cluster.connected && cluster.disconnect();
 } else {
   stop = (signal) => cluster.kill(signal);
-  // Until it reports, the process may have no handler for SIGHUP.
+  // Until its first message, the process may have no handler for SIGHUP.
   cluster.once("message", () => {
     reload = () => cluster.kill("SIGHUP");
   });

@@ -20,7 +20,7 @@ import { fileURLToPath } from "node:url";
 import { FailedOutput } from "./check/failed-output.mjs";
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
-/** The native compiler's command, a file for Node. */
+/** The path of the native TypeScript compiler's script, to run with Node. */
 export const TSC = join(ROOT, "node_modules", "typescript-native", "bin", "tsc");
 const TURBO = join(ROOT, "node_modules", "turbo", "bin", "turbo");
 const PNPM_SCRIPT = "../pnpm/bin/pnpm.cjs";
@@ -56,7 +56,10 @@ function fetchPnpm() {
   }
 }
 
-/** The pinned pnpm's command, a file for Node. Also puts it on the PATH, where turbo looks for it. */
+/**
+ * Returns the path of the pinned pnpm's script, to run with Node. Also puts pnpm on the PATH, where
+ * turbo looks for it.
+ */
 export function pnpmScript() {
   if (pnpmBin === undefined) {
     pnpmBin = fetchPnpm();
@@ -90,7 +93,7 @@ export function runNode(args, onLine, { priority, path } = {}) {
     });
     if (onLine !== undefined) readToEnd(child, onLine);
     if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority);
-    // A build that nobody waits for would go on.
+    // Kill the child when this process exits, or a build would keep running.
     const end = () => child.kill();
     process.once("exit", end);
     child.once("exit", () => process.off("exit", end));
@@ -99,7 +102,10 @@ export function runNode(args, onLine, { priority, path } = {}) {
   });
 }
 
-/** Outlives one interruption, since turbo then prints what its unfinished tasks have said. */
+/**
+ * Reads the child's output to its end. It forwards the first SIGINT or SIGTERM instead of exiting,
+ * because turbo then prints the output of its unfinished tasks.
+ */
 function readToEnd(child, onLine) {
   createInterface({ input: child.stdout }).on("line", onLine);
   for (const signal of ["SIGINT", "SIGTERM"]) {

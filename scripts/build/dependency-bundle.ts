@@ -80,9 +80,10 @@ export function dependencyBundle(bundle: DependencyBundle): Plugin {
 }
 
 /**
- * nice-grpc accepts any recent grpc-js, so an installer may give it another version than the pinned
- * one. A bundled copy loads ours. The packages whose objects a program can meet, such as errors and
- * metadata, stay outside. A build that uses this needs `noExternal: [NICE_GRPC]`.
+ * Bundles nice-grpc, so that it loads the pinned version of grpc-js. It accepts any recent version,
+ * so an installer could otherwise give it another one. Packages whose objects reach the user's
+ * program, such as errors and metadata, are not bundled. A build that uses this needs `noExternal:
+ * [NICE_GRPC]`.
  */
 export function niceGrpcBundle(): Plugin {
   const names = Object.keys(createRequire(resolve("package.json"))("nice-grpc") as object);

@@ -16,7 +16,10 @@ import {
 } from "../release/published.mjs";
 import { execute, pnpm, ROOT, turbo } from "../toolchain.mjs";
 
-/** Where the clone is, by lifecycle script: npm runs `prepare` in it, and pnpm runs `prepack`. */
+/**
+ * The path of the temporary clone, by lifecycle script: npm runs `prepare` in it, and pnpm runs
+ * `prepack`.
+ */
 const CLONES = {
   prepare: /[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]+$/,
   prepack: /[\\/]tmp[\\/]_tmp_[^\\/]+$/,
@@ -41,7 +44,8 @@ function installIntoDist(names) {
   write("dist/package.json", manifestFor(tarballs));
   execute("npm", ["install", ...place, ...flags], { stdio: "inherit" });
   rmSync("dist/package.json");
-  // The installer compresses and unpacks all of this again, which is its slowest step.
+  // Remove unused files, because the installer compresses and unpacks everything again, which is
+  // its slowest step.
   for (const file of readdirSync("dist/node_modules", { recursive: true })) {
     if (UNUSED.test(file.replaceAll("\\", "/"))) rmSync(join("dist/node_modules", file));
   }
@@ -80,7 +84,8 @@ async function prepare(event) {
   const isRoot = !PUBLISHED.has(manifest.name);
   const names = [...new Set(isRoot ? PUBLISHED.keys() : withDependencies(manifest.name))];
   if (event === "prepare") {
-    // npm has installed the root's tools only, and not by the lockfile.
+    // npm has installed only the root's tools and has ignored the lockfile, so install again with
+    // pnpm.
     rmSync(join(ROOT, "node_modules"), { recursive: true, force: true });
     const flags = ["--frozen-lockfile", "--prefer-offline", "--ignore-scripts", "--prod=false"];
     exitOnFailure(await pnpm("install", "--force=false", ...flags));

@@ -1,6 +1,6 @@
 /**
- * Takes a newcomer's first steps as the README tells them, in this checkout: `npm start`, the commands
- * that it prints, Ctrl-C. CI runs it in its fresh clone. Exits with 1 and says why when a step fails.
+ * Tests the README's first steps in this checkout: `npm start`, the commands that it prints, and
+ * Ctrl-C. CI runs it in a fresh clone. If a step fails, it prints the reason and exits with 1.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { ROOT } from "../toolchain.mjs";
 const START_TIMEOUT_MS = 600_000;
 const STOP_TIMEOUT_MS = 20_000;
 const COMMAND_TIMEOUT_MS = 60_000;
-/** What titan-node says when everything is on disk. */
+/** The message that titan-node prints after a clean stop. */
 const STOPPED = "stopped; all data is on disk";
 
 let hasStopped = false;
@@ -41,7 +41,8 @@ function printedCommands(server) {
   });
 }
 
-// A port and a directory of its own: a node that someone runs in this checkout is not in the way.
+// Use a separate port and directory, to avoid a conflict with a node already running in this
+// checkout.
 const dataDir = mkdtempSync(join(tmpdir(), "titan-first-steps-"));
 const server = spawn(
   "npm",
@@ -49,7 +50,8 @@ const server = spawn(
   { cwd: ROOT, detached: true, stdio: ["ignore", "pipe", "inherit"] },
 );
 server.stdout.setEncoding("utf8");
-// "close" and not "exit": npm may end before the node, which holds the same pipe, and before all is read.
+// Wait for "close", not "exit": npm may exit before the node, which shares its pipe, and before all
+// output is read.
 const ended = new Promise((resolve) => server.once("close", resolve));
 
 try {
@@ -69,7 +71,8 @@ try {
     }
   }
   process.kill(-Number(server.pid), "SIGINT");
-  // npm itself reports a Ctrl-C as the signal or as 0; what counts is what the server did.
+  // Ignore npm's exit status, which after Ctrl-C is either the signal or 0, and check the server's
+  // output.
   await within(STOP_TIMEOUT_MS, "stopping", ended);
   if (!hasStopped) throw new Error("Ctrl-C did not stop the server cleanly");
   console.log("First steps: all as the README says.");
@@ -79,7 +82,8 @@ try {
 } finally {
   if (server.exitCode === null && server.signalCode === null)
     process.kill(-Number(server.pid), "SIGKILL");
-  // The node is in a session of its own and ends when its parent is gone.
+  // The node runs in its own session, so the signal misses it, but it exits when its parent is
+  // gone.
   await within(STOP_TIMEOUT_MS, "ending", ended).catch((error) => console.error(error.message));
   rmSync(dataDir, { recursive: true, force: true, maxRetries: 5 });
 }

@@ -80,7 +80,7 @@ function firstProgram(library) {
 function writeProgram(folder, name, program) {
   const imports = /^import [^;]*;$/gm;
   writeFileSync(join(folder, `${name}.mts`), program);
-  // CommonJS has no top-level await, so there the statements stand in an async function.
+  // CommonJS has no top-level await, so wrap the statements in an async function.
   writeFileSync(
     join(folder, `${name}.cts`),
     `${program.match(imports).join("\n")}\n` +
@@ -125,8 +125,9 @@ async function stopNode(server) {
 }
 
 /**
- * Uses what is installed. `cli` is what npx is given to run the command line. `pnp` is for
- * Plug'n'Play: the command that runs Node with its hooks, and the server's script.
+ * Tests an installation by running the server, the READMEs' programs and the CLI. `cli` is the npx
+ * argument that runs the CLI. `pnp` is for Plug'n'Play: the command that runs Node with its hooks,
+ * and the server's script.
  */
 async function use(folder, { libraries, cli, pnp, prefix = "@titan/", tsc = TSC }) {
   const node = pnp?.node ?? [process.execPath];
@@ -169,7 +170,10 @@ function overridesFor(tarballs) {
   );
 }
 
-/** The PATH with Node.js 20 first. Only outside CI may another version take its place. */
+/**
+ * Returns the PATH with Node.js 20 first. If that version is missing, only runs outside CI
+ * continue.
+ */
 function pathWithNode20() {
   const folders = process.env.PATH.split(delimiter);
   const found = folders.find((folder) => {

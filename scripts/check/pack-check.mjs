@@ -1,6 +1,7 @@
 /**
- * Packs every published package as npm would publish it, then asks publint and are-the-types-wrong about
- * the tarballs. Offline. All in one process: loading the latter's compiler is most of its time.
+ * Packs every published package as npm would publish it, and checks the tarballs with publint and
+ * are-the-types-wrong. It works offline, and in one process, because loading the latter tool's
+ * compiler takes most of the time.
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,7 +26,7 @@ const BUDGETS = {
 };
 const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(backup|kv-common|platform|testkit)\b/;
 
-/** What publint finds, warnings and suggestions too, one sentence each. */
+/** Returns publint's findings, including warnings and suggestions, one sentence each. */
 async function lint(tarball) {
   const { buffer, byteOffset, byteLength } = tarball;
   const packed = { tarball: buffer.slice(byteOffset, byteOffset + byteLength) };
@@ -33,14 +34,19 @@ async function lint(tarball) {
   return messages.map((message) => `publint: ${formatMessage(message, pkg)}`);
 }
 
-/** What importers would have with their types, by every supported way of resolving an entry point. */
+/**
+ * Returns the type problems that importers would have, in every supported module resolution mode.
+ */
 async function checkTypes(contents) {
   const analysis = await checkPackage(contents);
   if (analysis.types === false) return ["are-the-types-wrong: there are no types"];
   return analysis.problems.map((problem) => `are-the-types-wrong: ${JSON.stringify(problem)}`);
 }
 
-/** Code and declarations that import a private package, which is bundled: nobody could install it. */
+/**
+ * Finds code and declarations that import a private package. Those must be bundled, since users
+ * cannot install them.
+ */
 function findPrivateImports(contents) {
   const files = contents.listFiles().filter((file) => /\/dist\/.*\.(c?js|d\.c?ts)$/.test(file));
   return files
@@ -59,7 +65,7 @@ try {
     const bytes = gunzipSync(tarball).length;
     const budget = BUDGETS[name] ?? 0;
     if (bytes > budget) problems.push(`its budget is ${budget} bytes`);
-    // A package of commands only has no types to get wrong.
+    // A package that has only commands has no types to check.
     if (manifest.exports !== undefined) problems.push(...(await checkTypes(contents)));
     console.log(`${name}, ${bytes} bytes: ${problems.length === 0 ? "good" : "not good"}`);
     for (const problem of problems) console.error(`  ${problem}`);

@@ -100,7 +100,10 @@ async function runForeground() {
   await run(background, 1);
 }
 
-/** The first of two workers to run out of jobs helps the foreground. */
+/**
+ * Runs the background jobs on two workers. The first worker to run out of jobs then takes
+ * foreground jobs.
+ */
 async function runBackground() {
   const workers = [run(background, 1, LOWER_PRIORITY), run(background, 1, LOWER_PRIORITY)];
   await Promise.race(workers);
@@ -109,7 +112,8 @@ async function runBackground() {
 
 await ensureInstalled();
 if ((await turboChecks(["build"])).code !== 0) process.exit(1);
-// A test would build them too, but without the registry's variables, and while others have deadlines.
+// Build the earlier releases now. A test would build them on demand, but without the registry's
+// environment variables, and while other tests with deadlines are running.
 const builds = readReleases()
   .filter(({ commit }) => canBuildRelease(commit))
   .map(({ commit }) => runNode(["test/released/build-release.mjs", commit]));

@@ -15,7 +15,9 @@ interface PresetOptions extends TestUserConfig {
 const XDG_STATE_HOME = join(import.meta.dirname, "../../node_modules/.cache/test-state");
 export const ENV = { AWS_EC2_METADATA_DISABLED: "true", XDG_STATE_HOME };
 
-/** These avoid most full collections, which stores cause with their large buffers. */
+/**
+ * V8 flags that avoid most full garbage collections, which the stores' large buffers would cause.
+ */
 const FEWER_COLLECTIONS = [
   "--initial-old-space-size=1000",
   "--min-semi-space-size=16",

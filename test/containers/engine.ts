@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { type Image, ROOT, run, SANDBOX } from "./images.js";
 
-/** The tests themselves are the first host. */
+/** The first host is the one on which the tests themselves run. */
 const HOSTS = ["jaeger", "node1", "node2", "node3", "nginx", "prometheus", "secrets"];
 export const addressOf = (host: string): string => `192.0.2.${HOSTS.indexOf(host) + 1}`;
 
@@ -71,7 +71,7 @@ export function volumeOf(project: Project, name: string): string {
 }
 
 function mountsOf(project: Project, { image, volumes = [] }: Service, root: string): string[] {
-  // nginx has to get by with DNS, which may lack a name.
+  // nginx gets no /etc/hosts, so that it must use DNS, where a name can be missing.
   const hosts = image?.startsWith("nginx") ? [] : ["/etc/hosts"];
   const system = [...hosts, "/dev/null"].map((path) => ({
     type: "bind",

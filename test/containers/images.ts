@@ -8,7 +8,7 @@ export const ROOT = join(import.meta.dirname, "../..");
 export const SANDBOX = process.env["SANDBOX"] ?? "";
 if (SANDBOX === "") throw new Error("Start these tests with test/containers/run.sh.");
 
-/** All that the image and the Compose files may expect of the base. */
+/** The only programs that the image and the Compose files may expect in the base image. */
 const BASE_PROGRAMS = ["node", "sh", "env", "hostname", "cmp", "ln", "install", "mv", "cat"];
 
 export interface Image {

@@ -1,4 +1,7 @@
-/** The slow, obvious twin of the checker: tries every order of effects. For a dozen operations at most. */
+/**
+ * A slow but simple reference implementation of the checker, which tries every order of the
+ * operations. It suits at most a dozen operations.
+ */
 import type { Operation, Value } from "../src/linearizability/operation.js";
 import { step } from "../src/linearizability/register.js";
 
@@ -6,7 +9,8 @@ export function isLinearizableByBruteForce(
   operations: readonly Operation[],
   state?: Value,
 ): boolean {
-  // Done when only operations are left that may never take effect.
+  // The history is linearizable if only unanswered operations remain, since they need not take
+  // effect.
   if (operations.every(({ answer }) => answer === undefined)) return true;
   return operations.some((next, at) => {
     const rest = operations.filter((_, place) => place !== at);

@@ -1,4 +1,7 @@
-/** Clients of a register in memory, under a scheduler that is a seed: what they record is known to be right, or wrong. */
+/**
+ * Simulates concurrent clients of an in-memory register, scheduled by a seed. It produces histories
+ * that are known to be correct, or that come from a register with a chosen bug.
+ */
 import { type Action, type Answer, History, type Operation, type Value } from "../src/index.js";
 
 /** What the register does wrong. */
@@ -10,7 +13,7 @@ export type Fault =
   | "lost-updates"
   /** Some deleted values come back. */
   | "resurrected-deletes"
-  /** Compare-and-sets look, and write later without looking again. */
+  /** A compare-and-set compares first, and writes later without comparing again. */
   | "torn-cas"
   /** Some writes that were refused as not applied happen. */
   | "refused-but-applied";
@@ -22,7 +25,7 @@ export interface SimulationOptions {
   readonly fault: Fault;
   /** Percent of the writes whose answer is lost. */
   readonly unknownPercent: number;
-  /** Whether numbers are added to, instead of values deleted. */
+  /** Whether the workload uses increments instead of deletes. */
   readonly isCounter: boolean;
 }
 
@@ -43,7 +46,7 @@ export function simulate(options: SimulationOptions): readonly Operation[] {
   const history = new History();
   const register = new Register(fault, isChance);
   const running: (Running | undefined)[] = Array.from({ length: clients });
-  /** Not answered, still on their way to the register. */
+  /** Writes whose call has ended without an answer, but which may still reach the register. */
   const late: Running[] = [];
   let begun = 0;
   while (begun < operations || running.some((one) => one !== undefined)) {
@@ -153,7 +156,7 @@ function actionOf(
   if (kind < 4) return { kind: "get" };
   if (kind < 7) return { kind: "put", value: value(sequence) };
   if (kind < 8) return isCounter ? { kind: "increment", delta: 1_000_000 } : { kind: "delete" };
-  // Mostly what was there a moment ago.
+  // Usually expect the current value, so that most swaps can succeed.
   const expected = nextInt(10) < 7 ? state : value(sequence - 1 - nextInt(20));
   return { kind: "cas", expected, value: value(sequence) };
 }

@@ -1,6 +1,7 @@
 /**
- * Another twin of the checker, for histories of hundreds of operations: the depth-first search of Wing and Gong with Lowe's
- * memory of what was tried, and none of the shortcuts. What it finds is an order, and is checked as such.
+ * A second reference implementation of the checker, for histories of hundreds of operations. It is
+ * the depth-first search of Wing and Gong with Lowe's memoization, without the checker's
+ * optimizations. It returns the order that it finds, so that tests can verify it.
  */
 import type { Operation, Value } from "../src/linearizability/operation.js";
 import { step } from "../src/linearizability/register.js";
@@ -34,7 +35,7 @@ export function findOrder(
   const frames: Frame[] = [];
   let state: Value;
   const push = (): void => {
-    // Never answered last: they are rarely needed.
+    // Try unanswered operations last, because they are rarely needed.
     const all = [...choices()].sort((a, b) => a.returnedAt - b.returnedAt);
     frames.push({ state, choices: all[Symbol.iterator]() });
   };

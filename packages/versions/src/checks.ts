@@ -6,7 +6,9 @@ export function checkFunction(name: string, value: unknown): void {
   if (typeof value !== "function") throw wrongType(name, "a function", value);
 }
 
-/** A promise would count as true, or take the place of the value. */
+/**
+ * Rejects a promise from a callback, which would otherwise count as true or be used as the value.
+ */
 export function refusePromise<T>(callback: string, result: T): T {
   if (typeof (result as { then?: unknown } | undefined)?.then !== "function") return result;
   throw new TypeError(`${callback} returned a promise; pass a function that is not async`);

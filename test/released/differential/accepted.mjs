@@ -1,7 +1,8 @@
 /**
- * The accepted differences from each release. An entry names the wrong result that it `corrects`, or
- * the program that it `restores`. Its `matches` has to explain all that differs in a step, so it tests
- * the cause in the program, the direction of the change, and that nothing else has changed.
+ * The accepted differences in behavior from each release. An entry describes either the wrong
+ * result that it `corrects`, or the older program that it `restores` (makes work again). Its
+ * `matches` function must account for every difference in a step, so it checks the cause in the
+ * program, the direction of the change, and that nothing else has changed.
  */
 import { isDeepStrictEqual } from "node:util";
 import { runInNewContext } from "node:vm";
@@ -23,7 +24,10 @@ import { FIELDS } from "./generate/fields.mjs";
 
 const NOT_READY = "COLLECTION_INDEX_NOT_READY";
 const DUPLICATE = "COLLECTION_DUPLICATE";
-/** The types with a default, and those whose default 0.5.0 overlooked. */
+/**
+ * These match the schema types that have a default, and those whose default release 0.5.0
+ * overlooked.
+ */
 const DEFAULT =
   /\.(default|prefault|catch)\(|given \?\?|v\.(fallback|nullish)|v\.\w*ptional\(.*\), |"="/;
 const OVERLOOKED_DEFAULT = /^v\.exactOptional\(.*\), [^v]*\)$|\.overwrite\(/;
@@ -52,7 +56,8 @@ function isOverlookedDefault(difference) {
     recordsOf(difference).some((record) => lacks(record, field)),
   );
   if (became(difference, "success", NOT_READY)) {
-    // A reader cannot store the default, and is refused where it used to miss records.
+    // A read-only client cannot store the default, so its query is now refused instead of missing
+    // records.
     const isAffected = queriedFields(difference).some((field) => lacking.includes(field));
     return isAffected && openingOf(difference).includes("openReadOnly");
   }
@@ -113,7 +118,10 @@ function isRestoredOrder({ call, before, after, changes }) {
   );
 }
 
-/** A transaction goes on after the query that used to end it, and may write or fail otherwise. */
+/**
+ * Whether a call that used to fail with `NOT_READY` now proceeds. A transaction then continues, and
+ * may write or fail in another way.
+ */
 function isNoLongerRefused(difference) {
   if (difference.before.error?.code !== NOT_READY) return false;
   if (difference.call.startsWith("db.transaction(")) return true;

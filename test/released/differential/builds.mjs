@@ -1,4 +1,4 @@
-/** Starts a process for a build, which runs one program at a time. */
+/** Runs programs against one build, one at a time, in a child process. */
 import { fork } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,10 @@ export const THIS_BUILD = "build";
 const PROGRAM_TIMEOUT_MS = 600_000;
 /** Bounds the memory of a long run, in which schemas and the node's log accumulate. */
 const RUNS_PER_PROCESS = 1_000;
-/** A new warning breaks no program. The other flags save time in the garbage collector and in the compiler. */
+/**
+ * Warnings are disabled, because a new warning breaks no program. The other flags save time in the
+ * garbage collector and in the compiler.
+ */
 const FLAGS = [
   "--no-warnings",
   "--single-threaded-gc",

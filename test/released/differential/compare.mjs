@@ -100,7 +100,10 @@ export async function compare(program, runOnBoth, entries) {
 
 export const outcomeOf = ({ error }) => error?.code ?? error?.name ?? "success";
 
-/** What a difference keeps while its program shrinks, so that it does not turn into another one. */
+/**
+ * Summarizes a difference. The shrinker must preserve this, so that it does not switch to another
+ * difference.
+ */
 export function symptomOf({ before, after, changes }) {
   const [was, is] = [before, after].map(outcomeOf);
   return was === is ? `a change of "${changes[0].path[0]}"` : `${was} became ${is}`;

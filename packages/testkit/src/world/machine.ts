@@ -10,7 +10,7 @@ import type { World } from "./world.js";
 
 /** What a correct wall clock shows when a run begins: 2030-01-01. */
 const EPOCH_MS = 1_893_456_000_000;
-/** Far more than any workload needs. A process that has so many is leaking them. */
+/** A process with more timers than this is leaking them. No workload needs nearly as many. */
 const MAX_TIMERS = 2_000;
 /** Node's timers wait at least this long. */
 const MIN_DELAY_MS = 1;
@@ -41,7 +41,7 @@ export class Machine {
     this.#sinceMs = world.nowMs;
   }
 
-  /** As on Linux, it stands still while the machine sleeps. */
+  /** The monotonic clock. As on Linux, it stops while the machine sleeps. */
   monotonicMs(): number {
     if (this.state === "asleep") return this.#awakeMs;
     return this.#awakeMs + (this.world.nowMs - this.#sinceMs) * this.#rate;
@@ -55,7 +55,7 @@ export class Machine {
     return Math.floor(EPOCH_MS + this.world.nowMs + this.wallOffsetMs);
   }
 
-  /** Milliseconds of the monotonic clock per true one. */
+  /** The speed of the monotonic clock relative to true time. */
   get rate(): number {
     return this.#rate;
   }
@@ -84,7 +84,9 @@ export class Machine {
     return this.process;
   }
 
-  /** Peers are told nothing, and the disk keeps any legal part of what was not synced. */
+  /**
+   * Cuts the power. Peers are not notified, and the disk keeps a random part of its unsynced data.
+   */
   cutPower(): void {
     this.state = "off";
     this.process?.kill();
@@ -120,7 +122,7 @@ export class Machine {
 export class Process {
   readonly machine: Machine;
   readonly ports: BitcaskPorts;
-  /** What accepts connections, by port. */
+  /** The functions that accept connections, by port. */
   readonly listeners = new Map<number, (endpoint: Endpoint) => void>();
   readonly endpoints = new Set<Endpoint>();
   isAlive = true;
@@ -131,7 +133,7 @@ export class Process {
   hasGlobalRandom = false;
   /** The true time since which it has run without a pause; Infinity while it does not run. */
   runningSinceMs: number;
-  /** Set while it is frozen. */
+  /** The work that waits for `thaw`. It is set only while the process is frozen. */
   #deferred: (() => void)[] | undefined;
   readonly #socketDelays = new Map<() => void, number>();
 

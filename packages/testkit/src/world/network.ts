@@ -1,7 +1,7 @@
 /**
- * Connections between machines, as TCP gives them: in order and without loss while they last. What
- * meets a broken link, or a machine that is off or asleep, waits and is sent again later. A machine
- * that no longer knows a connection answers with a reset.
+ * Simulates TCP connections between machines: messages arrive in order and without loss while a
+ * connection lasts. A message for a broken link, or for a machine that is off or asleep, waits and
+ * is retransmitted later. A machine that no longer knows a connection answers with a reset.
  */
 
 import type { Machine, Process } from "./machine.js";
@@ -22,7 +22,7 @@ const ACCEPTED = Symbol("accepted");
 const RETRANSMIT_MS = 200;
 
 export class Network {
-  /** The longest time that a message takes on a sound link. */
+  /** The longest time that a message takes on a healthy link. */
   latencyMs = 1;
   /**
    * Machines by IP address, or by `address:port` where several stand for the processes of one host.
@@ -45,7 +45,7 @@ export class Network {
     return link;
   }
 
-  /** To be called when a link or a machine has come back. */
+  /** Retransmits the stalled packets. Call it when a link or a machine has recovered. */
   retransmit(): void {
     for (const resume of this.#stalled.splice(0)) resume();
   }
@@ -62,7 +62,10 @@ export class Network {
     });
   }
 
-  /** The endpoint hears `onOpen` or `onClose`, or nothing if no machine answers. */
+  /**
+   * Opens a connection. The endpoint then gets `onOpen` or `onClose`, or neither if no machine
+   * answers.
+   */
   connect(process: Process, host: string, port: number): Endpoint {
     const target = this.hosts.get(`${host}:${port}`) ?? this.hosts.get(host);
     const near = new Endpoint(process, target ?? process.machine, host, port);
@@ -109,7 +112,7 @@ export class Endpoint {
     if (!this.isClosed && this.peer !== undefined) this.peer.#expect(message);
   }
 
-  /** The other end still gets what was sent. */
+  /** Closes the connection. The other end still receives the messages already sent. */
   close(): void {
     this.send(CLOSE);
     this.#forget();
@@ -132,7 +135,8 @@ export class Endpoint {
     else if (this.#incoming.shift() !== CLOSE && this.peer !== undefined) this.peer.#expect(CLOSE);
   };
 
-  // Packets overtake each other, so each arrival delivers the oldest message.
+  // Packets can overtake each other. To keep messages in order, each arrival delivers the oldest
+  // one.
   readonly #deliver = (): void => {
     const message = this.#incoming.shift();
     if (this.isClosed) return;

@@ -55,7 +55,10 @@ const yieldToEventLoop = (): Promise<void> =>
   new Promise((resolve) => timers.setImmediate(resolve));
 const ignore = (): undefined => undefined;
 
-/** The real functions answer from the thread pool, at a time that the seed does not decide. */
+/**
+ * Runs a synchronous function in place of its callback version, whose timing depends on the thread
+ * pool and not on the seed.
+ */
 const withCallback =
   (run: (bytes: Uint8Array, options: object) => Buffer) =>
   (bytes: Uint8Array, options: object, done: (error: null, result: Buffer) => void) =>
@@ -122,7 +125,9 @@ function getRandomValues(array: ArrayBufferView): ArrayBufferView {
   return array;
 }
 
-/** A copy of a module in which functions trip the guard, unless they are known to be pure. */
+/**
+ * Copies a module, replacing each function that is not known to be pure by one that fails the run.
+ */
 function guarded(name: string, real: object): object {
   const copy: Record<string, unknown> = {};
   for (const [key, { value, enumerable }] of Object.entries(
@@ -203,7 +208,8 @@ function globals(require: (id: string) => unknown): Record<string, unknown> {
 
 /**
  * Runs a CommonJS bundle and returns its exports, which any number of worlds may use in turn.
- * @param library gives what only computes of an npm package; undefined for one that must not be used
+ * @param library returns the pure (I/O-free) exports of an npm package, or undefined if the program
+ *   must not use that package
  */
 export function loadProgram(
   code: string,

@@ -1,9 +1,10 @@
 /**
- * Virtual time. The world runs one event, lets every promise that it has settled run to its end,
- * and only then takes the next one. So a run depends on nothing but its seed.
+ * Runs a deterministic simulation (the *world*) in virtual time. It runs one event, lets all
+ * resulting promise callbacks finish, and only then takes the next event. So a run depends only on
+ * its seed.
  *
- * An event belongs to one process, and so does all that it sets off. Processes must therefore never
- * share a promise: they reach each other through the network, or by `Process.post`.
+ * An event belongs to one process, and so does all the code that it triggers. Processes must
+ * therefore never share a promise: they communicate through the network, or by `Process.post`.
  *
  * The *script* is the test's own code, which runs outside all simulated processes.
  */
@@ -28,7 +29,10 @@ export interface Note {
   readonly details: unknown;
 }
 
-/** Node drains promises between immediates. Many in one turn save a system call for each. */
+/**
+ * Each event runs in an immediate, because Node runs pending promise callbacks between immediates.
+ * Scheduling this many at once saves a system call per event.
+ */
 const EVENTS_PER_YIELD = 512;
 const FNV_PRIME = 0x0100_0193;
 

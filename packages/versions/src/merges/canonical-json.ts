@@ -1,8 +1,11 @@
-/** Equality of values that survives serialization. */
+/** Canonical JSON text, by which values compare equal before and after serialization. */
 
 import { kindOf } from "@titan/platform/portable-checks";
 
-/** What JSON would drop or turn into another element, which would make distinct elements equal. */
+/**
+ * Describes a value that JSON would drop or alter, making distinct elements equal. Returns
+ * undefined for other values.
+ */
 function lossOf(holder: object, key: string, value: unknown): string | undefined {
   if (typeof value === "number") return Number.isFinite(value) ? undefined : String(value);
   if (value === undefined) return key === "" || Array.isArray(holder) ? "undefined" : undefined;

@@ -59,7 +59,9 @@ function compact<T>(items: Observed<T>["items"], removed: readonly Tombstone[]):
   return { items: items.filter(([tag]) => !tombstones.cover(tag)), removed: tombstones.needed };
 }
 
-/** A merge by an older release can leave removed items behind. */
+/**
+ * Returns the state without the removed items that a merge by an older release can leave behind.
+ */
 export function stateOf<T>({ items, removed }: Observed<T>): Observed<T> {
   return items.some(([tag]) => isChained(tag)) ? compact(items, removed) : { items, removed };
 }

@@ -71,7 +71,7 @@ export const ORMap = {
 
   /** All keys with the value that `get` returns, sorted by key. */
   entries: <V>(map: ORMap<V> | undefined, merge: Merge<V> = latest): [string, V][] => {
-    // As a callback of `map`, this function gets an index in second place.
+    // When this function is passed to `map`, its second argument is an index.
     const resolve = typeof merge === "number" ? latest : merge;
     checkFunction("merge", resolve);
     const entries = new Map<string, V>();

@@ -31,8 +31,9 @@ const MAX_REMEMBERED = 65_536;
 const DEFAULT_SOURCE = {};
 
 /**
- * The length of each share that this process has begun. Only its latest state may be continued, and
- * only once, since a merge keeps the longer of two. Each random source has its own, as for sets.
+ * The number of changes in each *share* (one sequence of changes to a counter) that this process
+ * has begun. Only a share's latest state may be extended, and only once, because a merge keeps the
+ * longer of two copies. Each random source has its own map, as for sets.
  */
 const lengthsBySource = new WeakMap<object, Map<string, number>>();
 
@@ -98,7 +99,8 @@ export const PNCounter = {
       throw new RangeError(`amount must be an integer within ±(2^53 - 1), not ${amount}`);
     }
     const total = totalOf(shares);
-    // Concurrent changes can take it out of range together, and it must be able to come back.
+    // Concurrent changes can push the total out of range, so always allow a change back towards
+    // zero.
     if (!isSafe(total + BigInt(amount)) && total > 0n === amount > 0) {
       throw new RangeError(`adding ${amount} to ${total} would exceed ±(2^53 - 1)`);
     }

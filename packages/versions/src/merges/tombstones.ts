@@ -5,10 +5,10 @@
  * chain replaces the one before, so the chain's last tombstone stands for all earlier ones. Only
  * the process that made a chain's last tag may continue it, once, so a chain never forks.
  *
- * Each writer of a key leaves one tombstone until it is pruned. Fewer cannot tell a change that was
- * replaced from one that was never seen.
+ * Each writer of a key leaves one tombstone until it is pruned. With fewer, a replaced change could
+ * not be distinguished from one that was never seen.
  *
- * All rules only ever remove more as tombstones are added, which keeps merging associative.
+ * Adding a tombstone never restores an item, which keeps merging associative.
  */
 import { type ChangeOptions, createTag, hashOf, TAG_LENGTH, TIME_DIGITS } from "./tag.js";
 
@@ -73,7 +73,7 @@ export function nextTag(
   return tag;
 }
 
-/** What a sorted list of tombstones says. */
+/** An index of a sorted list of tombstones, which tells whether an item has been removed. */
 export class Tombstones {
   /** The tombstones that the others do not imply, and the latest ones. */
   readonly needed: Tombstone[] = [];

@@ -16,7 +16,10 @@ import { type ChangeOptions, createTag, hashOf, TAG_LENGTH } from "./tag.js";
 /** A sequence of changes in which each has seen the one before: its name, length and sum. */
 export type Share = readonly [name: string, changes: number, sum: number];
 
-/** A writer's latest shares stay outside its total. Only the later half of them is continued. */
+/**
+ * This many of a writer's latest shares are kept out of its total. Only the newer half of them may
+ * be continued.
+ */
 const SEPARATE_SHARES = 32;
 const NAME = new RegExp(`^(.+)/(\\w{${TAG_LENGTH}})(?:/([\\da-f]{1,16}))?$`, "s");
 
