@@ -1,4 +1,7 @@
-/** What programs outside of JavaScript rely on: the gRPC contract, and the flags and variables of the commands. */
+/**
+ * Extracts the interfaces that non-JavaScript programs rely on: the gRPC contract, and the
+ * commands' flags and environment variables.
+ */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +15,7 @@ export function contractOf(checkout) {
     for (const line of readFileSync(join(folder, file), "utf8").split("\n")) {
       const text = line.replace(/\/\/.*/, "").trim();
       const opens = /^(message|enum|service|oneof) (\w+) \{/.exec(text);
-      // What is in a oneof belongs to its message.
+      // The fields of a oneof are listed under its message.
       if (opens !== null) within.push(opens[1] === "oneof" ? "" : opens[2]);
       else if (/^rpc |= \d+( \[.*\])?;$/.test(text)) {
         found.push(
@@ -34,7 +37,7 @@ const COMMANDS = [
   ["packages/bitcask/bin/bitcask.js", "--help"],
 ];
 
-/** Flags, variables and subcommands that the commands name, by command line. */
+/** Returns the flags, variables and subcommands that each command line in `COMMANDS` prints. */
 export function commandsOf(checkout) {
   const words = COMMANDS.map(([file, ...args]) => {
     const run = spawnSync(process.execPath, [join(checkout, file), ...args], { encoding: "utf8" });

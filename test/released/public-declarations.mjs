@@ -1,6 +1,8 @@
 /**
- * The public part of a package's declarations, as another copy of them can be compared with: without comments, private
- * members and marks that only this copy has. More codes of errors and more events may come: of these it has no list.
+ * Extracts the public part of a package's type declarations, so that two releases can be compared.
+ * It removes comments, private members, and the unique symbols that would make each copy's types
+ * incompatible. Unions of error codes and events are widened, because later releases may add to
+ * them.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +20,7 @@ export const FOLDERS = [
   "apps/node",
 ];
 
-/** @returns text by path within `checkout` */
+/** @returns the text of each declaration file, by its path within `checkout` */
 export function publicDeclarations(checkout) {
   const files = {};
   for (const folder of FOLDERS) {
@@ -33,13 +35,16 @@ export function publicDeclarations(checkout) {
 }
 
 /**
- * Interfaces that list the SDK's calls. More calls may come, and a program compiles against one
- * version only, so its client and its ports always have the same list.
+ * Matches the interfaces that list the SDK's calls. Adding calls is compatible: a program compiles
+ * against only one version, so its client and its ports always have the same list.
  */
 const CALL_LISTS = /^(interface (TitanClient|UnaryCalls)\b[^\n]*\{\n)([^]*?)^\}/gm;
 const MEMBER = /^ {4}(?:readonly )?(\w+).*\n(?: {4}\W.*\n)*/gm;
 
-/** Leaves out the calls that `released` did not have; those that it had are compared in full. */
+/**
+ * Removes from `today` the calls that `released` did not have. The remaining calls are compared in
+ * full.
+ */
 export function withoutNewCalls(today, released) {
   const lists = [...Object.values(released).join("\n").matchAll(CALL_LISTS)];
   const known = new Set(
@@ -58,12 +63,17 @@ function isHidden(member) {
   const { name, modifiers = [] } = member;
   if (modifiers.some(({ kind }) => kind === ts.SyntaxKind.PrivateKeyword)) return true;
   if (name === undefined) return false;
-  // A unique symbol that is not exported, unlike Symbol.asyncIterator.
+  // Hide members keyed by an unexported unique symbol, but keep those such as
+  // `Symbol.asyncIterator`.
   const isMark = ts.isComputedPropertyName(name) && ts.isIdentifier(name.expression);
   return isMark || ts.isPrivateIdentifier(name);
 }
 
-/** @param packageName whose present branded types stand for all others: they hold nothing to compare */
+/**
+ * Returns the public part of one declaration file.
+ * @param packageName branded types are replaced by this package's current ones, since they have no
+ *   structure to compare
+ */
 function publicPart(text, packageName) {
   const file = ts.createSourceFile("x.d.ts", text, ts.ScriptTarget.Latest, true);
   const { factory } = ts;
@@ -78,7 +88,8 @@ function publicPart(text, packageName) {
   const publicClass = (node) => {
     const members = node.members.flatMap((member) => {
       if (!isHidden(member)) return [member];
-      // That it cannot be called is public, what it takes is not.
+      // Keep a private constructor, since callers can tell that it is private, but drop its
+      // parameters.
       return ts.isConstructorDeclaration(member)
         ? [factory.updateConstructorDeclaration(member, member.modifiers, [], undefined)]
         : [];

@@ -111,7 +111,10 @@ function isUnchanged(paths, files, readLater) {
 /** The later releases that were checked, each with its files and the test files that ran. */
 const checked = [];
 
-/** For today and each later release whose copy of a test file ran, a function that reads its files. */
+/**
+ * Returns a file reader for this checkout, and one for each later release whose copy of the test
+ * file has run.
+ */
 function laterReaders(test) {
   const readers = checked
     .filter(({ ran }) => laterPaths(test).some((path) => ran.has(path)))
@@ -123,7 +126,9 @@ function isCovered(test, { tests, files }) {
   return laterReaders(test).some((read) => isUnchanged(tests[test], files, read));
 }
 
-/** The text of a test file, without the tests that a later copy runs in the same surroundings. */
+/**
+ * Returns a test file's text without the tests that a later copy runs with unchanged support code.
+ */
 function uncoveredPart(test, { tests, files }) {
   const text = files[test];
   const support = tests[test].filter((path) => path !== test);

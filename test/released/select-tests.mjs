@@ -27,7 +27,7 @@ const FOLDERS = [
 const TOOLS = ["packages/platform", "packages/testkit"];
 /** The command line's tests run it in their own process, through these modules of today's source. */
 const CLI_SOURCES = ["apps/cli/src/cli.ts", "apps/cli/src/system/files.ts"];
-/** These examine the repository, or run other releases. */
+/** Matches tests that examine the repository or run other releases, and so do not test the API. */
 const NOT_API =
   /^(apps\/node\/test\/(releases|chart|monitoring\/promtool)|packages\/bitcask\/test\/planted|packages\/raft\/test\/(mutants|purity))\b/;
 
@@ -79,7 +79,10 @@ function importsOf(path) {
 const entries = new Map();
 for (const folder of FOLDERS) entries.set(folder, await entriesOf(folder));
 
-/** The statements that stand in for a source file, or `undefined` if a name is not public. */
+/**
+ * Returns the re-exports that replace a source file, or `undefined` if an imported name is not
+ * public.
+ */
 function reexports({ file, names }) {
   if (CLI_SOURCES.includes(file)) return [`export * from "@today/${file}";`];
   const own = entries.get(folderOf(file)) ?? [];
@@ -95,12 +98,15 @@ function reexports({ file, names }) {
   return statements.includes(undefined) ? undefined : statements;
 }
 
-/** What a test needs, or `undefined` if it uses internals. */
+/**
+ * Returns the support files and source files that a test needs, or `undefined` if it uses
+ * internals.
+ */
 function needsOf(test) {
   const support = new Set([test]);
   const sources = [];
   for (const path of support) {
-    // A module mock replaces a part of the implementation.
+    // A module mock replaces part of the implementation, so it counts as using internals.
     if (NOT_API.test(path) || /\bvi\.(doM|m)ock\(/.test(read(path))) return undefined;
     for (const imported of importsOf(path)) {
       if (isSource(imported.file)) sources.push([imported.file, reexports(imported)]);

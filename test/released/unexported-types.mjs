@@ -4,7 +4,7 @@ import ts from "typescript";
 const NAMED_TYPE =
   ts.SymbolFlags.Class | ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias | ts.SymbolFlags.Enum;
 
-/** Reads only the package's own files. Other packages answer for their own types. */
+/** Loads only the package's own files. Other packages are responsible for their own types. */
 function load(entryFiles) {
   const options = { module: ts.ModuleKind.NodeNext, noLib: true, types: [] };
   const host = ts.createCompilerHost(options);

@@ -13,7 +13,9 @@ import { FOLDERS, publicDeclarations } from "./public-declarations.mjs";
 
 const [checkout = "", target = ""] = process.argv.slice(2).map((path) => resolve(path));
 
-/** Its exported names: values, and types with the number of their parameters. */
+/**
+ * Returns a file's exported names: its values, and its types with their number of type parameters.
+ */
 function namesOf(checker, file) {
   const values = [];
   const types = {};

@@ -1,4 +1,7 @@
-/** Opens a store, `alone` or `shared`, writes its pid, and stays until its input ends. */
+/**
+ * Opens a store in the mode `alone` or `shared`, stores its process ID there, and runs until its
+ * standard input ends.
+ */
 import { Bitcask } from "@titan/bitcask";
 
 const [mode, directory] = process.argv.slice(2);

@@ -56,7 +56,7 @@ const RUNTIMES = {
     args: ["run", "--no-prompt", ...DENO_PERMISSIONS],
     env: { ...DENO, WITHOUT_PROC: "1" },
   },
-  // conda-forge's Bun is old, so this is its makers' package.
+  // The Bun on conda-forge is old, so use the official npm package.
   bun: {
     npm: `@oven/bun-${BUN_PLATFORM}@1`,
     program: `node_modules/@oven/bun-${BUN_PLATFORM}/bin/bun`,
@@ -96,7 +96,7 @@ function installedProject() {
   return folder;
 }
 
-/** As `npm install` links a clone's packages. */
+/** Creates a project that links to the packages, as `npm install` does for a local clone. */
 function linkedProject() {
   const folder = project("linked");
   mkdirSync(join(folder, "node_modules/@titan"), { recursive: true });

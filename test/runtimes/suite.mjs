@@ -1,7 +1,7 @@
 /**
- * A short check of the installed packages, for every runtime. It uses no test runner, since they
- * have none in common.
- * `RUNTIME_ARGUMENTS` is a JSON list of what the runtime needs before a script's name.
+ * A smoke test of the installed packages, which runs on every runtime. It uses no test runner,
+ * because the runtimes have none in common. `RUNTIME_ARGUMENTS` is a JSON list of the arguments
+ * that the runtime needs before a script's name.
  */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
@@ -77,7 +77,7 @@ async function titan(...args) {
   return output.trim();
 }
 
-/** What every store and client can do. `db` has JSON values. */
+/** Exercises the API that all stores and clients share. `db` must use JSON values. */
 async function useCommonApi(db, prefix, { detectsNesting = true } = {}) {
   const [a, b] = [`${prefix}a`, `${prefix}b`];
   await db.putMany(new Map([[a, 10]]));

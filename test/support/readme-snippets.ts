@@ -1,6 +1,6 @@
-/** Finds the code fences of a Markdown text. Pure. */
+/** Finds the fenced code blocks of a Markdown text, without any I/O. */
 
-/** One fence. `line` is that of its opening, the first being 1. */
+/** One code block. `line` is the line number of its opening fence, counted from 1. */
 export interface Snippet {
   readonly file: string;
   readonly line: number;
@@ -36,7 +36,7 @@ function fencesOf(markdown: string): Fence[] {
   return fences;
 }
 
-/** Snippets of one file in order, with the outputs that they promise. */
+/** Returns the snippets of one file in order, each with its expected output. */
 export function snippetsOf(file: string, markdown: string): Snippet[] {
   const lines = markdown.split("\n");
   const fences = fencesOf(markdown);

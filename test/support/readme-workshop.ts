@@ -21,10 +21,10 @@ export const ROOT = join(import.meta.dirname, "..", "..");
 /** The address that READMEs use; replaced by the node's real one. */
 const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
 const DOCUMENTED_API = /\b(127\.0\.0\.1|localhost):7460\b/g;
-/** Where programs of READMEs listen themselves; each is replaced by a free one. */
+/** The addresses that the READMEs' own programs listen on. Each is replaced by a free one. */
 const DOCUMENTED_PEERS = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
 
-/** What the guide to migration copies. */
+/** Creates the LevelDB and LMDB databases that the migration guide copies. */
 const CREATE_OLD_DATABASES = `
   new (require("classic-level").ClassicLevel)("./leveldb").put("k", "v");
   require("lmdb").open("./lmdb").put("k", "v");`;
@@ -33,7 +33,7 @@ export class Workshop {
   readonly directory = mkdtempSync(join(tmpdir(), "titan-readme-"));
   #server: ChildProcess | undefined;
   #endpoint = "";
-  /** Commands are adapted both before and after the start. */
+  /** The HTTP API's address. It needs a default, because `adapt` is also called before `start`. */
   #api = "localhost:7460";
   #peers: readonly string[] = DOCUMENTED_PEERS;
 
@@ -79,7 +79,7 @@ export class Workshop {
         };
         symlinkSync(source, join(modules, manifest.name));
         for (const peer of Object.keys(manifest.peerDependencies ?? {})) {
-          // Several packages may have the same.
+          // Several packages may have the same peer dependency.
           if (existsSync(join(modules, peer))) continue;
           mkdirSync(dirname(join(modules, peer)), { recursive: true });
           symlinkSync(join(source, "node_modules", peer), join(modules, peer));
@@ -88,7 +88,9 @@ export class Workshop {
     }
   }
 
-  /** The code for this folder: the running node's address, and commands from the PATH. */
+  /**
+   * Adapts a snippet to this folder: it uses the real addresses, and finds commands on the PATH.
+   */
   adapt(code: string): string {
     return DOCUMENTED_PEERS.reduce(
       (text, address, at) => text.replaceAll(address, this.#peers[at] ?? address),

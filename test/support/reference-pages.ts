@@ -118,7 +118,7 @@ function commandSections(helps: Map<string, string>): string[] {
     [...helps]
       .filter(([, text]) => text.match(OPTION)?.map(unwrapped).includes(unwrapped(entry)))
       .map(([name]) => name);
-  /** By the list of commands that share them, and then by flag. */
+  /** The shared options, keyed by the list of commands that share them and then by flag. */
   const shared = new Map<string, Map<string, string>>();
   const sections = Array.from(helps, ([name, text]) => {
     const flags: string[] = [];

@@ -1,7 +1,12 @@
-/** Questions about a difference, from which `accepted.mjs` builds its rules. */
+/**
+ * Helper functions that inspect a difference between two builds. `accepted.mjs` builds its rules
+ * from them.
+ */
 import { changesBetween, outcomeOf } from "./compare.mjs";
 
-/** The source of the `openCollection` that the step is, or whose collection it calls. */
+/**
+ * Returns the source of the `openCollection` call for the collection that the step opens or uses.
+ */
 export function openingOf({ step, call, definitions }) {
   return definitions[step.name ?? /\b(?:app|reader)\d+/.exec(call)?.[0]] ?? "";
 }
@@ -38,12 +43,12 @@ export function recordsOf({ contents }) {
     .map((key) => contents[key].value);
 }
 
-/** Whether the outcome went from one to the other. Each is an error code or "success". */
+/** Whether the outcome changed from `was` to `is`. Each is an error code or "success". */
 export function became({ before, after }, was, is) {
   return outcomeOf(before) === was && outcomeOf(after) === is;
 }
 
-/** Whether both builds stored the same, and gave the same events. */
+/** Whether both builds stored the same data and produced the same events. */
 export const hasSameEffects = ({ changes }) => changes.every(isAnswer);
 
 export const isAnswer = ({ path }) => path[0] === "result" || path[0] === "error";

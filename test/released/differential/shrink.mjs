@@ -27,7 +27,7 @@ export async function shrink(program, stillDiffers) {
     }
     for (const [at, step] of steps.entries()) {
       let forms = [...simplerForms(step.code)];
-      // After a success, the forms before this position are those that have just failed.
+      // After a success, continue at the same position, since the forms before it have just failed.
       for (let next = 0; next < forms.length; ) {
         const code = forms[next];
         if (await adopt(steps.with(at, { ...step, code }))) forms = [...simplerForms(code)];

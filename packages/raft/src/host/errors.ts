@@ -38,8 +38,8 @@ export type RaftHostErrorCode =
    */
   | "RAFT_HOST_STATE_MISMATCH"
   /**
-   * This member has lost entries that it acknowledged: its disk was lost, or restored from an older
-   * copy. Remove it from the group and add a new one, with a node id never used before.
+   * This member has less than it acknowledged: its disk was lost, or restored from an older copy.
+   * Remove it from the group and add a new one, with a node id never used before.
    */
   | "RAFT_HOST_STATE_LOST"
   /** This member and its peers belong to separately founded groups, or have committed

@@ -1,10 +1,16 @@
-/** The SDK of a build against a real node of that build, on loopback. No deadline is ever near. */
+/**
+ * A backend that runs a build's SDK against a real node of that build, on loopback. Its timeouts
+ * are so long that none expires.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { importEntry } from "./libraries.mjs";
 
 const SHARDS = 2;
 const TIMEOUT_MS = 600_000;
-/** Deleting such a key on each shard shows when a watch has delivered all earlier changes. */
+/**
+ * The prefix of *barrier* keys. One is written and deleted on each shard. Once a watch has
+ * delivered those deletions, it has also delivered all earlier changes.
+ */
 export const BARRIER_PREFIX = "~barrier/";
 
 async function startNode(folder) {
@@ -29,7 +35,7 @@ async function startNode(folder) {
   return { addresses, admin, barriers: [...keyOfShard.values()] };
 }
 
-/** Starting a node takes longer than most programs, so they use one in turn. */
+/** The node that all programs use in turn, because starting one takes longer than most programs. */
 let node;
 
 /** @param {"grpc" | "fetch"} transport */

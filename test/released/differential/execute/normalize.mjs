@@ -4,11 +4,20 @@ import { DAY_MS } from "./helpers.mjs";
 const JOB_ID = /^[\da-f]{32}$/;
 const JOB_KEY = /^(.*~queue.*#job#)(\d{15})#[\da-f]{32}(#\d{4})#[\da-f]{8}$/;
 const DEAD_LETTER_KEY = /^(.*~queue.*#dead#)[\da-f]{32}#\d{15}(#\d{4})(#error)?$/;
-/** A collection's notes on unfinished work. Programs see only their effects, which are compared. */
+/**
+ * Matches the keys in which a collection tracks unfinished work. They are ignored, because programs
+ * see only their effects.
+ */
 const BOOKKEEPING_KEY = /^[^#]+#(build#|marker#|probe$)/;
-/** Messages are prose, and may change. */
+/**
+ * The fields of an error that are compared. The message is left out, because its wording may
+ * change.
+ */
 const ERROR_FIELDS = ["name", "code", "outcome", "reason", "index", "key", "value", "written"];
-/** A node's revisions also count its own log entries, and those of earlier programs. */
+/**
+ * These fields vary between runs. For example, a node's revisions also count its own log entries
+ * and those of earlier programs.
+ */
 const VARYING_FIELDS = new Set(["revision", "revisions", "failedAt"]);
 
 const toDays = (ms) => `${Math.round(ms / DAY_MS)} days`;
@@ -39,7 +48,10 @@ export function normalize(value, field) {
 /** The time at which the job with this key is due, or `NaN` for any other key. */
 export const dueMsOf = (key) => Number(JOB_KEY.exec(key)?.[2]);
 
-/** A record is compared by its fields, and a definition by its rules for writers. Other values are text. */
+/**
+ * Returns the part of a stored value that is compared: a record's fields, a definition's rules for
+ * writers, or else the text.
+ */
 export function storedValue(key, text) {
   if (key.includes("#r#")) return JSON.parse(text);
   if (!key.endsWith("#definition")) return text;

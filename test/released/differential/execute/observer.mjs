@@ -75,7 +75,10 @@ export class Observer {
     return changed;
   }
 
-  /** The events of each key are ordered everywhere, and a store also orders the puts of plain keys. */
+  /**
+   * Takes the received events. All backends order the events of each key. An embedded store also
+   * orders the puts of plain keys, so that order is recorded too.
+   */
   #takeEvents() {
     const events = {};
     const puts = [];
@@ -85,7 +88,8 @@ export class Observer {
       (events[key] ??= []).push(normalize({ ...event, value: value && storedValue(key, value) }));
       if (event.type === "put") puts.push(event);
     }
-    // Programs that skip the revisions they have handled lose a put that shares its revision.
+    // Record whether two puts share a revision. A program that skips revisions it has already
+    // handled would miss one of them.
     const revisions = new Set(puts.map(({ shard, revision }) => `${shard}/${revision}`));
     const sharesRevisions = revisions.size < puts.length;
     if (!this.#backend.isOrdered) return { events, sharesRevisions };

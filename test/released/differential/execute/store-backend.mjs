@@ -1,6 +1,6 @@
 /**
- * An embedded store on a disk in memory. Its clock counts turns of the event loop, so its deadlines,
- * batches and retries are the same however slow the machine is.
+ * A backend with an embedded store on an in-memory disk. Its clock advances with the turns of the
+ * event loop, so its deadlines, batches and retries do not depend on the machine's speed.
  */
 import { DAY_MS } from "./helpers.mjs";
 import { importEntry } from "./libraries.mjs";
@@ -11,7 +11,8 @@ const STEP_TIMEOUT_MS = 120_000;
 async function loadLibrary(folder) {
   const { Bitcask, REMOVE } = await importEntry(folder, "packages/bitcask");
   const testing = await importEntry(folder, "packages/bitcask", "./testing");
-  // The disk index is imported at its first use, which takes an unknown number of turns.
+  // Load the disk index now. It is imported at its first use, which takes an unpredictable number
+  // of turns.
   const ports = { fileSystem: new testing.MemoryFileSystem() };
   await (await Bitcask.open("/db", { index: "disk", ports })).close();
   return { Bitcask, REMOVE, testing };

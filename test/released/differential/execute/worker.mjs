@@ -1,4 +1,7 @@
-/** The process of one build. It answers each program with an observation of each of its steps. */
+/**
+ * The child process for one build. It runs each program that it receives, and replies with an
+ * observation of each step.
+ */
 import { compileFunction } from "node:vm";
 import { createHelpers } from "./helpers.mjs";
 import { importEntry, schemaLibraries } from "./libraries.mjs";

@@ -1,4 +1,7 @@
-/** Calls of an open collection. A *handle* is `{ name, release, ids }`; `ids` are the keys to use. */
+/**
+ * Generates calls on an open collection. A *handle* is `{ name, release, ids }`: the collection's
+ * variable name, the application release that opened it, and the keys to use.
+ */
 import { array, code, object, orSimpler, size } from "../code.mjs";
 import { FIELDS } from "./fields.mjs";
 import { fieldOf, randomValue, recordOf, updaterOf } from "./schemas.mjs";
@@ -77,7 +80,10 @@ function write(random, handle) {
   ]);
 }
 
-/** Writes that are not awaited. Those of one record are ordered, and so are claims of unique values. */
+/**
+ * Generates concurrent writes whose order is defined: writes of one record are ordered, and so are
+ * claims of unique values.
+ */
 function burst(random, handle) {
   const { name, release, ids } = handle;
   const id = random.pick(ids);
@@ -130,7 +136,10 @@ export function anyCall(random, handle) {
   ]);
 }
 
-/** Rewrites each record in the same way, as a script does, and so meets every stored form. */
+/**
+ * Rewrites each record in the same way, as a script would, so that every stored form of a record is
+ * exercised.
+ */
 export function rewrites(random, { name, release, ids }) {
   const updater = !random.oneIn(3) && updaterOf(random, release.shape);
   return ids

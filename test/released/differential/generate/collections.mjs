@@ -4,7 +4,10 @@ import { anyCall, load, read, rewrites } from "./collection-calls.mjs";
 import { firstRelease, nextRelease, optionsOf } from "./releases.mjs";
 import { recordOf } from "./schemas.mjs";
 
-/** Collections have pages, steps and samples of 40 to 128, 500, 1,000 and 4,000 records. */
+/**
+ * Chooses a record count. The larger counts just exceed the sizes of a collection's pages, steps
+ * and samples: 40 to 128, 500, 1,000 and 4,000 records.
+ */
 function recordCount(random) {
   return random.weighted([
     [300, () => 4],
@@ -63,7 +66,8 @@ export function* collectionSteps(random, open) {
       [1, () => nextRelease(random, random.pick(releases))],
     ]);
     releases.push(release);
-    // A reader that comes before its writer is refused if it has a new migration.
+    // A reader with a new migration is refused if it opens before its writer, so try that less
+    // often.
     const isLikelyRefused = release.migrations !== releases.at(-2).migrations;
     if (random.isStore && random.oneIn(isLikelyRefused ? 10 : 2)) yield* runReader(release);
     if (random.oneIn(8)) {

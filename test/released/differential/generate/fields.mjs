@@ -82,7 +82,9 @@ export const FIELDS = {
     values: ["new Date(0)", 'new Date("2001-02-03")', '"2002-03-04T05:06:07.000Z"'],
     distinct: "new Date(n * DAY_MS)",
     fallback: 'new Date("2000-01-01")',
-    /** Most defaults pass through their type. */
+    /**
+     * The default in the schema's input form, for the defaults that the schema parses (most do).
+     */
     fallbackInput: '"2000-01-01T00:00:00.000Z"',
     conversions: ["$ && new Date($).toISOString()", "$ && new Date(2 * new Date($))"],
     zod: [

@@ -7,7 +7,9 @@ const SCANS = ["entries", "keys", "values"];
 /** These sort before, between and after the keys that `fill` writes. */
 const KEYS = ['"a"', '"a1"', '"a2"', '"aé"', '"b1"', '"b2"'];
 
-/** A call of the backends' model, unless its result depends on the time that it takes. */
+/**
+ * Generates a call from the backends' test model, skipping calls whose result depends on timing.
+ */
 function anyCall(random) {
   for (;;) {
     const call = commonCall(String(random.nextInt(2 ** 32)));
@@ -50,14 +52,14 @@ function transaction(random) {
   return code`texts.transaction(${list([code`async (tx) => ${array(calls)}`, options])})`;
 }
 
-/** More keys than a page of a scan, or a batch of a range deletion. */
+/** Writes many keys, to exceed a page of a scan or a batch of a range deletion. */
 function fill(random) {
   const count = size(random.pick([40, 300, 1_100, random.isStore && 4_500]));
   const key = `${random.pick(KEYS)} + String(n).padStart(${random.pick([4, 60])}, "0")`;
   return code`texts.putMany(range(${count}, (n) => [${key}, String(n)]))`;
 }
 
-/** Records a call of the store's model, with days for its tens of milliseconds. */
+/** Generates a write from the store's test model, replacing each ten milliseconds by a day. */
 function orderedWrite(random) {
   function adapt(name, value) {
     // With `allowOvertaking`, the order of writes depends on the deletion's progress.

@@ -1,4 +1,7 @@
-/** The generators of the existing models. They are TypeScript, which Node.js 20 cannot import. */
+/**
+ * Loads the call generators of the model-based tests. They are TypeScript, which Node.js 20 cannot
+ * import, so they are transpiled here.
+ */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -6,7 +9,7 @@ import { compileFunction } from "node:vm";
 import { ROOT } from "../../../../scripts/toolchain.mjs";
 import { importEntry } from "../execute/libraries.mjs";
 
-// An import would first search the whole compiler for its exports.
+// Use `require`, because `import` would first scan the whole compiler for its exports.
 const ts = createRequire(import.meta.url)("typescript");
 /** From Titan, the generators import only `REMOVE` and the functions for tuple keys. */
 const titan = await importEntry(ROOT, "packages/bitcask");

@@ -1,4 +1,7 @@
-/** The releases of an application: each has a shape, indexes and migrations, and follows the last. */
+/**
+ * Generates successive releases of an application. Each has a record shape (see `schemas.mjs`),
+ * indexes and migrations, and is derived from the previous one.
+ */
 import { array, code, list, object, orSimpler } from "../code.mjs";
 import { FIELDS } from "./fields.mjs";
 import { conversionOf, fieldOf, firstShape, nextShape, schemaOf } from "./schemas.mjs";

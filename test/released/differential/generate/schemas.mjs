@@ -5,7 +5,10 @@
 import { code, list, object, orSimpler } from "../code.mjs";
 import { FIELDS } from "./fields.mjs";
 
-/** `modifiers` say what a missing or invalid value becomes, and `forms` make a schema of the fields. */
+/**
+ * For each schema library, `modifiers` handle a missing or invalid value, and `forms` build an
+ * object schema from the fields.
+ */
 const LIBRARIES = {
   zod: {
     keys: ["z.number()", "z.coerce.number()"],
@@ -53,7 +56,10 @@ const LIBRARIES = {
   },
 };
 
-/** Programs have few fields, so that their changes meet. The scalar ones are the most common. */
+/**
+ * The field names to pick from. There are few, so that changes often affect the same field. Scalar
+ * fields are repeated to make them more likely.
+ */
 const NAMES = [...Object.keys(FIELDS), "email", "email", "plan", "plan", "price", "price"];
 
 function randomField(random, library, name, isRequired) {
