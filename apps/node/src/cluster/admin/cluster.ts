@@ -63,7 +63,7 @@ export class Workers {
     return worker;
   }
 
-  /** Stops all at once. Idempotent. */
+  /** Stops all workers concurrently. It is safe to call this more than once. */
   stop(): Promise<unknown> {
     return (this.#stopped ??= Promise.all(this.#started.map(async (worker) => worker.stop())));
   }

@@ -13,11 +13,14 @@ export const ALL_KEYS = { ...UNBOUNDED, keysOnly: true, reverse: false, limit: 0
 
 export interface KeyCount {
   readonly keys: number;
-  /** False if there may be more. */
+  /** False if counting stopped early, so the keyspace may have more keys. */
   readonly isExact: boolean;
 }
 
-/** Never rejects. */
+/**
+ * Counts the keys of a keyspace. On a timeout or an error, it returns the count so far and never
+ * rejects.
+ */
 export async function countKeys(
   { router, clock }: { readonly router: Router; readonly clock: Timers },
   name: string,

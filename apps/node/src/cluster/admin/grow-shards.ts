@@ -17,7 +17,7 @@ export async function growShards(cluster: ClusterParts, target: number): Promise
     throw new KvError({ code: "FIELD_INVALID", message, metadata: { field: "count" } });
   }
   await requireFeatureLevel(cluster, FEATURE_LEVELS.splits, "splitting shards needs");
-  // A repeated call, or one that lowers the target, asks for nothing new.
+  // Skip the check if the call repeats or lowers the target, because that adds no splits.
   if (target > (map.current.growth?.target ?? map.current.shards.length)) {
     const findObstacle = async () => growthObstacle(await reports.all(), map.current, target);
     // Check twice, because a single late report is no reason to refuse.

@@ -28,7 +28,7 @@ export async function removePredecessor(
   if (map.current.nodes.some(({ joinToken }) => joinToken === node.joinToken)) return;
   await meta.refresh(ADMIN_CHANGE);
   const old = nodeById(map.current, node.id);
-  // `admitNode` accepts or rejects these.
+  // The next two cases are not replacements, so `admitNode` decides whether the node may join.
   if (old === undefined || !isPredecessor(old, node)) return;
   if (featureLevel < featureLevelOf(map.current)) return;
   const there = await dialer.hello(old.grpcAddr, { nodeId: node.id }).catch(() => undefined);
@@ -37,7 +37,7 @@ export async function removePredecessor(
     throw retry(`node ${node.id} is still running with another data directory`);
   }
   if (map.current.quorumFence !== undefined) {
-    // Its quorum data cannot be handed over any more.
+    // The old member's data of quorum keyspaces is lost and cannot be handed over, so force it out.
     if (!old.isForced) await meta.change({ type: "force-leave", node: old.number }, ADMIN_CHANGE);
   } else if (old.state === "active") {
     const drain = { type: "set-node-state", node: old.number, state: "draining" } as const;

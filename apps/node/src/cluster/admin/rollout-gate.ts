@@ -93,8 +93,9 @@ export class RolloutGate {
   }
 
   /**
-   * Peers report only their total of hints, which stays above zero while another node is down or
-   * full. So the wait also ends when the total stops falling.
+   * Waits for peers to deliver their hints: the quorum writes that they kept while a replica was
+   * unreachable. Peers report only their total number of hints, which stays above zero while
+   * another node is down or full. So the wait also ends when the total stops falling.
    */
   async #checkHints(): Promise<string | undefined> {
     const { self, map, reports, quorum, clock } = this.#cluster;
@@ -103,7 +104,8 @@ export class RolloutGate {
     const all = await reports.all();
     const count = [...all.values()].reduce((sum, report) => sum + (report.quorum?.hints ?? 0), 0);
     const nowMs = clock.monotonicMs();
-    // A peer that responds late adds its hints, which is no sign of a stall.
+    // The total rises when a slow peer first reports its hints. That is not a stall, so restart the
+    // timer.
     if (count < this.#fewestHints.count || all.size > this.#mostReports) {
       this.#fewestHints = { count, atMs: nowMs };
     }

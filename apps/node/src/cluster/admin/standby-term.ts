@@ -1,4 +1,8 @@
-/** Fences the process that restores into a standby: once a newer one takes over, its calls fail. */
+/**
+ * A standby is a read-only cluster into which a *restorer* process applies another cluster's
+ * continuous backup. Each restorer has a term number. Once a newer restorer takes over, these
+ * checks reject the calls of the old one.
+ */
 
 import type { RestoreStep } from "@titan/proto";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
@@ -8,13 +12,14 @@ import { SUPERSEDED, termProblem } from "../../model/map/standby.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterParts } from "./cluster.js";
 
-/** The restore ID of the restorer's keys. */
+/** The restore ID that marks a write as coming from a standby's restorer. */
 export const STANDBY_RESTORE = "standby";
 
 /**
- * Checks a write of a restore. A standby accepts only those of its current restorer, and other
- * clusters accept none from a standby's restorer.
- * @param isUnordered true if no shard checks the write's step, so this node's map must be current
+ * Checks that a restore may perform a write. A standby accepts writes only from its current
+ * restorer. Other clusters reject all writes from a standby's restorer.
+ * @param isUnordered true if no shard checks the write's step, so this node must refresh its map
+ *   first
  * @throws KvError `CLUSTER_STATE`
  */
 export async function admitStep(

@@ -58,12 +58,15 @@ type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 const MAX_EARLY_STEPS = 5;
 /** After this time the polled state is too old, and the rest of a batch waits for a new poll. */
 const MAX_FACTS_AGE_MS = 1_000;
-/** Nodes measure their free disk space every second, so a report includes a copy after this time. */
+/**
+ * The time until a node's report includes a finished copy. Nodes measure their free disk space
+ * every second.
+ */
 const MEASURED_MS = 2_500;
 
 export interface BalancerStatus {
   readonly isInCharge: boolean;
-  /** The last decision; undefined when none was made since the map has changed. */
+  /** The last decision, or undefined if the map has changed since that decision. */
   readonly plan: Plan | undefined;
   /** The number of steps performed since this node became the meta group's leader. */
   readonly steps: number;
@@ -71,7 +74,7 @@ export interface BalancerStatus {
   readonly failure: string | undefined;
   /** What each stalled move or split is waiting for. */
   readonly stalls: readonly string[];
-  /** The work that waits for a silent or full node, each with its remedy. */
+  /** Describes the work that an unresponsive or full node blocks, and how to unblock it. */
   readonly blocked: readonly string[];
 }
 
@@ -87,7 +90,10 @@ export class Balancer {
   #stalls: readonly string[] = [];
   #blocked: readonly string[] = [];
   #outage = NO_OUTAGE;
-  /** The copies that ended within `MEASURED_MS` before the last poll, or since. */
+  /**
+   * The replica copies that finished too recently (see `MEASURED_MS`) to show in the reports of
+   * free disk space.
+   */
   #copies: (Move & { readonly atMs: number })[] = [];
   #plan: Plan | undefined;
   #leaders: LeaderPolicy | undefined;
@@ -132,7 +138,10 @@ export class Balancer {
     this.#loop.runIn(0);
   }
 
-  /** As of the last poll. It is empty while the balancer is paused or runs on another node. */
+  /**
+   * The unresponsive nodes found by the last poll. It is empty while the balancer is paused or runs
+   * on another node.
+   */
   get outage(): Outage {
     return this.#outage;
   }
@@ -237,7 +246,10 @@ export class Balancer {
     return true;
   }
 
-  /** Leaders come first, since a saturated node cannot wait for replicas to be copied. */
+  /**
+   * Chooses what to do next. Leaders are moved before replicas, because a saturated node cannot
+   * wait for replicas to be copied.
+   */
   #decide(facts: ClusterFacts): Plan {
     const nowMs = this.#port.monotonicMs();
     const growth = this.#growth.next(facts, nowMs);

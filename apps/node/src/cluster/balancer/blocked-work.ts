@@ -37,7 +37,7 @@ export function blockedWork(facts: ClusterFacts, options: PlanOptions): readonly
   ].filter((sentence) => sentence !== undefined);
 }
 
-/** `node n1`, or `nodes n1 and n2`. */
+/** Formats a list of nodes for a message, such as `node n1` or `nodes n1 and n2`. */
 export function nodesNamed(nodes: readonly MapNode[]): string {
   const ids = nodes.slice(0, MAX_NAMES).map(({ id }) => id);
   if (nodes.length > MAX_NAMES) ids.push(`${nodes.length - MAX_NAMES} more`);
@@ -79,7 +79,10 @@ function delayedRebuild(
   return `${subject} are rebuilt after ${formatDuration(options.replaceAfterMs)} of silence (--replace-after): ${remedy}`;
 }
 
-/** One sentence for each purpose, however many shards it concerns. */
+/**
+ * Describes the blocked moves. Moves with the same purpose, such as rebalancing, share one
+ * sentence.
+ */
 function blockedMoves(facts: ClusterFacts, { blocked, staying }: Placement): readonly string[] {
   const sentences = new Map<string, string>();
   for (const move of blocked) {
@@ -118,7 +121,9 @@ function keptNodes(facts: ClusterFacts, { lost }: Outage): string | undefined {
   return `the removal of ${nodesNamed(nodes)} waits until the rest of the cluster has been stable for --replace-after: ${remedy}`;
 }
 
-/** The work that needs an answer from every member, or from every member of a group. */
+/**
+ * Describes the blocked work that needs an answer from every node, or from every member of a group.
+ */
 function otherWork(facts: ClusterFacts): string | undefined {
   const { map, reachable, reports, metaVoters = [] } = facts;
   const nodes = silentNodes(facts);
@@ -147,7 +152,7 @@ function otherWork(facts: ClusterFacts): string | undefined {
   return `${listed(work)} ${verb} for ${nodesNamed(nodes)}: ${restartOrRemove(facts, nodes)}`;
 }
 
-/** The silent nodes that may have the only copy of a shard's latest writes. */
+/** The unresponsive nodes that may have the only copy of a shard's latest writes. */
 function irreplaceableNodes(facts: ClusterFacts): readonly MapNode[] {
   const holders = new Set(shardsWithoutMajority(facts).flatMap(({ replicas }) => replicas));
   return silentNodes(facts).filter(({ number }) => holders.has(number));

@@ -72,7 +72,8 @@ export class ClusterPort implements BalancerPort {
       ? await repair.transfers(reachable)
       : undefined;
     const nodes = presentNodes(map.current);
-    // A dead node with quorum data drains until it is forced out, and must not hinder later removals.
+    // Do not count draining nodes that are unreachable. A dead node with quorum data stays in that
+    // state until it is forced out, and it must not block later removals.
     const members = nodes.filter(
       ({ number, state }) => state === "active" || reachable.has(number),
     );

@@ -1,10 +1,12 @@
 /**
- * Checks that nodes have the disk space and the memory for a new replica, before it is copied.
+ * Checks that a node has the disk space and the memory for a new replica, before it is copied.
+ * There are two cases:
+ * - A node is unresponsive and is not leaving. Replicas then move without an operator, so a copy
+ *   needs room for the worst case. Sizes that are not measured are estimated.
+ * - A node is leaving, or all nodes respond. A copy then needs room only for the finished replica.
+ *   For sizes that are not measured, a lower bound is used.
  *
- * While a node is silent and is not leaving, replicas move without an operator, so a copy needs room
- * for the worst case. In a leave, or while all nodes respond, it needs only room for the finished replica.
  * For example, a shard of 4 GiB needs 9 GiB to be rebuilt automatically, and 4 GiB to be moved.
- * Where a size is not measured, the first case takes an estimate, and the second a lower bound.
  */
 import { formatSize } from "@titan/platform";
 import { nodeOf } from "../../model/map/cluster-map.js";
@@ -12,13 +14,19 @@ import { hostOfNode } from "../../model/map/zones.js";
 import type { ClusterFacts, Move } from "./facts.js";
 import { silentNodes } from "./lost-nodes.js";
 
-/** A snapshot is saved as a file and then unpacked, and writes arrive meanwhile. */
+/**
+ * A rebuild needs this multiple of the shard's size, because a snapshot is saved as a file and then
+ * unpacked, and writes arrive meanwhile.
+ */
 const REBUILD_DISK_FACTOR = 2.25;
 /** The memory that a key is assumed to take if the sender has a disk index. */
 const KEY_BYTES = 128;
-/** No key takes less in a memory index. */
+/** The minimum memory that a key takes in an in-memory index. */
 const MIN_KEY_BYTES = 64;
-/** A full node makes all its shards refuse new keys, so an automatic rebuild leaves this share free. */
+/**
+ * The fraction of key memory that an automatic rebuild leaves free. If a node fills up, all its
+ * shards refuse new keys.
+ */
 const MEMORY_RESERVE = 0.1;
 
 interface Size {
@@ -28,7 +36,8 @@ interface Size {
 }
 
 /**
- * Why the receiver cannot take a replica, and the remedy.
+ * Returns a message that says why the receiving node has no room for a replica and how to fix that,
+ * or undefined if it has room.
  * @param beside the moves that begin together with this one
  */
 export function lackOfRoom(
@@ -65,7 +74,10 @@ export function lackOfRoom(
   return `node ${node.id}, which is too near its memory limit to take shard ${shard}: raise --max-memory, or add a node`;
 }
 
-/** The leader writes a snapshot to a file before it sends it. */
+/**
+ * Like `lackOfRoom`, but checks the shard's leader, which writes the snapshot to a file before it
+ * sends it.
+ */
 export function lackOfRoomToSend(facts: ClusterFacts, shard: number): string | undefined {
   const leader = facts.shards.get(shard)?.leader;
   if (leader === undefined) return undefined;
@@ -97,7 +109,9 @@ function copiesUnderWay({ map }: ClusterFacts): readonly Move[] {
     .map(({ shard, move }) => ({ shard, add: move?.add, remove: move?.remove }));
 }
 
-/** What a new replica takes, judging by the leader's. */
+/**
+ * The disk space and memory that a new replica needs, based on the size of the leader's replica.
+ */
 function sizeOf(
   { shards, reports }: ClusterFacts,
   shard: number,
@@ -115,7 +129,8 @@ function sizeOf(
   const measuredBytes = keyMemory && status.indexBytes;
   if (basis === "lower bound") {
     const { keys, quorumRecords = 0 } = status;
-    // The size of the shard's quorum records is known only if the leader has no others.
+    // The size of the shard's quorum records is known only if they are all the quorum records on
+    // the leader.
     const hasAll = quorumRecords > 0 && quorumRecords >= quorumKeys;
     return {
       snapshotBytes,
@@ -123,7 +138,8 @@ function sizeOf(
       memoryBytes: (measuredBytes ?? keys * MIN_KEY_BYTES) + quorumRecords * MIN_KEY_BYTES,
     };
   }
-  // A node has one store for its quorum data, which is divided by the shards' numbers of records.
+  // A node keeps the quorum data of all shards in one store. Estimate this shard's share from its
+  // number of records.
   const share =
     status.quorumRecords === undefined
       ? 1 / report.shards.length

@@ -7,7 +7,10 @@ import type { LeaderReport } from "../control/leader-report.js";
 import type { TransferFacts } from "./quorum-gates.js";
 import type { SplitReport } from "./split-obstacles.js";
 
-/** A shard's Raft group, as its leader sees it. Only joint consensus has `votersOutgoing`. */
+/**
+ * A shard's Raft group, as its leader sees it. `votersOutgoing` is empty except during joint
+ * consensus.
+ */
 export interface ShardFacts
   extends Pick<ShardStatus, "voters" | "votersOutgoing" | "learners" | "lag">,
     Pick<ShardStatus, "generation" | "isSealed" | "isTrimming" | "splitProblem"> {
@@ -19,13 +22,16 @@ export interface ClusterFacts extends TransferFacts {
   /** Nodes whose votes the meta group counts. @default none */
   readonly metaVoters?: readonly number[];
   readonly map: ClusterMap;
-  /** A shard whose leader did not answer is missing. */
+  /** The state of each shard, by shard number. A shard is missing if its leader did not answer. */
   readonly shards: ReadonlyMap<number, ShardFacts>;
   /** Numbers of the nodes that answer. */
   readonly reachable: ReadonlySet<number>;
   /** How long each silent node has been unreachable for a majority of the responding nodes. */
   readonly silentMs: ReadonlyMap<number, number>;
-  /** The same for a majority of all members, which a removal needs. @default `silentMs` */
+  /**
+   * Like `silentMs`, but for a majority of all members. Removing a node requires this stricter
+   * measure. @default `silentMs`
+   */
   readonly confirmedSilentMs?: ReadonlyMap<number, number>;
   /**
    * The highest feature level that all nodes support; undefined while any node does not respond.
@@ -33,23 +39,32 @@ export interface ClusterFacts extends TransferFacts {
   readonly commonLevel: number | undefined;
   /** The nodes that should not lead, because their disks are full or slow. @default none */
   readonly unfit?: ReadonlySet<number>;
-  /** The moving shards whose new holder has not opened its replica. @default none */
+  /**
+   * The shards that are being moved to a node that has not opened its replica yet. @default none
+   */
   readonly unopened?: ReadonlySet<number>;
-  /** @default "even" */
+  /** How leaders are distributed over the nodes. @default "even" */
   readonly placement?: LeaderPlacement;
-  /** By node. Older releases send none. */
+  /** Each node's load report, by node number. Nodes of older releases send none. */
   readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
-  /** By node, for deciding on splits and copies. @default none, so that nothing is split */
+  /**
+   * Each node's report, by node number, for deciding on splits and copies. @default none, so that
+   * nothing is split
+   */
   readonly reports?: ReadonlyMap<number, SplitReport>;
   /** The copies that the reports of free disk space may not include yet. @default none */
   readonly recentCopies?: readonly Move[];
   /** Whether silent nodes must not be removed yet; see `RemovalDelay`. @default false */
   readonly defersRemoval?: boolean;
-  /** Set while the next split is put off, because the last one was cancelled. */
+  /**
+   * The reason why the next split is delayed after the last one was cancelled, if it is delayed.
+   */
   readonly splitBackoff?: string | undefined;
   /** The shards whose leader was changed so recently that they are left alone. */
   readonly settling: ReadonlySet<number>;
-  /** The shards whose moves or splits no longer hold up others. @default none */
+  /**
+   * The shards whose moves or splits have stalled. Other work does not wait for them. @default none
+   */
   readonly stalled?: ReadonlySet<number>;
   /** The stalled shards that are waiting to retry a step, each with the reason that it failed. */
   readonly postponed?: ReadonlyMap<number, string>;
@@ -83,7 +98,7 @@ export type Step =
   | { readonly type: "grow-shards"; readonly target: number; readonly reason: string }
   | { readonly type: "drain"; readonly node: number }
   | { readonly type: "mark-left"; readonly node: number }
-  /** Every node knows this level. */
+  /** Raises the cluster's feature level to one that every node supports. */
   | { readonly type: "raise-feature-level"; readonly level: number }
   /** These change a shard's group. */
   | { readonly type: "add-learner"; readonly shard: number; readonly node: number }
@@ -97,7 +112,7 @@ export type Step =
 
 /** The next step, or the reason for waiting. */
 export type Plan =
-  /** `more` are steps for other shards, which need no new poll. */
+  /** `more` holds steps for other shards that can be performed without a new poll. */
   | { readonly type: "step"; readonly step: Step; readonly more?: readonly Step[] }
   | { readonly type: "wait"; readonly reason: string }
   /** Everything is where it should be. */

@@ -18,23 +18,32 @@ import { isChanging } from "./split-plan.js";
 
 export const GROWTH_LIMITS = {
   maxShardBytes: 1024 ** 3,
-  /** An index in memory is loaded whenever a shard is opened or split. */
+  /**
+   * Keys are limited too, because an in-memory index is loaded whenever a shard is opened or split.
+   */
   maxShardKeys: 1_000_000,
   saturatedMs: 5 * 60_000,
 };
 
 /**
- * A small node's shards are split until this many would fit on it. That must happen early, because
- * a split needs space for a second copy, and new nodes can only take over whole shards.
+ * On a small node, shards are split until this many of them would fit on it. That must happen
+ * early, because a split needs space for a second copy, and new nodes can only take over whole
+ * shards.
  */
 const SHARDS_PER_FULL_NODE = 8;
 /** With fewer replicas per node, the data cannot be distributed evenly. */
 const MIN_REPLICAS_PER_NODE = 4;
-/** A saturated period survives dips of this length, as when leaders move. */
+/**
+ * A period of saturation continues if the load drops for at most this long, as it does when leaders
+ * move.
+ */
 const DIP_MS = 15_000;
 
 export class GrowthPolicy {
-  /** Not replicated: a new balancer starts to measure again. */
+  /**
+   * The current period of saturation. It is not replicated, so a new balancer starts to measure
+   * again.
+   */
   #saturation: { readonly sinceMs: number; readonly lastMs: number } | undefined;
 
   /** Records the current load, and returns a step for the caller to perform if one is due. */
@@ -95,8 +104,9 @@ function reasonToGrow(
 }
 
 /**
- * The shards that are too large for a node, and that it still has room to split. One that takes over
- * half of the key memory counts too: no new node would relieve it, so the operator must be told.
+ * Returns the shards that are too large for a node but that it still has room to split. It also
+ * returns a shard that needs more than half of the key memory: adding a node would not help there,
+ * so the operator must be told.
  */
 function crowdingShards(report: SplitReport, resource: "disk" | "memory"): readonly number[] {
   const missing = SHARDS_PER_FULL_NODE - report.shards.length;

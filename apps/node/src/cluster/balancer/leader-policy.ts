@@ -24,17 +24,32 @@ import {
 const MINUTE_MS = 60_000;
 export const SATURATED = 0.85;
 const MIN_SAMPLE_INTERVAL_MS = 2_500;
-/** Samples per decision. Averages leave out the first, during which the load may have changed. */
+/**
+ * The number of samples per decision. Averages leave out the first sample, because the load may
+ * have changed while it was taken.
+ */
 const SAMPLES = 4;
-/** Clients find the new leaders, and their code is optimized, before sampling resumes. */
+/**
+ * Sampling pauses this long after a transfer, so that clients can find the new leaders and the JIT
+ * compiler can warm up.
+ */
 const WARM_UP_MS = 5_000;
 /** A trial must raise requests per unit of peak utilization by this factor. */
 const MIN_GAIN = 1.1;
-/** It must also keep this share of the requests: an idler but slower cluster is no gain. */
+/**
+ * A trial must also keep this share of the request rate. Lower utilization is no gain if the
+ * cluster got slower.
+ */
 const MIN_RATE_KEPT = 0.95;
-/** A spread is no longer needed below this share of the rate that caused it. */
+/**
+ * A spread is no longer needed once the request rate falls below this share of the rate that caused
+ * it.
+ */
 const LOW_RATE = 0.6;
-/** A rate this many times that of a failed trial justifies another at once. */
+/**
+ * After a failed trial, the next one may start at once if the request rate has grown by this
+ * factor.
+ */
 const HIGHER_RATE = 1.5;
 const RETRY_DELAY_MS = 2 * MINUTE_MS;
 const PACK_DELAY_MS = MINUTE_MS;
@@ -44,13 +59,16 @@ const REPEAT_MS = 10_000;
 const MAX_SPREADS = 64;
 
 interface Spread {
-  /** The cluster's requests per second before it. */
+  /** The cluster's requests per second before the spread. */
   readonly rate: number;
   readonly transfers: readonly Transfer[];
 }
 
 interface Trial extends Spread {
-  /** The peak utilization and the number of leading nodes before it. */
+  /**
+   * The peak utilization before the trial. `nodes` is the number of nodes that led shards at that
+   * time.
+   */
   readonly peak: number;
   readonly nodes: number;
 }
@@ -113,7 +131,8 @@ export class LeaderPolicy {
       this.#samples.every(({ utilization }) => (utilization.get(node) ?? 0) >= SATURATED),
     );
     const rate = this.#spreads.at(-1)?.rate ?? 0;
-    // Small batches can saturate spread leaders at a low rate, so a known rate takes precedence.
+    // Spread leaders can be saturated at a low rate, because their batches are small. So decide by
+    // the request rate if the rate that caused the spread is known.
     const isNeeded = rate === Infinity ? saturated.length > 0 : rateOf(load) >= LOW_RATE * rate;
     if (isNeeded) this.#neededAtMs = nowMs;
     if (nowMs - this.#neededAtMs < this.#packDelayMs) {

@@ -4,13 +4,16 @@ import { campaignOrder } from "../../model/map/leader-order.js";
 import { zoneOf } from "../../model/map/zones.js";
 import type { ClusterFacts, Transfer } from "./facts.js";
 
-/** How many entries the next leader may be behind; that many are in flight at any moment. */
+/**
+ * How many log entries the next leader may be behind. Under load, this many can be in flight at any
+ * moment.
+ */
 const TRANSFER_LAG = 1000;
 /** A node has room if its utilization is this much below that of the saturated one. */
 const MIN_ROOM = 0.2;
 
 export interface Load {
-  /** By node. */
+  /** The utilization of each node, by node number. */
   readonly utilization: ReadonlyMap<number, number>;
   /** Requests per second, by shard. */
   readonly rates: ReadonlyMap<number, number>;
@@ -25,7 +28,9 @@ export function canTakeOver(facts: ClusterFacts, shard: number, to: number): boo
   return mayLead(facts, to) && (group.lag.get(to) ?? Infinity) <= TRANSFER_LAG;
 }
 
-/** As `canTakeOver`, but also leaves shards alone that are moving or were transferred manually. */
+/**
+ * Like `canTakeOver`, but also false if the shard is being moved or its leader was chosen manually.
+ */
 export function mayTransfer(facts: ClusterFacts, { shard, from, to }: Transfer): boolean {
   if (facts.shards.get(shard)?.leader !== from || !canTakeOver(facts, shard, to)) return false;
   const isPinned = [...(facts.leaderReports?.values() ?? [])].some((report) =>
@@ -55,7 +60,10 @@ export function packingTransfers(facts: ClusterFacts): readonly Transfer[] {
   });
 }
 
-/** Shares the requests of each saturated node with one node that has room, by their weights. */
+/**
+ * Chooses transfers that move part of each saturated node's load to one node that has room, in
+ * proportion to the nodes' weights.
+ */
 export function spreadingTransfers(
   facts: ClusterFacts,
   load: Load,
@@ -94,7 +102,10 @@ export function spreadingTransfers(
   return transfers;
 }
 
-/** Nodes of other zones come first, since a zone may be one machine; then the least utilized. */
+/**
+ * Lists the nodes that have room for load from `from`. Nodes in other zones come first, because a
+ * zone may be one machine. Ties go to the least utilized node.
+ */
 function nodesWithRoom({ map }: ClusterFacts, { utilization }: Load, from: number): number[] {
   const used = (node: number): number => utilization.get(node) ?? 0;
   const isNear = (node: number): number => Number(zoneOf(map, node) === zoneOf(map, from));

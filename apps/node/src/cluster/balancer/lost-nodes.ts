@@ -1,9 +1,9 @@
 /**
- * Decides what happens to nodes that stay silent.
+ * Decides what happens to nodes that stay *silent*, that is, do not respond.
  *
  * For example, node 3 of five stops responding. After `--replace-after` it is *overdue*. If the
  * others can hold all replicas, it also counts as *lost*, and its replicas are rebuilt on them.
- * This is not stored, so node 3 gets replicas again if it returns. Its permanent removal is a
+ * This state is not stored, so node 3 gets replicas again if it returns. Its permanent removal is a
  * later, separate step.
  */
 import {
@@ -38,8 +38,9 @@ export function lacksNodes(facts: ClusterFacts): boolean {
 }
 
 /**
- * Whether the responding nodes are on fewer hosts than the replicas of a shard should be. That
- * delays only the removal: a second replica on one host is better than a missing one.
+ * Whether the responding nodes are on too few hosts to keep a shard's replicas apart. That delays
+ * the removal of a node but not the rebuild, because two replicas on one host are better than a
+ * missing replica.
  */
 export function lacksHost(facts: ClusterFacts): boolean {
   const needed = Math.min(facts.map.replicationFactor, countHosts(activeNodes(facts)));
@@ -47,8 +48,9 @@ export function lacksHost(facts: ClusterFacts): boolean {
 }
 
 /**
- * The balancer of an earlier release would undo the moves. A dead node holds the feature level
- * back, so it is enough that every node that could take the balancer over is upgraded.
+ * Whether all nodes that could run the balancer support rebuilding. The balancer of an earlier
+ * release would undo the moves. The cluster's feature level alone cannot tell, because a dead node
+ * prevents it from rising.
  */
 function isUpgraded({ map, reports }: ClusterFacts, overdue: readonly number[]): boolean {
   if (featureLevelOf(map) >= FEATURE_LEVELS.healing) return true;
@@ -59,7 +61,7 @@ function isUpgraded({ map, reports }: ClusterFacts, overdue: readonly number[]):
   });
 }
 
-/** Whether the responding nodes cover fewer zones than the replicas of a shard should. */
+/** Whether the responding nodes are in too few zones to keep a shard's replicas apart. */
 export function lacksZone(facts: ClusterFacts): boolean {
   const { map } = facts;
   const countZones = (nodes: readonly MapNode[]): number =>
@@ -94,10 +96,13 @@ export function needsSilentNodes(facts: ClusterFacts): boolean {
  * removed.
  */
 export class RemovalDelay {
-  /** A new balancer assumes that they were needed until its first poll. */
+  /**
+   * When the silent nodes were last needed. A new balancer assumes that they were needed until its
+   * first poll.
+   */
   #neededAtMs: number | undefined;
 
-  /** Must be called after each poll. */
+  /** Returns whether removals must still wait. It must be called after each poll. */
   isRunning(facts: ClusterFacts, { replaceAfterMs }: PlanOptions, nowMs: number): boolean {
     // A node that has only missed this poll does not start the delay again.
     const late = silentNodes(facts).filter(({ number }) => !facts.silentMs.has(number));
