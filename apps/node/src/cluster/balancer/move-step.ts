@@ -50,7 +50,8 @@ export function moveStep(
 }
 
 /**
- * A removed leader would not learn the outcome of its last writes, so it hands over first.
+ * Transfers the leadership away from a leader that is about to be removed. Otherwise it would not
+ * learn the outcome of its last writes.
  * @returns undefined when no other voter could lead
  */
 function handOverStep(
@@ -72,7 +73,10 @@ function handOverStep(
     : step({ type: "transfer-leader", shard, to });
 }
 
-/** Invariant: the balancer never takes a step after which a shard has no majority that answers. */
+/**
+ * Whether a majority of the shard's voters would be reachable after the move. The balancer never
+ * takes a step that breaks this.
+ */
 export function keepsMajority(
   { add, remove }: ShardMove,
   { voters }: ShardFacts,
@@ -101,13 +105,16 @@ function isAbandoned(
 
 function giveUp(shard: MapShard, { add }: ShardMove, group: ShardFacts): Plan {
   if (add !== undefined && group.learners.includes(add)) {
-    // Taking a learner away changes no majority.
+    // Removing a learner is always safe, because learners do not vote.
     return step({ type: "change-voters", shard: shard.shard, add: undefined, remove: add });
   }
   return finish(shard, group);
 }
 
-/** Records the group's voters in the map. Their order stays, since it says who should lead. */
+/**
+ * Records the group's voters in the map. It keeps their order, because the first replica is the
+ * preferred leader.
+ */
 function finish(shard: MapShard, { voters }: ShardFacts): Plan {
   const kept = shard.replicas.filter((node) => voters.includes(node));
   const replicas = [...kept, ...voters.filter((node) => !kept.includes(node))];

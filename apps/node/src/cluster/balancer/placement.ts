@@ -14,7 +14,10 @@ export interface Placement {
   /** The nodes that keep their replicas: those that are active and not lost. */
   readonly staying: ReadonlySet<number>;
   readonly moves: readonly Move[];
-  /** The moves that cannot begin. Without `lack`, the receiver is not responding. */
+  /**
+   * The moves that cannot begin. `lack` describes the missing disk space or memory. If it is
+   * undefined, the receiving node is not responding.
+   */
   readonly blocked: readonly (Move & { readonly lack: string | undefined })[];
 }
 
@@ -27,14 +30,15 @@ export function placementOf(facts: ClusterFacts, lost: readonly number[]): Place
   const target = targetReplicas(map, staying);
   const moves: Move[] = [];
   const blocked: Placement["blocked"][number][] = [];
-  // A zone may have several replicas of a shard, and the ring does not know that zone's hosts.
+  // The hash ring ignores hosts, so it may put two replicas of a shard on one host within a zone.
   const avoidsHosts = separatesHosts(map);
   for (const wanted of movesTo(target, map)) {
     const isCrowded = avoidsHosts && crowdingOf(map, wanted).host > 0;
     const isFine = !isCrowded && canReceive(facts, wanted);
     const move = isFine ? wanted : (redirected(facts, wanted, staying) ?? wanted);
     if (isCrowded && onlyCrowdsHost(map, move, staying)) continue;
-    // Only a rebuild waits for its sender, since other moves may be meant to relieve that disk.
+    // Only a rebuild needs free disk space on the sender. Other moves may be meant to free that
+    // disk.
     const isRebuild = move.add !== undefined && lost.some((node) => node === move.remove);
     const lack = isRebuild ? lackOfRoomToSend(facts, move.shard) : undefined;
     if (lack === undefined && (isFine || canReceive(facts, move))) moves.push(move);
@@ -53,7 +57,10 @@ function canReceive(facts: ClusterFacts, move: Move): boolean {
   return facts.reachable.has(move.add) && lackOfRoom(facts, move) === undefined;
 }
 
-/** Finds another target for a repair, provided that the replicas stay at least as well spread. */
+/**
+ * For a shard that lacks a replica, finds another receiving node that spreads the replicas over
+ * zones and hosts at least as well.
+ */
 function redirected(
   facts: ClusterFacts,
   move: Move,
@@ -81,7 +88,10 @@ function toOtherHost(facts: ClusterFacts, shard: number): Move | undefined {
   return undefined;
 }
 
-/** Chooses the receiver that spreads the shard best, and of those the one with the fewest replicas. */
+/**
+ * Chooses the receiving node that spreads the shard best over zones and hosts. Ties go to the node
+ * with the fewest replicas for its weight.
+ */
 function bestMove(
   facts: ClusterFacts,
   { shard, remove }: Omit<Move, "add">,
@@ -102,7 +112,10 @@ function bestMove(
   return best?.other;
 }
 
-/** How many other replicas are in the receiver's zone after a move, and how many of those on its host. */
+/**
+ * Counts the shard's other replicas in the receiving node's zone after a move (`zone`), and how
+ * many of those are also on its host (`host`).
+ */
 interface Crowding {
   readonly zone: number;
   readonly host: number;
@@ -133,7 +146,10 @@ function movesTo(target: Target, map: ClusterMap): readonly Move[] {
     .filter(({ shard }) => map.shards[shard]?.move === undefined);
 }
 
-/** A new replica replaces the one that leaves its zone, or the zone would have two for a while. */
+/**
+ * Pairs a new replica with one that is leaving the same zone, if there is one. Otherwise the zone
+ * would have two replicas for a while.
+ */
 function withinZone(move: Move, target: Target, map: ClusterMap): Move {
   const { shard, add, remove } = move;
   if (add === undefined) return move;

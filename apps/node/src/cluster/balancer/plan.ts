@@ -26,12 +26,15 @@ import { batchOf, dueSteps, waveOf } from "./waves.js";
 
 const EVEN: Plan = { type: "even" };
 
-/** After this many stalled moves to one node, the cause is the node, and it gets no more. */
+/** A node with this many stalled incoming moves is probably their cause, so it gets no more. */
 const MAX_STALLED_PER_NODE = 3;
 /** The urgency of a move that only balances the load. */
 const REBALANCING = 3;
 
-/** One split or one wave of moves runs at a time, apart from splits and moves that have stalled. */
+/**
+ * Plans the next step. Only one split or one *wave* (a set of concurrent moves) runs at a time.
+ * Splits and moves that have stalled do not count.
+ */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const { map, commonLevel } = facts;
   if (map.isBalancerPaused) return { type: "wait", reason: "the balancer is paused" };
@@ -75,7 +78,7 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   );
 }
 
-/** What each move in the map needs next. */
+/** Returns the next step of each move that the map records as in progress. */
 export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
   return facts.map.shards.flatMap((place) => {
     if (place.move === undefined) return [];
@@ -84,7 +87,7 @@ export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
   });
 }
 
-/** Whether the move could finish now. One that could not would block the others. */
+/** Whether the move could finish now. A move that cannot finish would block the others. */
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
   if (stalledOnTarget(move, facts) >= MAX_STALLED_PER_NODE) return false;
@@ -100,8 +103,9 @@ function isWorking({ map, reachable }: ClusterFacts, node: number | undefined): 
 }
 
 /**
- * Counts the stalled moves to the same node. New moves are planned only when all moves in the map
- * have stalled. Shards without a leader are not counted, since the target is not at fault.
+ * Counts the stalled moves to this move's receiving node. Every move in the map counts, because new
+ * moves are planned only when all of them have stalled. Shards without a leader are left out,
+ * because the receiving node is not at fault there.
  */
 function stalledOnTarget({ add }: Move, { map, shards }: ClusterFacts): number {
   if (add === undefined) return 0;

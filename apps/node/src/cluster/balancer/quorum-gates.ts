@@ -1,4 +1,7 @@
-/** Holds back moves and departures until the data of quorum keyspaces has been transferred. */
+/**
+ * Delays replica moves and node departures until the data of quorum keyspaces has been transferred.
+ * Raft does not replicate that data, so it is copied separately.
+ */
 
 import { type ClusterMap, hasReplicas, nodeOf } from "../../model/map/cluster-map.js";
 import type { QuorumTransfers } from "../../quorum/repair/transfers.js";
@@ -15,7 +18,7 @@ export function hasQuorumKeyspaces({ keyspaces }: ClusterMap): boolean {
   return keyspaces.some(({ quorum }) => quorum !== undefined);
 }
 
-/** Why a moving shard's voters may not change yet. */
+/** Returns the reason why a moving shard's voters may not change yet, or undefined if they may. */
 export function pendingCopy(
   { map, quorumTransfers: transfers }: TransferFacts,
   shard: number,
@@ -25,13 +28,19 @@ export function pendingCopy(
   return isChecked ? transfers.copies.get(shard) : UNCHECKED;
 }
 
-/** The handover of a draining node that has no replicas left. */
+/**
+ * Like `pendingHandover`, but returns undefined unless the node is draining and has no replicas
+ * left.
+ */
 export function awaitedHandover(facts: TransferFacts, node: number): string | undefined {
   const isEmptied = nodeOf(facts.map, node)?.state === "draining" && !hasReplicas(facts.map, node);
   return isEmptied ? pendingHandover(facts, node) : undefined;
 }
 
-/** Why a draining node may not leave yet: it may have the only copy of an acknowledged write. */
+/**
+ * Returns the reason why a draining node may not leave yet, or undefined if it may. Until it has
+ * handed over its quorum data, it may have the only copy of an acknowledged write.
+ */
 export function pendingHandover(
   { map, quorumTransfers: transfers }: TransferFacts,
   node: number,

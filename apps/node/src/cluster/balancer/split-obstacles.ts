@@ -19,7 +19,10 @@ interface Demand {
   readonly free: number;
 }
 
-/** The shards in the order in which they are split: the widest first, and then by number. */
+/**
+ * The shards in the order in which they are split: the widest token range first, and then by
+ * number.
+ */
 export function splitOrder(map: ClusterMap): readonly MapShard[] {
   const { sizes } = layoutOf(map);
   return map.shards.toSorted((a, b) => (sizes[b.shard] ?? 0) - (sizes[a.shard] ?? 0));
@@ -38,7 +41,10 @@ export function growthObstacle(
   return obstacle;
 }
 
-/** A node of another release may be about to restart, or to be rolled back. */
+/**
+ * Blocks splits during an upgrade, because a node that runs another release may be about to restart
+ * or be rolled back.
+ */
 export function upgradeObstacle(map: ClusterMap, reports: Reports): string | undefined {
   if (featureLevelOf(map) < FEATURE_LEVELS.splits) {
     return `splits need feature level ${FEATURE_LEVELS.splits}: upgrade every node`;
@@ -78,8 +84,10 @@ export function shardObstacle(
 const DISK_MARGIN = 1.25;
 
 /**
- * The clone shares its files with the parent until both halves have rewritten their keys, which
- * takes the shard's live bytes once more. It has a whole index of its own until it is trimmed.
+ * Computes the disk space and memory that a node needs to split a shard. A split clones the shard's
+ * store, and then each half is *trimmed*: it drops the other half's keys. The two stores share
+ * files until both have rewritten their keys, which needs as much space again as the shard's live
+ * bytes. The clone also has a full index of its own until it is trimmed.
  */
 export function demandOf(
   { shards, room, quorum }: SplitReport,

@@ -14,7 +14,10 @@ type Facts = Omit<ClusterFacts, "settling">;
 
 /** `titan doctor` and `titan shards grow` look for this in the balancer's activity. */
 const BLOCKED = "cannot split: ";
-/** Splits that overlap on a node must leave room for writes: each takes at most this share of it. */
+/**
+ * If a node has an unfinished split, another may use at most this share of its free disk space and
+ * memory. The rest is left for writes.
+ */
 const OVERLAP_SHARE = 1 / 3;
 
 export function splitUnderWay(
@@ -41,7 +44,8 @@ export function nextSplit(facts: ClusterFacts, options: PlanOptions): Plan | und
   const widest = Math.max(...sizes);
   let obstacle: string | undefined;
   let delay: string | undefined;
-  // A narrower shard never goes first, so that no range is more than twice as wide as another.
+  // Only shards with the widest token range are split, so that no range is more than twice as wide
+  // as another.
   for (const place of splitOrder(map).filter(({ shard }) => sizes[shard] === widest)) {
     if (isChanging(facts, place.shard)) {
       delay ??= `shard ${place.shard} is removing the keys of its other half`;
@@ -58,14 +62,15 @@ export function nextSplit(facts: ClusterFacts, options: PlanOptions): Plan | und
     if (lasting === undefined) delay ??= `shard ${place.shard} is split next: ${passing}`;
     obstacle ??= lasting;
   }
-  // Report a delay in preference to an obstacle: trimming frees memory and disk space, and may
-  // remove it.
+  // Report a temporary delay rather than an obstacle. When an earlier split finishes, it frees
+  // memory and disk space, which may remove the obstacle.
   return wait(delay ?? `${BLOCKED}${obstacle}`);
 }
 
 /**
- * Whether a shard's last split still has steps to go.
- * @param ignoresTrim leaves out the removal of the other half's keys
+ * Whether a shard's last split is unfinished.
+ * @param ignoresTrim if true, the split counts as finished while the shard is still removing the
+ *   other half's keys
  */
 export function isChanging(facts: Facts, shard: number, ignoresTrim = false): boolean {
   if (facts.map.shards[shard]?.split !== undefined) return true;

@@ -48,7 +48,8 @@ export class SplitProgress {
     }
     this.#noteOutcome(facts, nowMs);
     const backoff = this.#backoff;
-    // The delay counts from the unseal, which may come long after the cancellation.
+    // The backoff starts when the shard is unsealed and takes writes again, which may be long after
+    // the cancellation.
     if (backoff && facts.shards.get(backoff.shard)?.isSealed === true) backoff.atMs = nowMs;
     const isWaiting = backoff !== undefined && nowMs < backoff.atMs + backoff.forMs;
     return { stalled, splitBackoff: isWaiting ? backoff.reason : undefined };
@@ -61,7 +62,7 @@ export class SplitProgress {
     if (splittingShard(map) !== undefined) return;
     this.#attempt = undefined;
     const forMs = Math.min(RETRY_MS.most, 2 * (this.#backoff?.forMs ?? RETRY_MS.first / 2));
-    // Semicolons separate the parts of the balancer's activity.
+    // Replace semicolons, because they separate the parts of the balancer's status line.
     const failure = map.growth?.failure?.replaceAll(";", ",");
     const why = failure === undefined ? "" : ` (${failure})`;
     const reason = `the split of shard ${shard} was cancelled${why}, and will be tried again`;

@@ -12,7 +12,7 @@ const FAILING_MS = 5_000;
  * The limit doubles with each slow move, so that large copies do not pile up.
  */
 const SLOW_MS = 30_000;
-/** A stalled move whose step has failed gives way to the others for this long. */
+/** After a step of a stalled move fails, the move waits this long so that other moves can run. */
 const RETRY_MS = 3_000;
 
 interface Progress {
@@ -25,7 +25,7 @@ interface Progress {
 type Facts = Omit<ClusterFacts, "settling">;
 
 export class StalledMoves {
-  /** By shard; only moves that were in the map at the last poll. */
+  /** The progress of each move that was in the map at the last poll, by shard number. */
   readonly #moves = new Map<number, Progress>();
 
   /** Must be called after each poll. */
@@ -56,7 +56,7 @@ export class StalledMoves {
     progress.failedStep = { atMs: nowMs, reason };
   }
 
-  /** Why the last failed step of a shard's move failed. */
+  /** Returns the reason for the most recent failed step of a shard's move. */
   lastFailure(shard: number): string | undefined {
     return this.#moves.get(shard)?.failedStep?.reason;
   }

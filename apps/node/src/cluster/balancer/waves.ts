@@ -16,7 +16,7 @@ function widthOf({ nodes }: ClusterMap): number {
   return Math.min(MAX_BATCH, Math.max(1, Math.floor(active / NODES_PER_MOVE)));
 }
 
-/** The first moves that can run together: no node sends or receives two copies. */
+/** Picks the first moves that can run concurrently without any node taking part in two copies. */
 export function waveOf(moves: readonly Move[], facts: ClusterFacts): readonly Step[] {
   const { map, shards } = facts;
   const width = widthOf(map);
@@ -33,7 +33,10 @@ export function waveOf(moves: readonly Move[], facts: ClusterFacts): readonly St
   return [...wave.values()];
 }
 
-/** Finishing a move restarts the quorum copies of the others, so a wave finishes together. */
+/**
+ * Returns the steps that the moves in progress can take now. Finishing one move makes the others
+ * restart their copies of quorum data, so the moves of a wave finish together.
+ */
 export function dueSteps(
   moves: readonly { readonly plan: Plan; readonly isStalled: boolean }[],
   map: ClusterMap,

@@ -26,9 +26,12 @@ interface DroppedKeyspacesDeps extends Pick<WorkerDeps, "map" | "clock"> {
   readonly longestCallMs: number;
 }
 
-/** The least time between polls, in which the leaders remove the keys that they have. */
+/**
+ * The minimum time between polls. Meanwhile, the shards' leaders delete the keyspace's remaining
+ * keys.
+ */
 const MIN_POLL_MS = 60_000;
-/** This long after a call's deadline, whatever it wrote is visible. */
+/** A call's writes are visible at most this long after its deadline. */
 const SLACK_MS = 10_000;
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
 

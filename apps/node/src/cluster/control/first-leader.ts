@@ -13,7 +13,9 @@ import type { OpenShardReplica } from "../../shard/running-replica.js";
 const POLL_MS = 50;
 /** Peers may take 30 seconds to start. After that, election timeouts decide. */
 const MAX_POLLS = 600;
-/** Reachable peers may take this many polls to open their replicas. */
+/**
+ * Limits the campaigns, one per poll. Reachable peers may need this long to open their replicas.
+ */
 const MAX_CAMPAIGNS = 100;
 
 interface FirstLeaderDeps {
@@ -49,7 +51,8 @@ export function campaignEarly(
   let campaigns = 0;
   const poll = (): void => {
     const voters = votersOf();
-    // A candidate waits for votes to reach the disks, and another campaign would discard them.
+    // Do not campaign while a candidate: voters may still be syncing their votes, and a new
+    // campaign would discard them.
     if (voters[0] !== self || group.leader !== undefined || group.role === "candidate") return;
     const reachable = voters.filter((node) => node === self || calls.isReachable(node));
     if (group.state !== "running") return;

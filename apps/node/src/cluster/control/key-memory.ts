@@ -15,12 +15,12 @@ interface MemoryUse extends Partial<Pick<StoreStats, "indexBytes" | "retainedByt
   readonly foreignBytes?: number;
 }
 
-/** Undefined for a store that is not open. */
+/** A store's memory use, or undefined if the store is not open. */
 type StoreMemory = MemoryUse | undefined;
 
-/** Keeps views of the stores open for clients. */
+/** A component that keeps point-in-time views of the stores open, for snapshots or backups. */
 export interface ViewHolder {
-  /** 0 if it has none. */
+  /** The age of the oldest open view, or 0 if there is none. */
   readonly oldestAgeMs: number;
   /** Ends the views that are at least this old. */
   freeMemory(ageMs: number): void;
@@ -29,7 +29,7 @@ export interface ViewHolder {
 /** How long the result of a check is reused. */
 const CHECK_MS = 1_000;
 const RETAINED_SHARE = 1 / 8;
-/** A cut's views stay this long in any case. */
+/** Views younger than this are never closed, however short memory is. */
 const MIN_ENDED_AGE_MS = 5_000;
 
 export class KeyMemory {
@@ -76,7 +76,8 @@ export class KeyMemory {
     this.#isFull = freeBytes <= 0;
     const allowedBytes = Math.max(0, freeBytes) + RETAINED_SHARE * this.maxBytes;
     if (sumOf(stores, "retainedBytes") <= allowedBytes) return;
-    // Halving the age frees memory within a few checks, however many views are open.
+    // Close the views that are at least half as old as the oldest. That frees memory within a few
+    // checks, however many views are open.
     const holders = this.#holders();
     const ages = holders.map(({ oldestAgeMs }) => oldestAgeMs / 2);
     for (const holder of holders) holder.freeMemory(Math.max(MIN_ENDED_AGE_MS, ...ages));

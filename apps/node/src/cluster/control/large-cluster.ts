@@ -5,7 +5,10 @@ import type { MapView } from "../../model/map/map-source.js";
 
 /** The number of peers with which a node stays in constant contact. */
 export const FAN_OUT = 8;
-/** This holds a node's keep-alives on resting connections at about 16 per second. */
+/**
+ * The keep-alive interval of idle connections grows by this much per peer, so a node sends about 16
+ * per second in total.
+ */
 const REST_MS_PER_PEER = 250;
 
 const peerCounts = new WeakMap<ClusterMap, number>();
@@ -16,7 +19,10 @@ function peerCountOf(map: ClusterMap): number {
   return count;
 }
 
-/** Earlier releases rely on being asked by everyone, and on keep-alives every second. */
+/**
+ * Whether the cluster is large enough to reduce background traffic, and all nodes support that.
+ * Earlier releases expect polls from every peer, and keep-alives every second.
+ */
 export function isLargeCluster(map: ClusterMap): boolean {
   return peerCountOf(map) > FAN_OUT && featureLevelOf(map) >= FEATURE_LEVELS.largeClusters;
 }
@@ -29,9 +35,10 @@ interface RestDeps {
 }
 
 /**
- * Computes the transport's `restMs`, which slows the keep-alives of idle connections. Two kinds
- * keep the normal rate, because their loss must be noticed quickly: a connection to a leader, whose
- * quiescent followers would not campaign otherwise, and a stream with a call in progress.
+ * Computes the transport's `restMs`, which slows the keep-alives of idle connections. Two kinds of
+ * connection keep the normal rate, because their loss must be noticed quickly:
+ * - A connection to a leader. Otherwise, its quiescent followers would not start an election.
+ * - A stream with a call in progress.
  */
 export function restPolicy({ map, groups, isAwaiting }: RestDeps) {
   return (peer: number, purpose: "frames" | "stream"): number => {

@@ -1,4 +1,7 @@
-/** What a node tells the balancer for placing leaders: its setting, load and manual transfers. */
+/**
+ * The report from which the balancer places leaders. It has the node's placement setting, its load
+ * and its recent manual leadership transfers.
+ */
 import type { Clock } from "@titan/platform";
 import { z } from "zod";
 import type { CpuUsage } from "../../model/cpu-usage.js";
@@ -13,11 +16,17 @@ const byShard = z.array(z.tuple([z.int(), z.number()])).readonly();
 
 export const leaderReportSchema = z.object({
   placement: z.enum(["load", "even"]).catch("even"),
-  /** From 0 to 1: the CPU use of the main thread, or of the process's limit if that is higher. */
+  /**
+   * The CPU utilization from 0 to 1. It is the higher of the main thread's use of one core and the
+   * process's use of all cores available to it.
+   */
   utilization: z.number(),
-  /** Requests per second of each replica that had any. */
+  /** Pairs of shard and requests per second, for each replica that had requests. */
   rates: byShard,
-  /** The target node of each recent manual transfer that was requested through this node. */
+  /**
+   * Pairs of shard and target node, for each recent manual transfer that was requested through this
+   * node.
+   */
   pins: byShard,
 });
 
@@ -31,7 +40,7 @@ interface CountedReplica {
 interface LeaderReporterDeps {
   readonly placement: LeaderPlacement;
   readonly clock: Pick<Clock, "monotonicMs">;
-  /** Without it, the node counts as idle. */
+  /** Reads the CPU time used so far. If it is undefined, the node counts as idle. */
   readonly cpuUsage: (() => CpuUsage) | undefined;
   readonly replicas: { replicas(): readonly CountedReplica[] };
 }

@@ -34,7 +34,10 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
 export const CHANGE_MAP = peerCall(8, "meta", "plain", BYTES, BYTES);
 
 const RETRY_MS = { least: 25, spread: 75 };
-/** Quorum calls may wait for this, and must not depend on the meta group. */
+/**
+ * The timeout of `catchUp`. It is short because calls on quorum keyspaces may wait for it, and they
+ * must work without the meta group.
+ */
 const CATCH_UP = { timeoutMs: 250 };
 /** With these codes another node, or a later attempt, may succeed. */
 const TRANSIENT_CODES: ReadonlySet<KvErrorCode> = new Set([
@@ -159,8 +162,8 @@ export class MetaGroup {
   }
 
   /**
-   * Proposes a command of this node or a peer. A malformed one in the log would stop all members, so
-   * even our own are checked.
+   * Proposes a command from this node or a peer. It validates even this node's own commands,
+   * because a malformed one in the log would stop all members.
    */
   async serve(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
     decodeCall(mapCommandSchema, command, "malformed or unsupported cluster map change");

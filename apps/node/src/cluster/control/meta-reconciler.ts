@@ -65,10 +65,10 @@ export class MetaReconciler {
     const { group, machine, meta, map, logger } = this.#deps;
     if (!meta.isLeader) return false;
     const status = group.status();
-    // A new leader has not applied all that its predecessors did.
+    // A new leader may not have applied all committed entries yet.
     if (status.appliedIndex < status.commitIndex) return false;
     if (machine.map === undefined) {
-      // All founders have the same first map, so it does not matter whose is proposed.
+      // All initial members have the same first map, so any of them may propose it.
       await meta.change({ type: "found", map: map.current }, CALL);
       return true;
     }
@@ -90,7 +90,10 @@ export class MetaReconciler {
 
 const MAX_META_VOTERS = 5;
 
-/** The count is odd, since a further even voter would tolerate no further failure. */
+/**
+ * The number of voters in the meta group. It is odd, because an even number tolerates no more
+ * failures than the odd number below it.
+ */
 export function metaVoterCount(nodes: number): number {
   return Math.min(MAX_META_VOTERS, nodes % 2 === 0 ? Math.max(1, nodes - 1) : nodes);
 }
@@ -101,7 +104,8 @@ export function metaFounders(map: ClusterMap): {
   readonly learners: readonly number[];
 } {
   const numbers = map.nodes.map(({ number }) => number);
-  // Every initial member computes this, and earlier releases take the first numbers.
+  // Every initial member must compute the same voters, and earlier releases choose the lowest node
+  // numbers.
   const voters = separatesHosts(map)
     ? chooseVoters(map, numbers).toSorted((a, b) => a - b)
     : numbers.slice(0, metaVoterCount(numbers.length));
@@ -136,7 +140,8 @@ export function nextMetaChange(
   const ready = active.filter(
     (number) => caughtUp.has(number) || (voters.has(number) && !outage.lost.includes(number)),
   );
-  // Voters stay unless they are overdue. Where some must go, those that do not answer go first.
+  // Rank the candidates: caught-up voters, other voters, caught-up learners, and overdue nodes
+  // last.
   const rank = (number: number): number => {
     if (caughtUp.has(number)) return voters.has(number) ? 0 : 2;
     return outage.overdue.includes(number) ? 3 : 1;
@@ -148,7 +153,7 @@ export function nextMetaChange(
     ),
   );
   const votes = voteChanges(voters, wanted, present);
-  // A change to voters without a live majority could neither finish nor be taken back.
+  // The new voters need a live majority, or the change could neither finish nor be undone.
   const answering = [...wanted].filter((number) => caughtUp.has(number)).length;
   if (votes.length > 0) return 2 * answering > wanted.size ? votes : undefined;
 
@@ -164,7 +169,8 @@ function chooseVoters(map: ClusterMap, candidates: readonly number[]): readonly 
     roundRobin(nodes, (node) => (usesHosts ? hosts.get(node) : `${node}`));
   const byZone = roundRobin(numbersOf(byHost(candidates)), (node) => zoneOf(map, node));
   const chosen = byZone.slice(0, metaVoterCount(candidates.length));
-  // Three voters in three domains survive the loss of one; five with three in one domain do not.
+  // Use only three voters if three of five would share a zone or host. Three in separate places
+  // survive the loss of any one place, but those five do not.
   const lopsided = [chosen, byHost(numbersOf(chosen))].find(
     (ranked) => ranked[2]?.rank === 0 && ranked[4]?.rank === 2 && map.replicationFactor <= 3,
   );
@@ -180,7 +186,10 @@ function numbersOf(ranked: readonly RankedNode[]): readonly number[] {
   return ranked.map(({ number }) => number);
 }
 
-/** The first node of each domain, then the second of each, and so on. */
+/**
+ * Interleaves nodes by failure domain (zone or host): the first node of each domain, then the
+ * second of each, and so on.
+ */
 function roundRobin(
   nodes: readonly number[],
   domainOf: (node: number) => string | undefined,

@@ -25,52 +25,64 @@ const quorumSchema = z.object({
   comparisonOverdueMs: count,
   collectionStalledMs: count,
 });
-/** What a node has left for new replicas, and for the clones that splits make. */
+/** The disk space and memory that a node has left for new replicas and for splits. */
 const roomSchema = z.object({
   /** Free disk space above `--min-free-bytes`; absent until it has been measured. */
   diskBytes: z.number().optional(),
-  /** Absent with `--index disk`. */
+  /** The memory used for keys, and its limit. It is absent with `--index disk`. */
   keyMemory: z.object({ usedBytes: z.number(), maxBytes: z.number() }).optional(),
-  /** The live bytes of its quorum store. Releases up to 0.5.0 omit this. */
+  /** The live bytes of the node's store for quorum keyspaces. Releases up to 0.5.0 omit this. */
   quorumBytes: z.number().optional(),
 });
-/** A field that may be absent is one that older releases do not send. */
+/** One node's report about itself. Older releases do not send the optional fields. */
 export const reportSchema = z.object({
   version: z.string(),
   /** The node's wall clock when it answered. */
   wallMs: z.number(),
   /** The highest feature level that its release supports. */
   featureLevel: count.default(0),
-  /** The cluster's time as it knows it. */
+  /** The cluster's time according to the node. */
   time: z
     .object({ nowMs: z.number(), isAgreed: z.boolean(), reachedMs: z.number().optional() })
     .optional(),
   /** The epoch of its map. */
   epoch: count,
-  /** Whether its map says that the asking node has left the cluster. */
+  /** Whether the node's map says that the node asking for the report has left the cluster. */
   hasAskerLeft: z.boolean(),
   /** A readable description of its balancer's activity; "" unless it leads the meta group. */
   balancer: z.string(),
   /** The replicas that its audits found to differ from the majority. */
   divergent: z.array(z.object({ shard: count, node: count })).readonly(),
-  /** The dropped keyspaces of which shards that it leads still have keys. */
+  /** The dropped keyspaces that still have keys in a shard that the node leads. */
   fullKeyspaces: z.array(count).readonly(),
   /** Readable descriptions of its problems. */
   troubles: z.array(z.string()).readonly().default([]),
-  /** Those of the troubles that concern one replica, by its shard. Releases up to 0.4.0 omit this. */
+  /**
+   * The entries of `troubles` that concern one replica, each with its shard. Releases up to 0.4.0
+   * omit this.
+   */
   shardTroubles: z
     .array(z.object({ shard: z.number(), text: z.string() }))
     .readonly()
     .optional(),
-  /** Separate from `troubles`, because any entry there fails `titan doctor` in earlier releases. */
+  /**
+   * Describes the divergent replicas that the node has kept on disk. This is not in `troubles`,
+   * because any entry there fails `titan doctor` in earlier releases.
+   */
   keptReplicas: z.string().optional(),
   /** Its memory limit and its machine's memory. Releases up to 0.5.0 omit this. */
   memory: z.object({ maxBytes: count, machineBytes: count }).optional(),
-  /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
+  /**
+   * Whether the node may lead shards. Its disk must have room, respond in time and have lost no
+   * replica.
+   */
   isFit: z.boolean().default(true),
   /** Whether it has reached `--max-key-memory`. */
   isMemoryFull: z.boolean().optional(),
-  /** Set near `--max-memory`: the bytes per second that clients may write. */
+  /**
+   * The bytes per second that clients may write. It is set only while the node is near
+   * `--max-memory`.
+   */
   writeRate: z.number().positive().optional(),
   /** Whether its disk is down to `--min-free-bytes`. */
   isDiskLow: z.boolean().optional(),
@@ -81,7 +93,7 @@ export const reportSchema = z.object({
   transactions: transactionReportSchema.optional(),
   room: roomSchema.optional(),
   leaders: leaderReportSchema.optional(),
-  /** The nodes that do not answer it, with the milliseconds since it noticed. */
+  /** The peers that do not answer the node, each with the milliseconds since the node noticed. */
   silent: countsByNode.prefault([]),
   shards: z.array(shardStatusSchema).readonly(),
 });
@@ -116,7 +128,10 @@ export function roomOf(
 /** `titan doctor` recognizes a fork by these words. */
 const FORKED = "has a forked history on this node";
 
-/** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
+/**
+ * Lists a node's problems. Only those of a replica begin with `shard N `, and `titan doctor --wait`
+ * relies on that.
+ */
 export function troublesOf(
   host: HostStatus | undefined,
   replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,

@@ -43,8 +43,9 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
   /**
-   * Called when addresses may have changed, or this node may have been removed. The signs are two
-   * consecutive rounds that count towards `#silentRounds`, or a peer's long silence. Never rejects.
+   * Called when addresses may have changed, or this node may have been removed. That is the case
+   * when `#silentRounds` reaches two, or a peer has not responded for a long time. It never
+   * rejects.
    */
   readonly onSilence: (signal: AbortSignal) => Promise<void>;
 }
@@ -71,22 +72,26 @@ export class NodeReports {
   #cancel: () => void = () => undefined;
   #rounds = 0;
   /**
-   * Consecutive rounds in which no peer responded, or one was silent and another had a newer map.
+   * Counts the consecutive rounds in which this node seemed cut off. In such a round, either no
+   * peer responded, or one did not respond while another had a newer map.
    */
   #silentRounds = 0;
-  /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
+  /**
+   * The peers whose key memory is full. A peer that does not respond is not listed, so it blocks no
+   * writes.
+   */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
   readonly #writeRates = new Map<number, number>();
-  /** As of each peer's last full report. */
+  /** Each peer's leader placement setting, from its last full report. */
   readonly #placements = new Map<number, LeaderPlacement>();
   readonly #keyIds = new Map<number, number | undefined>();
-  /** Set while peers are about to be asked for their memory. */
+  /** Cancels the next poll of the peers' memory use. It is set only while one is scheduled. */
   #cancelPolling: (() => void) | undefined;
-  /** Set while this node checks whether it must tell the others of its pressure. */
+  /** Cancels the timer that tells peers when this node is short of memory or disk space. */
   #cancelNotifying: (() => void) | undefined;
   #wasUnderPressure = false;
-  /** Where the next round of a large cluster begins among the peers. */
+  /** Counts the rounds in a large cluster, so that each round polls the next few peers. */
   #rotation = 0;
   readonly #stopping = sharedController();
 
@@ -94,7 +99,8 @@ export class NodeReports {
     this.#deps = deps;
     deps.calls.serve(NODE_STATUS, ({ kind, asker }, _scope, from) => {
       if (asker !== undefined) this.#notePressure(from, asker);
-      // The balancer asks as soon as the map has changed.
+      // The cluster may have just become large. Check here, because the balancer polls right after
+      // every map change.
       this.#reportIfLarge();
       return this.#own(kind, from);
     });
@@ -118,8 +124,8 @@ export class NodeReports {
   }
 
   /**
-   * Whether a peer that keeps a shard has no memory for keys. While this is being called, peers are
-   * asked once a second.
+   * Whether a peer with a replica of the shard has run out of key memory. As long as this method
+   * keeps being called, peers are polled once a second.
    */
   hasFullPeer(shard: number): boolean {
     if (this.#cancelPolling === undefined) this.#askSoon();
@@ -135,8 +141,9 @@ export class NodeReports {
   }
 
   /**
-   * Refuses a write that a majority could only commit out of its disks' reserves. Once those are
-   * used up, not even a delete could be committed.
+   * Refuses a write if the shard has no majority without nodes that are low on disk space. The
+   * write would use their reserved space, and once that is gone, not even a delete could be
+   * committed.
    */
   diskRefusalOf(shard: number, command: Uint8Array): KvError | undefined {
     if (this.#lowDiskPeers.size === 0) return undefined;
@@ -164,7 +171,10 @@ export class NodeReports {
     if (isDue && this.#isLarge) this.#notifySoon();
   }
 
-  /** Tells all peers once a second while this node is under pressure, and once more after it. */
+  /**
+   * Notifies all peers once a second while this node is short of memory or disk space, and once
+   * more when the shortage ends.
+   */
   #notifySoon(): void {
     this.#cancelNotifying = this.#deps.clock.schedule(ROUND_MS.often, () => {
       this.#notifySoon();
@@ -273,7 +283,10 @@ export class NodeReports {
     return presentNodes(map.current).flatMap(({ number }) => (number === self ? [] : number));
   }
 
-  /** A node that needs a majority for the time, or may be cut off, asks everyone. */
+  /**
+   * Chooses the peers to poll in this round. In a large cluster that is a rotating subset, unless
+   * this node needs a majority to agree on the time or may be cut off.
+   */
   #peersOfRound(peers: readonly number[]): readonly number[] {
     const { clusterClock, self } = this.#deps;
     if (!this.#isLarge || clusterClock.isGuess || this.#silentRounds > 0) return peers;

@@ -19,7 +19,7 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
   readonly random: Random;
   /** After a failed write or sync the node shuts down, so nothing is retried. */
   readonly storeFailure: Pick<StoreFailure, "failBy" | "hasFailed">;
-  /** For the children of splits; see `ShardClones`. */
+  /** Provides the cloned stores from which the new shards of splits start. See `ShardClones`. */
   readonly clones: {
     awaitsParent(
       shard: number,
@@ -51,9 +51,15 @@ class Slot {
 const RETRY = { baseMs: 100, maxMs: 10_000 };
 /** How many replicas open or close concurrently, so that the first ones are ready early. */
 const CONCURRENCY = 8;
-/** A replica that takes twice as long to open or close no longer holds up the next one. */
+/**
+ * The expected time to open or close a replica. After twice this time, the next replica in the
+ * queue stops waiting for it.
+ */
 const EXPECTED_MS = 30_000;
-/** The delay doubles while replicas keep failing, and is reset after `calmMs` without a failure. */
+/**
+ * The delay before a stopped replica is reopened. It doubles while replicas keep failing, and is
+ * reset after `calmMs` without a failure.
+ */
 const REOPEN = { baseMs: 5_000, maxMs: 40_000, calmMs: 60_000 };
 
 export class ReplicaReconciler {
@@ -61,7 +67,7 @@ export class ReplicaReconciler {
   readonly #slots = new Map<number, Slot>();
   /** Shards of which this node has files, though the map may not give it a replica. */
   readonly #leftOver = new Set<number>();
-  /** What cancels the timers of {@link ReplicaReconciler.reopen}, by shard. */
+  /** The functions that cancel the timers of {@link ReplicaReconciler.reopen}, by shard. */
   readonly #reopenings = new Map<number, () => void>();
   readonly #queues: KeyTurns;
   #queued = 0;
@@ -69,7 +75,7 @@ export class ReplicaReconciler {
   #endListening: () => void = () => undefined;
   #isStopped = false;
   #stopsInARow = 0;
-  /** Until then, by the monotonic clock, the disk is not trusted. */
+  /** The disk counts as unreliable until this time on the monotonic clock. */
   #suspectUntilMs = -Infinity;
 
   constructor(deps: ReplicaReconcilerDeps) {
@@ -123,7 +129,7 @@ export class ReplicaReconciler {
     else void task.then(() => this.#wake(shard));
   }
 
-  /** Opens a replica that has stopped for a transient reason again, after a pause. */
+  /** Reopens a replica that has stopped for a transient reason, after a delay. */
   reopen(shard: number): void {
     this.#stopsInARow = this.#isDiskSuspect ? this.#stopsInARow + 1 : 1;
     this.#suspectUntilMs = this.#deps.clock.monotonicMs() + REOPEN.calmMs;
@@ -155,7 +161,10 @@ export class ReplicaReconciler {
     return new Map(failed.map(([shard, { failure }]) => [shard, failure]));
   }
 
-  /** The shards with a directory `N.divergent`. The next call shows if an operator has deleted one. */
+  /**
+   * The shards whose divergent data is kept in a directory `N.divergent`. The list is refreshed in
+   * the background, so a deleted directory disappears from the next call's result.
+   */
   keptDivergent(): readonly number[] {
     if (this.#divergent.length > 0) void this.#findDivergent();
     return this.#divergent;
@@ -165,7 +174,8 @@ export class ReplicaReconciler {
     try {
       this.#divergent = await this.#deps.listDivergent();
     } catch {
-      // A new node has no directory to list, and the replicas report a failing disk.
+      // Ignore the error. A new node has no directory to list, and the replicas report a failing
+      // disk themselves.
     }
   }
 
@@ -192,7 +202,7 @@ export class ReplicaReconciler {
     try {
       await replica?.close();
     } catch (error) {
-      // Nothing is lost, since the log has all of it.
+      // Nothing is lost, because the Raft log has all of the replica's writes.
       this.#deps.logger.warn({ error, shard: replica?.shard }, "a replica did not close cleanly");
     }
   }
@@ -245,7 +255,8 @@ export class ReplicaReconciler {
       return true;
     }
     if (this.#isWanted(shard)) return true;
-    // It may hold the only copy of acknowledged writes.
+    // Keep a replica whose history has forked, because it may hold the only copy of acknowledged
+    // writes.
     const isKept = (): boolean => slot.replica?.isForked === true || map.isForked === true;
     if (isKept()) return false;
     const { epoch } = map.current;

@@ -13,7 +13,7 @@ const DISPLACED =
   "are acknowledged, and earlier ones may be missing here: replace the node, or restore a backup if it is the only one";
 
 export class StoreFailure {
-  /** Resolves when the disk has failed or the node has withdrawn. Never rejects. */
+  /** Resolves when the disk has failed or `withdraw` was called. It never rejects. */
   readonly happened: Promise<NodeError>;
   /** Whether the failure is that another program has changed files of the node. */
   hasLostFiles = false;
@@ -34,7 +34,10 @@ export class StoreFailure {
     return this.#hasFailed;
   }
 
-  /** Registers the components that must refuse calls after a failure. Data calls come first. */
+  /**
+   * Registers the components that must refuse calls after a failure. The first of `admissions` must
+   * be the one for data calls.
+   */
   guard(health: HealthState, admissions: readonly Admission[]): void {
     this.#health = health;
     this.#admissions = admissions;
@@ -64,7 +67,9 @@ export class StoreFailure {
     if (!this.#hasFailed) this.#end(error, new KvError({ code: "NOT_SERVING", message }));
   }
 
-  /** Refuses all data calls but those of a backup. The node keeps running and reports its status. */
+  /**
+   * Refuses all data calls except those of a backup. The node keeps running and reports its status.
+   */
   quarantine(refusal: KvError): void {
     this.#health?.set("not-serving");
     this.#admissions[0]?.stop(refusal, true);

@@ -30,7 +30,10 @@ interface TransactionReporterDeps {
   readonly stats: () => TransactionStats;
 }
 
-/** An election followed by recovery normally takes less. */
+/**
+ * A prepared transaction is reported as blocked after this time. An election followed by recovery
+ * normally takes less.
+ */
 const BLOCKED_AFTER_MS = 5_000;
 const SAMPLE_MS = 15_000;
 const SAMPLES = 4;
@@ -60,7 +63,8 @@ export class TransactionReporter {
   report(): TransactionReport {
     const { committed, conflicts, failed, recoveredCommits, recoveredAborts } = this.stats();
     const replicas = this.#deps.replicas.replicas();
-    // A lagging follower may still hold parts that have finished.
+    // Count only leaders, because a lagging follower may still hold locks of transactions that have
+    // finished.
     const led = replicas.filter(({ isLeader }) => isLeader);
     return {
       committed,

@@ -29,10 +29,13 @@ import type { WorkerDeps } from "../control/worker-deps.js";
 const LIMITS: RequestScope = { timeoutMs: 10 * 60_000 };
 /** A request is repeated after this time, because its response may have been lost silently. */
 const ASK_MS = 10_000;
-/** The peer is still reading its state, or catching up with the log. */
+/** These error codes mean that the peer is still reading its state, or catching up with the log. */
 const BUSY_CODES: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
-/** The fractional parts of its multiples are spread evenly, however many there are. */
+/**
+ * Used to stagger the nodes' audits: the fractional parts of its multiples are spread evenly for
+ * any number of nodes.
+ */
 const GOLDEN_RATIO = 1.618;
 
 const NOT_A_QUESTION = "malformed shard state request";
@@ -112,8 +115,9 @@ export class Auditor {
   }
 
   /**
-   * Compares the replicas of a shard that this node leads, now.
-   * @throws KvError `NOT_LEADER`, and what keeps the leader's own digest from being known
+   * Immediately compares the replicas of a shard that this node leads.
+   * @throws KvError `NOT_LEADER`, or any error that prevents the leader from computing its own
+   *   digest
    */
   async audit(shard: number): Promise<Verdict> {
     const { self, replicas, logger } = this.#deps;
@@ -171,7 +175,10 @@ export class Auditor {
     await this.audit(next);
   }
 
-  /** An empty answer leaves that replica to a later audit. */
+  /**
+   * Asks a peer for its replica's digest. If that fails, the answer is empty, and a later audit
+   * checks the replica.
+   */
   async #ask(node: number, shard: number, index: number, scope: RequestScope): Promise<Answer> {
     const { calls, clock } = this.#deps;
     const deadline = new Deadline(clock, scope);
@@ -202,7 +209,8 @@ export class Auditor {
     );
     const [node] = nodes;
     if (node === undefined) return;
-    // After a fork that Raft could not detect, it is the majority that has lost writes.
+    // Have the node keep the replica's data. After a fork that Raft could not detect, the majority
+    // may be the side that lost writes.
     if (node === self) await markDivergent(shard);
     else await calls.call(node, CHECKSUM, { shard, index, isDivergent: true }, CHANGE);
     await this.#moveAway(shard, node);
@@ -226,18 +234,23 @@ export class Auditor {
     if (successor !== undefined) group.transferLeadership(successor);
   }
 
-  /** Moves the replica away, to a node without one of this shard if there is such a node. */
+  /**
+   * Starts a move that removes a replica. If a reachable node has no replica of this shard, it gets
+   * the replacement.
+   */
   async #moveAway(shard: number, remove: number | undefined): Promise<void> {
     const { map, meta, calls } = this.#deps;
     const place = map.current.shards[shard];
-    // Only one move runs at a time, and the next audit finds what is left.
+    // A shard has only one move at a time. The next audit finds any replica that still needs
+    // replacing.
     if (remove === undefined || place?.move !== undefined || !place?.replicas.includes(remove))
       return;
     if (map.current.isBalancerPaused) return;
     const add = this.#spareFor(place.replicas);
     const after = place.replicas.filter((node) => node !== remove);
     if (add !== undefined) after.push(add);
-    // A move that waits for a node that is gone would keep the balancer from replacing that node.
+    // Require a reachable majority after the move. Otherwise the move would wait for a dead node,
+    // and keep the balancer from replacing that node.
     if (2 * after.filter((node) => calls.isReachable(node)).length <= after.length) return;
     await meta.change({ type: "begin-move", shard, move: { add, remove } }, CHANGE);
   }
@@ -287,14 +300,15 @@ export function serveAudits(
 type Verdict =
   /** All that answered agree. */
   | { readonly type: "same"; readonly compared: number }
-  /** More than half of all replicas agree, and these hold something else. */
+  /** More than half of all replicas agree, and those on `nodes` differ from them. */
   | { readonly type: "divergent"; readonly nodes: readonly number[] }
-  /** They differ, and no majority says what is right. */
+  /** The replicas differ, and no majority agrees. Each group lists nodes with the same digest. */
   | { readonly type: "undecided"; readonly groups: readonly (readonly number[])[] };
 
 /**
- * @param digests of the replicas that answered, by node number
- * @param replicas how many there are
+ * Decides whether replicas agree, and which ones differ from the majority.
+ * @param digests the digests of the replicas that answered, by node number
+ * @param replicas the shard's total number of replicas
  */
 export function compareDigests(digests: ReadonlyMap<number, string>, replicas: number): Verdict {
   const holders = new Map<string, number[]>();

@@ -1,7 +1,8 @@
 /**
- * The groups whose history on this node has forked from the cluster's. Their replicas may hold the
- * only copy of acknowledged writes, so they serve only a stale backup and are never deleted. Raft
- * finds a fork whenever the members meet; the file `forked` remembers it across restarts.
+ * Tracks the Raft groups that have *forked*: this node and the rest of the cluster have committed
+ * different entries. Such replicas may hold the only copy of acknowledged writes, so they are never
+ * deleted, and serve nothing but a stale backup. Raft detects a fork whenever the members connect.
+ * The file `forked` remembers it across restarts.
  */
 
 import { isRaftHostError } from "@titan/raft";
@@ -38,7 +39,10 @@ export class Forks {
     return this.#isForRescue || this.#groups.has(group);
   }
 
-  /** Records a fork if that is why the group has stopped. @returns whether it is a new one */
+  /**
+   * Records a fork if `error` shows that the group stopped because of one.
+   * @returns whether the fork was not known before
+   */
   noteFailure(group: number, error: unknown): boolean {
     const isFork = isRaftHostError(error) && error.code === "RAFT_HOST_OTHER_HISTORY";
     if (!isFork || this.has(group)) return false;

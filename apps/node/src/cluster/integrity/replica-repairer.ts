@@ -11,7 +11,7 @@ import { AUDIT } from "./auditor.js";
 
 interface DamageRecord {
   replica: OpenShardReplica;
-  /** Replicas of the shard that were found damaged, this one included. */
+  /** How many times this shard's replica was found damaged on this node, including this time. */
   count: number;
   /** Polls left until the next repair request. */
   pollsLeft: number;
@@ -61,7 +61,8 @@ export class ReplicaRepairer {
       logger.error({ shard, error: damage }, describeDamage(others.length, record.count));
     }
     if (replica.isLeader && !replica.hasState) {
-      // Writes fail while it leads, so the others are asked in turn, one per poll.
+      // Writes fail while this replica leads, so offer the leadership to the others in turn, one
+      // per poll.
       const successor = others[record.handOvers % others.length];
       record.handOvers += 1;
       if (successor !== undefined) replica.group.transferLeadership(successor);
@@ -75,7 +76,7 @@ export class ReplicaRepairer {
     this.#ask(replica, others);
   }
 
-  /** Only the leader acts on the request, and the others ignore it. */
+  /** Asks all of the shard's nodes for an audit. Only the leader acts on the request. */
   #ask({ shard, isLeader }: OpenShardReplica, others: readonly number[]): void {
     const { calls, self } = this.#deps;
     for (const node of isLeader ? [self, ...others] : others) {

@@ -1,6 +1,7 @@
 /**
- * Updates the map when this node was started with other addresses, another zone or weight. It falls
- * back to gRPC, since peers that dial the old address cannot reach it through the meta group.
+ * Updates the cluster map when this node was started with new addresses, a new zone or a new
+ * weight. If the meta group is unavailable, it announces the change over gRPC, because peers may
+ * still be dialing the old Raft address.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -19,11 +20,14 @@ interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seed
 }
 
 const RETRY_MS = 1_000;
-/** A refusal may be temporary: a peer may have yet to give up this address. */
+/**
+ * The delay before retrying a refused change. The refusal may be temporary, for example while
+ * another node is still listed at this address.
+ */
 const AFTER_REFUSAL_MS = 10_000;
 /**
- * A late commit can overwrite this node's addresses once or twice. More often means a second
- * process.
+ * An error is logged when this node's addresses in the map have been overwritten this often. A late
+ * commit can do that once or twice, but more suggests that a second process runs as this node.
  */
 const SUSPICIOUS_LOSSES = 3;
 const AFTER_LOSS = { baseMs: RETRY_MS, maxMs: 60_000 };
@@ -64,7 +68,7 @@ export class AddressReconciler {
   async #announce(): Promise<void> {
     if (this.#isKnown()) return;
     const { self, number, meta } = this.#deps;
-    // Without a leader, a change through the meta group would be in vain.
+    // The meta group cannot commit a change without a leader, so try gRPC first.
     if (meta.leader === undefined && (await this.#announceByGrpc())) return;
     try {
       await meta.change({ type: "update-node", node: number, ...factsOf(self) }, CALL);

@@ -1,4 +1,7 @@
-/** The file `listen-address`, whose two forms are in docs/formats/node-identity.md. */
+/**
+ * Reads and writes the file `listen-address`, which remembers the IP address at which the node last
+ * listened. Its two forms are described in docs/formats/node-identity.md.
+ */
 
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
@@ -13,14 +16,22 @@ export interface RecordDeps {
 
 /** Release 0.5.0 ignores a record without `host`. */
 const recordSchema = z.object({
-  /** Where the node has listened. */
+  /** The IP address at which the node last listened. */
   ip: z.string(),
-  /** For a node in `--peers`: the host in its entry that stood for `ip`, and the advertised one. */
+  /**
+   * Set for a node in `--peers`. `host` is the host in its entry that resolved to `ip`, and
+   * `advertised` is the host that it advertised.
+   */
   host: z.string().optional(),
   advertised: z.string().optional(),
-  /** For other nodes: the network interface, if `ip` was its only address. */
+  /**
+   * For a node not in `--peers`: the name of the network interface, if `ip` was its only address.
+   */
   interface: z.string().optional(),
-  /** For other nodes: the hosts in the settings, with the addresses that they resolved to. */
+  /**
+   * For a node not in `--peers`: the hosts in the settings, with the addresses that they resolved
+   * to.
+   */
   lookups: z.array(z.object({ host: z.string(), ips: z.array(z.string()).readonly() })).optional(),
 });
 export type AddressRecord = z.output<typeof recordSchema>;
@@ -35,7 +46,9 @@ export async function readRecord({ directory }: RecordDeps): Promise<AddressReco
   }
 }
 
-/** A node with a full disk still has to start. */
+/**
+ * Saves the record. A failure is only logged, because a node with a full disk still has to start.
+ */
 export async function writeRecord(
   record: AddressRecord,
   { directory, logger }: RecordDeps,

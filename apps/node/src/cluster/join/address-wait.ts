@@ -34,7 +34,10 @@ export function createPause(
   };
 }
 
-/** Chooses `ip`, although the route to the others may still lead through another interface. */
+/**
+ * Returns routes that always report `ip` as the source address, even if the real route to the other
+ * nodes uses another interface.
+ */
 export function routesFrom(ip: string, routes: Routes): Routes {
   return { ...routes, sourceOf: async () => ip };
 }

@@ -50,7 +50,7 @@ export class DialFailure extends Error {
   }
 }
 
-/** A signal ends the wait for an answer. */
+/** Calls other nodes by address. Aborting a call's `signal` ends the wait for its answer. */
 export interface ClusterDialer {
   /** @throws DialFailure */
   hello(
@@ -66,7 +66,10 @@ export interface ClusterDialer {
   ): Promise<JoinResponse>;
   /** Whether a Raft address accepts connections. It sends nothing. */
   reaches(address: string): Promise<boolean>;
-  /** Looks up the host ahead of calls that have a deadline, which then reuse a slow answer. */
+  /**
+   * Resolves the host in advance. Later calls reuse the result, so a slow DNS lookup does not use
+   * up their deadline.
+   */
   resolve?(address: string): Promise<unknown>;
 }
 
@@ -90,7 +93,7 @@ const FINAL: ReadonlySet<Status> = new Set([
   Status.UNIMPLEMENTED,
 ]);
 
-/** Each call has a connection of its own, since there are few of them. */
+/** Creates a dialer that opens a new connection for each call, because the calls are rare. */
 export function createDialer(tls: NodeTls | undefined): ClusterDialer {
   return {
     hello: async (address, request, stopping) =>
@@ -140,7 +143,10 @@ export async function reaches(address: string, timeoutMs: number): Promise<boole
 
 type Client = ReturnType<typeof createClient<typeof ClusterServiceDefinition>>;
 
-/** gRPC reveals why a channel failed only in the error of a call, so this makes one. */
+/**
+ * Finds out why a channel failed to connect. gRPC reveals that only in the error of a call, so this
+ * makes one.
+ */
 async function handshakeProblem(channel: Channel): Promise<string | undefined> {
   if (channel.getConnectivityState(false) !== connectivityState.TRANSIENT_FAILURE) return undefined;
   const client = createClient(ClusterServiceDefinition, channel);
@@ -213,7 +219,7 @@ export function joinRequest(self: Self, clusterId: string) {
   return { joinToken, node: toClusterNode(self), clusterId, featureLevel: FEATURE_LEVEL };
 }
 
-/** `self` as it goes over the wire; number and state are left to the cluster. */
+/** Converts `self` to its wire form. The cluster assigns the number and the state. */
 export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
   return {
     number: 0,

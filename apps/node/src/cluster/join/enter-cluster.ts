@@ -106,7 +106,10 @@ export async function enterCluster(
   return { member: added, map, holding: { claim: NO_CLAIM, isRestart: false } };
 }
 
-/** The marker lets the next start discard the data and join again. */
+/**
+ * Writes a marker file if the map says that this node has left. The next start can then discard the
+ * data and join again.
+ */
 async function recordDeparture(directory: NodeDirectory, map: ClusterMap, self: Self) {
   const own = map.nodes.find(({ joinToken }) => joinToken === self.joinToken);
   if (own?.state === "left") await directory.writeLeft();
@@ -128,7 +131,8 @@ function reportUnknownPeers(
   const message =
     "--peers lists nodes that are not members of this data directory's cluster. The flag only creates new clusters: start " +
     "those nodes with an empty --data-dir and --join";
-  // This is an error for a single node, whose user wrongly believes the data to be replicated.
+  // Log an error if the cluster has one node, because its operator wrongly believes that the data
+  // is replicated.
   if (presentNodes({ nodes }).length === 1) logger.error(fields, message);
   else logger.warn(fields, message);
 }
@@ -182,7 +186,10 @@ function hasWithdrawn(path: string): NodeError {
   );
 }
 
-/** Peers dial a lost node every two seconds, and may take three to notice that it is lost. */
+/**
+ * How long to listen for a former cluster. Peers dial a lost node every two seconds, and may take
+ * three to notice that it is lost.
+ */
 const LISTEN_MS = 5_000;
 const NO_CLUSTER = "none";
 

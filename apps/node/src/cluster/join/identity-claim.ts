@@ -25,13 +25,19 @@ interface IdentityClaimDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | 
   readonly onSuperseded: (refusal: NodeError) => void;
 }
 
-/** What a directory knows about its claim at the start. */
+/** The claim and related facts, as read from the data directory at startup. */
 export interface StoredClaim {
-  /** Undefined if the operator has forced the start: then any claim in the map counts as its own. */
+  /**
+   * Undefined if the operator has forced the start. The node then accepts any claim in the map as
+   * its own.
+   */
   readonly claim: Claim | undefined;
   /** Whether the directory has run as a member before, and so may have been copied. */
   readonly isRestart: boolean;
-  /** Whether it is a lone node that was created at other addresses. @default false */
+  /**
+   * Whether this is a single-node cluster whose addresses have changed since it was created. @default
+   * false
+   */
   readonly hasMovedAlone?: boolean;
 }
 
@@ -39,7 +45,10 @@ const TOKEN_DIGITS = 16;
 const RETRY_MS = { withoutLeader: 100, afterFailure: 1_000 };
 const CALL = { timeoutMs: 3_000 };
 
-/** Whether the map has a claim that was not made from the directory with `own`. */
+/**
+ * Whether the map's claim for a node comes from another copy of the directory, given this copy's
+ * claim `own`.
+ */
 export function isSuperseded({ claim = NO_CLAIM, state }: MapNode, own: Claim): boolean {
   if (state === "left") return false;
   if (claim.generation === own.generation) return claim.token !== own.token;
@@ -110,7 +119,10 @@ export class IdentityClaim {
     return undefined;
   }
 
-  /** A stored claim is repeated until it is in the map, since an earlier attempt may still commit. */
+  /**
+   * Returns the claim to commit. A stored claim is reused until it is in the map, because an
+   * earlier attempt may still commit.
+   */
   async #next(): Promise<Claim> {
     const { self, map, directory, random } = this.#deps;
     const { generation } = nodeOf(map.current, self)?.claim ?? NO_CLAIM;

@@ -1,8 +1,9 @@
 /**
- * Keeps a node without an entry in `--peers` at its last address. It listens where its route to the
- * others begins, and while that address is late at boot, the default route suggests another one,
- * perhaps a public one. So the node moves only on evidence that the change is real, or after a wait.
- * The wait is needed because there may be no evidence, as when no other member is running.
+ * Keeps a node that is not listed in `--peers` at its last IP address. Such a node listens at the
+ * source address of its route to the other nodes. If its usual interface comes up late at boot, the
+ * default route gives a different address, perhaps a public one. So the node changes its address
+ * only on evidence that the change is real, or after a wait. The wait covers cases without
+ * evidence, as when no other member is running.
  */
 
 import { BlockList, isIP } from "node:net";
@@ -31,10 +32,16 @@ interface Start {
   readonly record: AddressRecord;
 }
 
-/** An ordinary start waits only this long for a name, which may be out of use. */
+/**
+ * An ordinary start waits only this long for a DNS lookup, because the name may no longer be in
+ * use.
+ */
 const LOOKUP_MS = 1_000;
 const EVIDENCE_MS = 30_000;
-/** The network is up, but the addresses of one interface may come one by one. */
+/**
+ * The wait before moving within the same subnet. It is short because the network is up, and only
+ * further addresses of the interface may be late.
+ */
 const SAME_NETWORK_WAIT_MS = 3_000;
 const OTHER_NETWORK_WAIT_MS = 60_000;
 const ADVICE = "to move the node, start another member, update --join or set --grpc-addr";
@@ -49,7 +56,8 @@ export async function chooseJoinedAddress(
   deps: JoinedDeps,
 ): Promise<PlacedSettings> {
   const routed = await withReachableAddress(settings, known, deps.routes);
-  // Loopback is never late, and exposes nothing.
+  // A loopback address is always available and not reachable from outside, so there is nothing to
+  // wait for.
   if (isLoopback(routed.grpcAddr)) return routed;
   const record = await readRecord(deps);
   let ip = hostOf(routed.grpcAddr);
@@ -101,7 +109,10 @@ async function waitForAddressOrMove(start: Start, deps: JoinedDeps): Promise<str
   }
 }
 
-/** However late a private address is, time alone does not move the node to a public one. */
+/**
+ * How long to wait for the last address before moving without evidence. Without evidence, the node
+ * never moves from a private address to a public one.
+ */
 function longestWaitMs(from: string, to: string): number {
   if (isPrivate(from) && !isPrivate(to)) return Infinity;
   const isSameNetwork = isIP(from) === 4 && to.startsWith(from.replace(/\d+$/, ""));
@@ -125,7 +136,11 @@ async function routedIp({ settings, known }: Start, deps: JoinedDeps): Promise<s
   return placed && hostOf(placed.grpcAddr);
 }
 
-/** When all nodes move at once, no member can respond, so there are two other kinds of evidence. */
+/**
+ * Returns a description of the evidence that the node has really moved to `ip`, if there is any.
+ * One kind is a member that responds. When all nodes move at once, no member can, so a changed
+ * interface address or a changed DNS result also counts.
+ */
 async function evidenceOfMove(
   ip: string,
   start: Start,
@@ -142,7 +157,7 @@ async function evidenceOfMove(
     reason ??= evidence;
     end.abort();
   };
-  // A list that keeps one of its addresses may only have gained another member.
+  // All seeds must have changed. If one is unchanged, the list may only have gained another member.
   const unmovedSeeds = new Set(seedsIn(settings).map(hostOf));
   // A lookup or a call that fails is no evidence.
   const checks = Promise.allSettled([
@@ -162,7 +177,10 @@ async function evidenceOfMove(
   return reason;
 }
 
-/** Where a host has moved to. Settings that were only updated to name the current members do not count. */
+/**
+ * Returns the new addresses of a host that has moved. A host that was merely added to the settings
+ * to name a current member has not moved.
+ */
 async function newAddressesOf(
   host: string,
   sourceIp: string,

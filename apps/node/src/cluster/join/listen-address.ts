@@ -74,7 +74,7 @@ async function waitForAddress(
   for (let round = 0; (await resolvesTo(host, ip, deps)) !== false; round++) {
     if (routes.isOwn(ip)) return true;
     if (round === 0) {
-      // Without any route, the start fails as that of every other node does.
+      // If there is no route to any other node, fail instead of waiting, like any other node would.
       await place().catch((cause: unknown) => {
         const message = `this machine lacks ${ip}, the node's address in --peers, and cannot reach the other nodes: start it when the network is up; ${ADVICE}`;
         throw new NodeError("NODE_ADDRESS", message, { cause });

@@ -43,7 +43,10 @@ export interface MembershipDeps {
   readonly logger: Logger;
   /** Ends the waiting for others. */
   readonly signal: AbortSignal;
-  /** Listens for a node that expects a member of its cluster here, and returns its address. */
+  /**
+   * Listens for a while for a node that expects a member of its cluster at this address. Returns
+   * that node's address, if one connects.
+   */
   readonly formerCaller: () => Promise<string | undefined>;
   /** Sets whether this node tells its peers that it is ready to create a cluster with them. */
   readonly setBootstrapping: (isBootstrapping: boolean) => void;
@@ -149,7 +152,10 @@ export function bootstrapMap(others: readonly Greeting[], deps: MembershipDeps):
   return genesisMap(clusterId, shape, [deps.self, ...founders], Math.min(FEATURE_LEVEL, ...levels));
 }
 
-/** Old clients derive a shard's number from its position in the map, which a split invalidates. */
+/**
+ * Warns about automatic splits. Old clients derive a shard's number from its position in the map,
+ * which is wrong after a split.
+ */
 function warnOfEarlierClients(shape: MembershipDeps["shape"], { logger }: MembershipDeps): void {
   if (shape.shards !== "auto") return;
   logger.warn(
@@ -195,7 +201,7 @@ export async function joinCluster(
       }
     }
     reportWaiting(problems);
-    // Each refusal may be an entry in the meta group's log.
+    // Back off, because each refused request may add an entry to the meta group's log.
     await pause(deps, Math.min(round, MAX_PAUSES));
   }
 }
@@ -253,7 +259,10 @@ function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Self {
   };
 }
 
-/** @throws NodeError `NODE_STOPPED`, which ends a loop that nobody waits for any more */
+/**
+ * Sleeps between two attempts.
+ * @throws NodeError `NODE_STOPPED` if the node is stopping, which ends the caller's retry loop
+ */
 export async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
   const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
   await sleep(clock, delayMs);

@@ -25,7 +25,7 @@ const MAP_FILE = "cluster-map.json";
 const CLAIM_FILE = "claim.json";
 /** Holds a {@link ClockReading}, from which a restart works out how long it took. */
 const CLOCK_FILE = "clock.json";
-/** Only a version without clusters has this directory. */
+/** This directory exists only in data written by a version without clusters. */
 const OLD_STORE_DIRECTORY = "store";
 const LOG_DIRECTORIES = ["raft", "log"] as const;
 const SNAPSHOT_DIRECTORIES = ["raft", "snapshots"] as const;
@@ -41,17 +41,26 @@ const identitySchema = z.strictObject({
 type Marker =
   /** Keeps a node that has left from being started again. */
   | "left-cluster"
-  /** The directory was emptied after a departure, so it knows that a cluster exists. */
+  /**
+   * The directory was emptied after the node left a cluster. The node may join one, but not create
+   * one.
+   */
   | "join-only"
-  /** The node has withdrawn in favour of an earlier cluster. */
+  /**
+   * The node has shut down because it found an earlier cluster that expects a member at its
+   * address.
+   */
   | "second-cluster"
   /** Lists the groups whose history has forked; see `Forks`. */
   | "forked"
-  /** A lone node has changed its addresses, so it was not created in a lost member's place. */
+  /**
+   * A single-node cluster has changed its addresses. It was therefore not created by mistake at the
+   * address of another cluster's lost member.
+   */
   | "moved"
   /** Holds the address at which the node has listened; see `chooseListenAddress`. */
   | "listen-address"
-  /** The node stopped cleanly, so this is no snapshot of a running one. */
+  /** The node stopped cleanly, so the directory is not a disk snapshot of a running node. */
   | "stopped"
   /** Created by an operator, to start once from a directory that may be outdated. */
   | "force-start";
@@ -59,7 +68,10 @@ type Marker =
 export type NodeIdentity = Readonly<Omit<z.output<typeof identitySchema>, "format">>;
 export type Membership = Readonly<NonNullable<NodeIdentity["member"]>>;
 
-/** All writes are durable when they resolve. */
+/**
+ * Reads and writes the identity, map and marker files of a data directory. All writes are durable
+ * when they resolve.
+ */
 export class NodeDirectory {
   readonly path: string;
   readonly #fileSystem: FileSystem;
@@ -93,7 +105,10 @@ export class NodeDirectory {
     return this.#fileSystem.join(this.path, "shards");
   }
 
-  /** Everything that belongs to one membership. The marker of a departure is the last. */
+  /**
+   * The paths to delete when the node discards its membership. The `left-cluster` marker comes
+   * last.
+   */
   get memberPaths(): readonly string[] {
     const files = [CLOCK_FILE, CLAIM_FILE, MAP_FILE, IDENTITY_FILE];
     const names = [LOG_DIRECTORIES[0], ...files, "moved", "stopped", "left-cluster"];
@@ -121,7 +136,7 @@ export class NodeDirectory {
   }
 
   /**
-   * A node without an identity cannot have written any group to its log.
+   * Checks that the log has no Raft groups, as must be true for a node without an identity.
    * @throws NodeError `NODE_DATA_DAMAGED`
    */
   assertUnused(groups: readonly number[]): void {
@@ -176,7 +191,10 @@ export class NodeDirectory {
     return this.has("left-cluster");
   }
 
-  /** Whether all groups count as forked. Such a directory starts for a backup even after leaving. */
+  /**
+   * Whether the file `forked` says "all groups". A node starts on such a directory even after it
+   * has left the cluster, so that the data can be backed up.
+   */
   async isForRescue(): Promise<boolean> {
     return /^all groups\s*$/m.test(await this.textOf("forked"));
   }
@@ -232,9 +250,11 @@ export class NodeDirectory {
     this.#nextMapWrite ??= this.#enqueue(async () => {
       const latest = this.#latestMap ?? map;
       this.#nextMapWrite = undefined;
-      // The map that describes the remaining replicas is needed to read them.
+      // After the node has left, keep the old map. It is needed to read the replicas that remain on
+      // disk.
       if (this.#hasWrittenLeft) return;
-      // Release e77ed7d, which may still come back, refuses fields that it does not know.
+      // The node may still be rolled back to release e77ed7d, which rejects unknown fields. So
+      // write no checksum yet.
       if (latest.featureLevel === undefined) return this.#replace(MAP_FILE, encodeMap(latest));
       await this.#raiseLayout();
       await this.#replace(MAP_FILE, withChecksum(encodeMap(latest)));

@@ -13,7 +13,10 @@ import { type ClusterMap, type MapNode, presentNodes } from "../../model/map/clu
 /** A Raft address that a node has announced directly, and that the map may lack. */
 interface RaftOverride {
   readonly raftAddr: string;
-  /** The announced address applies only while the map has this one. */
+  /**
+   * The Raft address that the map had at the announcement. The override ends when the map has a
+   * different one.
+   */
   readonly insteadOf: string;
 }
 
@@ -62,9 +65,9 @@ export class PeerAddresses {
   }
 
   /**
-   * The current members, with the latest known gRPC addresses. A moved node serves before the map
-   * has its new address, and if it runs on a copied disk, the old address leads to the original. No
-   * two nodes in the result have the same address.
+   * Returns the current members, with their latest known gRPC addresses. The map's address is not
+   * enough: a moved node serves before the map is updated, and if it runs on a copied disk, the old
+   * address leads to the original. No two nodes in the result have the same address.
    */
   locate(map: ClusterMap): MapNode[] {
     const nodes = presentNodes(map);
@@ -78,7 +81,8 @@ export class PeerAddresses {
 
   #grpcAddrOf({ number, grpcAddr, raftAddr }: MapNode): string {
     if (number === this.#self.number) return this.#self.grpcAddr;
-    // An announcement can be older than the map, so it counts only while the transport follows it.
+    // An announcement can be older than the map, so use it only while the transport uses the
+    // announced Raft address.
     const hasMoved = this.#raftAddrsInUse.get(number) !== raftAddr;
     return hasMoved ? (this.announced.get(number) ?? grpcAddr) : grpcAddr;
   }

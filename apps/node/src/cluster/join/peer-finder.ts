@@ -1,7 +1,7 @@
 /**
- * Looks for the other nodes by gRPC when the Raft transport does not reach them: at their addresses
- * in the map, and those of `--join` and `--peers`. That is how nodes with new addresses find each
- * other, and how one that was removed while it was down learns of it.
+ * Looks for the other nodes over gRPC when the Raft transport cannot reach them. It tries the
+ * addresses in the map, in `--join` and in `--peers`. This lets nodes with new addresses find each
+ * other. It also lets a node that was removed while it was down learn of its removal.
  */
 
 import type { Clock } from "@titan/platform";
@@ -16,7 +16,7 @@ import { type ClusterDialer, DialFailure, joinRequest, toClusterNode } from "./c
 import type { PeerAddresses } from "./peer-addresses.js";
 
 export interface PeerFinderDeps {
-  /** Called when a map that cannot be adopted says that this node has left. */
+  /** Called when a peer's map has forked from this node's map and says that this node has left. */
   readonly onLeft?: () => void;
   readonly self: Self;
   readonly number: number;
@@ -30,9 +30,15 @@ export interface PeerFinderDeps {
   readonly logger: Logger;
 }
 
-/** Nodes that start together know no cluster at first, so they are asked at doubling intervals. */
+/**
+ * The first polling interval. It doubles each time, because nodes that start together belong to no
+ * cluster at first.
+ */
 const FIRST_POLL_MS = 500;
-/** How long a peer's map waits for the meta group's leader, whose log is the better source. */
+/**
+ * How long to wait for a leader of the meta group before adopting a peer's map. The leader's log is
+ * the better source.
+ */
 const LEADER_MS = 1_000;
 const LAST_POLL_MS = 32_000;
 
@@ -49,7 +55,10 @@ export class PeerFinder {
     this.#deps = deps;
   }
 
-  /** Asks the seeds, since nobody else would notice that they belong to another cluster. */
+  /**
+   * Starts polling the seed addresses, to report any that belong to another cluster. Nothing else
+   * would detect that.
+   */
   start(): void {
     const { seeds, self } = this.#deps;
     this.#askIn(
@@ -75,7 +84,8 @@ export class PeerFinder {
 
   /** Asks all candidates where they are, and for a newer map. Never rejects. */
   async look(): Promise<void> {
-    // An address of another cluster may belong to this one by now.
+    // Also retry the addresses where another cluster was found, because they may belong to this one
+    // by now.
     const foreignAddresses = [...this.#foreignAddresses];
     await this.#ask([...this.candidates, ...foreignAddresses]);
   }

@@ -14,8 +14,9 @@ import { isLoopback } from "./reserved-port.js";
 const GENERATED_ID = /^node-[0-9a-f]{8}$/;
 
 /**
- * A cluster of several nodes yields only to one that has a majority, so that the survivor of an
- * abandoned cluster cannot stop its replacement.
+ * Decides whether this node must shut down in favor of the caller's cluster. If this node's cluster
+ * has several nodes, the caller's must have a leader. That keeps a survivor of an abandoned cluster
+ * from stopping the replacement cluster.
  * @returns the refusal, if the caller's cluster has a member in this node's place
  */
 export function secondClusterRefusal(
@@ -28,8 +29,8 @@ export function secondClusterRefusal(
   if (clusterId === undefined || clusterId === map.clusterId) return undefined;
   if (expected?.grpcAddr !== self.grpcAddr || expected.raftAddr !== self.raftAddr) return undefined;
   const isAlone = presentNodes(map).length === 1;
-  // Without --node-id, a node that has lost its disk has also lost its ID. One that brought its
-  // data from other addresses is unrelated.
+  // Without --node-id, a node that has lost its disk gets a new ID, so the IDs need not match. That
+  // does not apply to a node that moved here with its data from other addresses.
   const mayBeRenamed =
     isAlone && !hasMovedAlone && GENERATED_ID.test(self.id) && !isLoopback(self.raftAddr);
   if (expected.nodeId !== self.id && !mayBeRenamed) return undefined;

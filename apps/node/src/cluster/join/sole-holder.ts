@@ -38,16 +38,22 @@ interface Survey {
 /** A restart at the same address waits this long for silent nodes, once their names are resolved. */
 const SURVEY_MS = 2_000;
 const MOVED_SURVEY_MS = 10_000;
-/** The time for a supervisor to restart the original of a directory that was not closed. */
+/**
+ * If the directory was not closed cleanly, it may be a copy. A supervisor gets this long to restart
+ * the original node.
+ */
 const RESTART_MS = 15_000;
-/** A survey first waits up to this long for DNS, so that slow lookups hide no member. */
+/**
+ * A survey first waits up to this long for DNS, so that it does not miss a member because of a slow
+ * lookup.
+ */
 const LOOKUPS_MS = 30_000;
 const ANNOUNCE_MS = 3_000;
 const PAUSES = 5;
 
 /**
- * Resolves once no other process is found to run as this member, or to have run as it more
- * recently.
+ * Resolves once no other process is found that runs as this member, or that ran as this member more
+ * recently than this directory did.
  * @param seeds the gRPC addresses on the command line
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
  */
@@ -102,7 +108,8 @@ export async function confirmSoleHolder(
   await directory.unmark("force-start");
   const isAlone = presentNodes(saved).length === 1;
   if (isAlone && hasMoved(entryOf(saved, self), self) && !(await directory.has("moved"))) {
-    // Without the marker, the node is only mistaken for a second cluster more easily.
+    // Ignore a failure. Without the marker, the node is only more likely to be mistaken for a
+    // second cluster.
     await directory.mark("moved").catch(() => undefined);
   }
   return { claim, isRestart: true, hasMovedAlone: isAlone && (await directory.has("moved")) };
@@ -196,7 +203,10 @@ async function survey(
   return { map: newest, answers };
 }
 
-/** Why the process at this node's previous addresses may still act as the member. */
+/**
+ * Returns a reason to believe that a process at this node's previous addresses may still act as the
+ * member, or undefined if there is none.
+ */
 async function reasonToWait(
   { grpcAddr, raftAddr }: Addresses,
   answers: Answers,
@@ -208,7 +218,8 @@ async function reasonToWait(
     const isOther = there.nodeId === self.id && hasMoved(there.self ?? self, self);
     return isOther && there.clusterId === "" ? "a node with this ID is starting there" : undefined;
   }
-  // A frozen process would hold both ports. A Raft port of this or another node is silent too.
+  // A frozen process accepts connections on both ports without answering Hello. So does the Raft
+  // port of a running node, so rule that out.
   const isTaken = [self, ...[...answers.values()].flatMap((answer) => answer.self ?? [])].some(
     (node) => node.raftAddr === grpcAddr || node.grpcAddr === raftAddr,
   );
@@ -243,7 +254,10 @@ async function announce(address: string, map: ClusterMap, deps: MembershipDeps):
   }
 }
 
-/** A closed port fails a plain connection at once, whereas a gRPC channel would keep trying. */
+/**
+ * Calls Hello, and returns undefined on failure. It first tries a plain TCP connection, which fails
+ * at once on a closed port, whereas a gRPC channel would keep trying.
+ */
 async function greet(
   address: string,
   { id: nodeId, joinToken }: Self,

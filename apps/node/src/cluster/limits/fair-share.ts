@@ -9,7 +9,10 @@ const RESERVE = 0.25;
 
 export class FairShare {
   readonly limit: number;
-  /** Only clients that hold something are listed, so the limit bounds this too. */
+  /**
+   * The amount that each client holds. Clients that hold nothing are removed, so the limit also
+   * bounds the size of this map.
+   */
   readonly #taken = new Map<string, number>();
   #total = 0;
 

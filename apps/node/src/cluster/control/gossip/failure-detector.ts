@@ -36,7 +36,10 @@ const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MES
 export class FailureDetector {
   readonly #deps: FailureDetectorDeps;
   readonly #swim: Swim;
-  /** Longer than a probe, since a late response still shows that its sender is alive. */
+  /**
+   * The timeout of a gossip call. It is longer than a probe, because a late response still shows
+   * that its sender is alive.
+   */
   readonly #callTimeoutMs: number;
   /** Whether every node is known to serve `gossip`. */
   #canGossip = false;
@@ -49,7 +52,8 @@ export class FailureDetector {
     this.#onMap(deps.map.current);
     deps.map.onChange((map) => this.#onMap(map));
     deps.calls.serve(GOSSIP, (message, _scope, from) => {
-      // The sender has seen the feature level, even if this node's map is behind.
+      // The sender knows that the feature level allows gossip, even if this node's map does not
+      // show it yet.
       this.#canGossip = true;
       return this.#receive(from, message);
     });
@@ -86,7 +90,10 @@ export class FailureDetector {
     return { health, incarnation, lastSeenAgoMs: this.#elapsedSince(lastSeenMs) };
   }
 
-  /** The peers that do not respond to this node directly, with the milliseconds since then. */
+  /**
+   * For each peer that does not respond to this node directly, returns how many milliseconds that
+   * has lasted.
+   */
   silences(): Map<number, number> {
     const silences = new Map<number, number>();
     for (const [node, peer] of this.#swim.peers) {

@@ -7,7 +7,11 @@ const claimSchema = z.object({
   isSuspect: z.boolean(),
 });
 
-/** A statement about a node. A higher incarnation wins, and within one incarnation suspicion wins. */
+/**
+ * States that a node is alive or suspect. The incarnation is a counter that the node raises to
+ * refute a suspicion. A claim with a higher incarnation overrides a lower one. At equal
+ * incarnations, "suspect" overrides "alive".
+ */
 export type Claim = Readonly<z.output<typeof claimSchema>>;
 
 /** The maximum number of claims piggybacked on one message. */
@@ -15,14 +19,17 @@ export const MAX_NEWS = 8;
 
 export const messageSchema = z.object({
   type: z.enum(["ping", "ack", "ping-request", "relaying"]),
-  /** The node being probed: in an ack its own claim, and otherwise that of the prober. */
+  /**
+   * A claim about the node being probed. An ack carries that node's own claim, and other messages
+   * carry the prober's.
+   */
   subject: claimSchema,
   news: z.array(claimSchema).max(MAX_NEWS),
 });
 
 export type Message = Readonly<z.output<typeof messageSchema>>;
 
-/** The lowest claim of being alive that `claim` does not override. */
+/** Returns the "alive" claim with the lowest incarnation that `claim` does not override. */
 export function refutationOf({ node, incarnation, isSuspect }: Claim): Claim {
   return { node, incarnation: incarnation + Number(isSuspect), isSuspect: false };
 }

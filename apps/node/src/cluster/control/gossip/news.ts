@@ -3,7 +3,9 @@ import { type Claim, MAX_NEWS } from "./messages.js";
 /** A claim is sent this many times for each doubling of the cluster's size. */
 const RETRANSMIT_FACTOR = 3;
 
-/** The claims that are still being spread, at most one for each node. */
+/**
+ * The claims (a node is alive or suspect) that are still being gossiped, at most one for each node.
+ */
 export class News {
   readonly #items = new Map<number, { readonly claim: Claim; sends: number }>();
 

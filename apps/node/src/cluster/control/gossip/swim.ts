@@ -44,9 +44,11 @@ export interface MemberView {
 interface Member extends MemberView {
   lastHeardMs: number;
   probedAtTick: number;
-  /** Ticks for which it has been suspect without any contact. */
+  /** The number of ticks for which the member has been suspect without any contact. */
   suspectTicks: number;
-  /** The nodes that asked for an indirect probe of it, with the tick at which they did. */
+  /**
+   * The nodes that asked this node to probe the member for them, each with the tick of its request.
+   */
   readonly requesters: Map<number, number>;
 }
 
@@ -58,7 +60,10 @@ interface Probe {
 /** Direct probes begin on one tick, and indirect ones on the next. */
 const TICKS_PER_INTERVAL = 2;
 const RELAYS = 3;
-/** The time for reading queued messages and reconnecting after a stall. */
+/**
+ * No probe fails for this many ticks after this process has stalled. That leaves time to read
+ * queued messages and to reconnect.
+ */
 const GRACE_TICKS = 3 * TICKS_PER_INTERVAL;
 
 export class Swim {
@@ -95,7 +100,7 @@ export class Swim {
     return this.#members;
   }
 
-  /** Messages never add or remove a member. */
+  /** Sets the members. This is the only way to add or remove one: messages never do. */
   setMembers(nodes: ReadonlySet<number>): void {
     for (const [node, member] of this.#members) {
       if (nodes.has(node)) continue;
@@ -112,7 +117,7 @@ export class Swim {
     }
   }
 
-  /** Returns and clears what the calls so far ask the caller to do. */
+  /** Returns the pending effects, such as messages to send, and clears the list. */
   takeEffects(): readonly SwimEffect[] {
     const effects = this.#effects;
     this.#effects = [];
@@ -144,7 +149,10 @@ export class Swim {
     this.#probe(this.#nextInDoubt());
   }
 
-  /** Any traffic from a node answers a probe, whose ack may be queued behind that traffic. */
+  /**
+   * Records traffic from a node. Any traffic counts as an answer to a probe, because the ack may be
+   * queued behind it.
+   */
   heardFrom(node: number, atMs: number): void {
     const member = this.#members.get(node);
     if (member !== undefined && atMs > member.lastHeardMs) this.#onContact(member, atMs);
@@ -186,7 +194,10 @@ export class Swim {
     this.#probes.delete(member);
   }
 
-  /** The least recently probed of the suspects and of the dead members that have made contact. */
+  /**
+   * Picks a member for an extra probe. The candidates are suspects, and dead members that have made
+   * contact again. The least recently probed one wins.
+   */
   #nextInDoubt(): Member | undefined {
     let next: Member | undefined;
     for (const member of this.#members.values()) {
