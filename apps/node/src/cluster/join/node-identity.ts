@@ -106,7 +106,7 @@ export class NodeDirectory {
   }
 
   /**
-   * The paths to delete when the node discards its membership. The `left-cluster` marker comes
+   * The paths of all files that belong to the current membership. The `left-cluster` marker comes
    * last.
    */
   get memberPaths(): readonly string[] {

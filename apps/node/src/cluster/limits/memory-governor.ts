@@ -16,17 +16,17 @@ interface MemoryGovernorDeps {
   readonly maxBytes: number;
   readonly clock: Timers;
   readonly logger: Pick<Logger, "warn">;
-  /** Without it, the governor does nothing. */
+  /** Measures the process's resident memory. If it is undefined, the governor does nothing. */
   readonly residentBytes?: (() => number) | undefined;
   readonly collectGarbage?: (() => void) | undefined;
-  /** @param share of the configured sizes, at most 1 */
+  /** @param share the fraction of their configured sizes that the caches may use, at most 1 */
   readonly resizeCaches: (share: number) => void;
   /** The lowest `writeRate` of the other nodes, which receive this node's writes. */
   readonly peerWriteRate: () => number;
 }
 
 const SAMPLE_MS = 100;
-/** Shares of the limit. */
+/** These thresholds are fractions of the memory limit. */
 const GROW_BELOW = 0.65;
 const BURST_ABOVE = 0.5;
 const SHRINK_ABOVE = 0.75;
@@ -37,13 +37,21 @@ const SHRINK_PAUSE_MS = 500;
 const GROW_PAUSE_MS = 10_000;
 /** A collection blocks the event loop, so the next one waits for this many times its duration. */
 const COLLECTION_PAUSE_FACTOR = 10;
-/** It also waits until the process has grown, or clients have written, this share of the limit. */
+/**
+ * The next collection also waits until the process has grown, or clients have written, this share
+ * of the limit.
+ */
 const COLLECTION_STEP = 1 / 64;
 /** Memory is measured whenever calls have reserved this share of the limit. */
 const BURST_STEP = 1 / 128;
-/** Above `GROW_BELOW`, garbage is collected whenever they have reserved this share. */
+/**
+ * Above `GROW_BELOW`, garbage is collected each time calls have reserved this share of the limit.
+ */
 const GARBAGE_STEP = 1 / 32;
-/** Above `SHRINK_ABOVE`, a burst is collected without a pause. */
+/**
+ * During a burst, the pause between collections is this many times a collection's duration. Above
+ * `SHRINK_ABOVE` there is no pause.
+ */
 const BURST_PAUSE_FACTOR = 4;
 const IDLE_COLLECTION_MS = 10_000;
 /** In each second, clients may write this share of the remaining memory. */
@@ -61,7 +69,7 @@ export class MemoryGovernor {
   cacheShare = 1;
   /** The bytes per second that this node can take; undefined if there is no limit. */
   writeRate: number | undefined;
-  /** Whether slowing the writes has not kept the process away from its limit. */
+  /** Whether the process is almost at its limit, even though writes are throttled. */
   isExhausted = false;
   delayedWrites = 0;
   rejectedWrites = 0;
@@ -128,8 +136,8 @@ export class MemoryGovernor {
   }
 
   /**
-   * A burst makes garbage faster than the timer samples. It is collected early, because the allocator
-   * keeps much of the memory that the process has once needed.
+   * Called when a call reserves memory. A burst of calls makes garbage faster than the timer
+   * samples, so this collects early. Otherwise the allocator would keep much of the peak memory.
    */
   #onTaken(bytes: number): void {
     const burst = this.#burst;
@@ -195,7 +203,10 @@ export class MemoryGovernor {
     for (const budget of this.#budgets) budget.resize(share);
   }
 
-  /** V8 does not know the limit, and may keep unused buffers until the process is killed. */
+  /**
+   * Forces a garbage collection if one is due. V8 does not know the limit, and may keep unused
+   * buffers until the process is killed.
+   */
   #collect(residentBytes: number): void {
     const { clock, collectGarbage } = this.#deps;
     const last = this.#collection;

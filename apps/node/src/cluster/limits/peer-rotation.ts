@@ -9,7 +9,10 @@ const PEERS_PER_ROUND = 8;
 export class PeerRotation {
   #next: number;
 
-  /** @param self spreads the nodes' calls over their peers */
+  /**
+   * @param self this node's number; it sets the starting point, so that nodes begin with different
+   *   peers
+   */
   constructor(self: number) {
     this.#next = self * PEERS_PER_ROUND;
   }

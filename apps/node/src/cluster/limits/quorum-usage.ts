@@ -14,7 +14,7 @@ interface Count {
   shards: Map<number, CellUsage>;
   /** The growth of admitted writes that are not synced yet. */
   readonly reserved: Usage;
-  /** Keys up to this one are counted; undefined once all are. */
+  /** The last key that has been counted, or undefined once all keys are counted. */
   cursor: Uint8Array | undefined;
 }
 
@@ -40,7 +40,10 @@ export class QuorumUsage {
     quorum.store.onDamage((storeKey) => this.#counts.delete(keyspaceOfRecord(storeKey)));
   }
 
-  /** By keyspace. After a split, each child takes its part from the shard that had its keys. */
+  /**
+   * The counts, by keyspace. After a split, this first divides the parent shard's count between the
+   * two halves.
+   */
   get #counts(): Map<number, Count> {
     const { layout } = this.#quorum.placement.table;
     const known = this.#shardCount;
@@ -87,7 +90,10 @@ export class QuorumUsage {
     return this.#counts.get(keyspace)?.reserved ?? NO_USAGE;
   }
 
-  /** Reserves the growth of a write that is stored in this turn, until it is synced or fails. */
+  /**
+   * Reserves quota for a write that the caller stores synchronously after this call. The
+   * reservation ends when the write is synced or fails.
+   */
   reserve(storeKey: Uint8Array, { keys, bytes }: Usage): void {
     const reserved = this.#counts.get(keyspaceOfRecord(storeKey))?.reserved;
     if (reserved === undefined || (keys === 0 && bytes === 0)) return;

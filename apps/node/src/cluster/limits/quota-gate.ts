@@ -26,7 +26,10 @@ const BACKOFF = { baseMs: 1, maxMs: 50 };
 const UNITS = ["keys", "bytes"] as const;
 export const NO_USAGE: Readonly<Usage> = { keys: 0, bytes: 0 };
 
-/** The quota that a node has reserved for writes in flight, and wants for waiting ones. */
+/**
+ * A node's share of the quota: `reserved` is for its writes in flight, and `intent` is what it
+ * wants for its waiting writes.
+ */
 export interface Claims {
   readonly reserved: Usage;
   readonly intent: Usage;
@@ -37,9 +40,12 @@ export interface GatedWrite {
   readonly scope: RequestScope;
   /** The most that the write can add. Calls `sizeOf` for each key that it writes. */
   growth(sizeOf: (key: Uint8Array) => number): Usage;
-  /** Another shard may use the room that it frees, so `growth` does not show that. */
+  /**
+   * Set if another shard may use the room that this write frees. `growth` then does not show the
+   * freed room.
+   */
   readonly isPartOfMove?: boolean;
-  /** The log that it goes through, unless it is a quorum write. */
+  /** The Raft log that the write goes through. A quorum write has none. */
   readonly log?: LogTail | undefined;
   send(scope: RequestScope): Promise<Uint8Array>;
 }
@@ -48,9 +54,9 @@ interface QuotaGateDeps {
   readonly self: number;
   readonly clock: Timers;
   nodeCount(): number;
-  /** Infinity in a unit without a limit. */
+  /** The quota. Keys or bytes are Infinity if they have no limit. */
   limit(): Usage;
-  /** What is applied, as far as this node knows. */
+  /** The usage of the applied writes, as far as this node knows. */
   used(): Usage;
   sizeOf(shard: number, key: Uint8Array): number;
   /** Updates `used` and {@link QuotaGate.peers} from the other nodes. Never rejects. */
@@ -61,14 +67,14 @@ interface QuotaGateDeps {
 interface Need extends Usage {
   /** The keys whose room the write may free, or use for other keys. */
   readonly freed: readonly string[];
-  /** How much more it adds if its keys are removed before it is applied. */
+  /** How much more the write adds if its keys are deleted before it is applied. */
   readonly reused: Usage;
 }
 
 interface Waiter {
   readonly write: GatedWrite;
   readonly deadline: Deadline;
-  /** The round during which it came. */
+  /** The round of usage exchange during which the write arrived. */
   readonly round: number;
   readonly resolve: (result: Promise<Uint8Array>) => void;
   readonly reject: (error: unknown) => void;
@@ -82,14 +88,23 @@ export class QuotaGate {
   #intent = NO_USAGE;
   /** The growth that was admitted from the allowance since the last exchange began. */
   #unannounced = NO_USAGE;
-  /** How many writes in flight may free each key. Others must not count on its room as well. */
+  /**
+   * For each key, how many writes in flight may free its space. Other writes must not count on
+   * reusing that space too.
+   */
   readonly #freed = new Map<string, number>();
-  /** The writes in flight that count on the room of old values, and the sum of that room. */
+  /**
+   * The writes in flight that expect to reuse the space of old values. `#reused` is the sum of that
+   * space.
+   */
   readonly #overwrites = new Map<Need, GatedWrite>();
   #reused = NO_USAGE;
   /** The part of `#reused` that may be free by now, as of the last recount. */
   #lost = NO_USAGE;
-  /** By shard, in order of arrival. The limits on concurrent calls bound them. */
+  /**
+   * The waiting writes of each shard, in order of arrival. The limits on concurrent calls bound
+   * their number.
+   */
   readonly #waiting = new Map<number, Set<Waiter>>();
   #round = 0;
   #isServing = false;
@@ -180,7 +195,8 @@ export class QuotaGate {
       resolve(this.#send(write, need, deadline.scope()));
       return true;
     }
-    // Only an exchange that began after the write came shows every deletion that preceded it.
+    // Do not refuse yet. Only an exchange that began after the write arrived reflects all earlier
+    // deletions.
     if (round === this.#round) return false;
     const growth = write.growth((key) => deps.sizeOf(write.shard, key));
     const unit = excess(growth, subtract(deps.limit(), deps.used()));
@@ -267,7 +283,7 @@ export class QuotaGate {
   }
 }
 
-/** A unit in which a write adds more than there is room for. */
+/** Returns the unit (keys or bytes) in which `growth` exceeds `room`, or undefined if it fits. */
 export function excess(growth: Usage, room: Usage): keyof Usage | undefined {
   return UNITS.find((unit) => growth[unit] > Math.max(0, room[unit]));
 }

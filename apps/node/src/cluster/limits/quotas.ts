@@ -46,7 +46,8 @@ interface LimitedKeyspace {
   /** The newest count that peers have reported for each shard. */
   readonly samples: Map<number, Sample>;
   /**
-   * The counts of each responding peer. Quorum replicas have no log index to identify the newest.
+   * Each responding peer's counts for a quorum keyspace. All are kept, because quorum replicas have
+   * no log index that shows which count is newest.
    */
   readonly peerSamples: Map<number, readonly Sample[]>;
   /** The calls per second at each peer that answers. */
@@ -136,8 +137,9 @@ export class Quotas {
   }
 
   /**
-   * Transactions may each hold part of the last room, so that none can commit. Waiting would be a
-   * deadlock, so the mark tells the coordinator to abort and try again.
+   * Marks a quota error as contended if other prepared transactions hold part of the quota. Each
+   * may hold some of the remaining room, so that none can commit. Waiting would deadlock, so the
+   * mark tells the coordinator to abort and retry.
    */
   #markContended(error: unknown, keyspace: number, attempt: Uint8Array): unknown {
     if (!(error instanceof KvError) || error.code !== "QUOTA_EXCEEDED") return error;
@@ -235,7 +237,7 @@ export class Quotas {
     const { keyspaces, standby } = this.#deps.map.current;
     const all = keyspaces.flatMap((keyspace): LimitedKeyspace[] => {
       const { number, quota } = keyspace;
-      // A standby must take whatever its primary has admitted.
+      // A standby enforces no quotas, because it must accept every write that its primary accepted.
       if (quota === undefined || standby !== undefined) return [];
       const limited = this.#byNumber.get(number) ?? this.#createLimited(keyspace, quota);
       limited.quota = quota;
@@ -320,10 +322,12 @@ export class Quotas {
     const all = [...this.#byNumber.values()];
     const isCounting = all.some(({ lastCounted }) => lastCounted === undefined);
     const due = isCounting ? new Set(peers) : this.#rotation.take(peers);
-    // Writes ask a silent peer again only after it has answered here.
+    // Always poll unresponsive peers, because writes skip them until they answer one of these
+    // polls.
     const skipped = new Set(peers.filter((peer) => !due.has(peer) && !this.#silent.has(peer)));
     void this.refresh(skipped);
-    // A node gets an equal share of a rate whatever the others ask for.
+    // A node always gets an equal share of the rate limit. It needs all peers' rates only if it
+    // wants more.
     const needsMore = all.some(
       ({ quota: { maxRate }, rate }) => maxRate > 0 && rate.demand * (peers.length + 1) > maxRate,
     );
@@ -331,7 +335,8 @@ export class Quotas {
   }
 
   /**
-   * Updates only the peer's call rate. Its claims are valid only with samples from the same report.
+   * Updates only the peer's call rate. Its reservations are ignored, because they are valid only
+   * together with counts from the same report.
    */
   async #refreshDemand(peer: number): Promise<void> {
     for (const { keyspace, demand } of await this.#ask(peer, "demand"))

@@ -53,7 +53,10 @@ export class ClientRates {
   }
 }
 
-/** One node's part of a keyspace's rate, which all nodes share by how many calls each one gets. */
+/**
+ * Enforces this node's share of a keyspace's rate limit. The nodes divide the limit according to
+ * how many calls each receives.
+ */
 export class KeyspaceRate {
   /** Calls per second that arrived here in the last round, including refused ones. */
   demand = 0;

@@ -3,13 +3,16 @@
 import { z } from "zod";
 import { type Codec, json, peerCall } from "../../peer/peer-call.js";
 
-/** A replica's complete count as of an index of its log. */
+/** The keys and bytes of a keyspace in one replica, as of an index of its log. */
 const sampleSchema = z.object({
   shard: z.int(),
   index: z.int(),
   keys: z.int(),
   bytes: z.int(),
-  /** The shard's generation, unless it is 0. A count of another one covers another range. */
+  /**
+   * The shard's generation, which changes with each split. It is omitted if 0. Counts from
+   * different generations cover different key ranges.
+   */
   generation: z.int().optional(),
 });
 const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
@@ -18,14 +21,20 @@ const reportSchema = z.array(
     keyspace: z.int(),
     demand: z.number().min(0),
     samples: z.array(sampleSchema),
-    /** Older releases send none. */
+    /**
+     * The quota that the node has reserved or wants for its writes. Older releases do not send
+     * this.
+     */
     claims: z.object({ reserved: usageSchema, intent: usageSchema }).optional(),
   }),
 );
 export type Sample = z.output<typeof sampleSchema>;
 export type Report = z.output<typeof reportSchema>;
 
-/** A report of the `demand` has no samples. Older releases ignore that, and send everything. */
+/**
+ * What to report. `demand` asks for call rates without the samples. Older releases always send
+ * everything.
+ */
 export type ReportExtent = "everything" | "demand";
 const EXTENT: Codec<ReportExtent> = {
   encode: (extent) => (extent === "demand" ? Uint8Array.of(1) : new Uint8Array(0)),

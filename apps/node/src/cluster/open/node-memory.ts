@@ -28,7 +28,10 @@ export function createGovernor(
   });
 }
 
-/** Resizes the windows of the open replicas when shards, nodes or the replication factor change. */
+/**
+ * Resizes the Raft flow-control windows of the open replicas when the shards, the nodes or the
+ * replication factor change.
+ */
 export function followReplicaPlan(
   memory: MemoryPlan,
   map: MapView,
@@ -40,12 +43,18 @@ export function followReplicaPlan(
   });
 }
 
-/** A replica's write buffer. A larger one saves writes to the store, but slows scans beside writes. */
+/**
+ * The size of a replica's write buffer. A larger buffer saves writes to the store, but slows scans
+ * that run during writes.
+ */
 export function writeBufferBytesOf(memory: MemoryPlan, map: ClusterMap): number {
   return Math.min(256 * 1024, Math.floor(windowsOf(memory, map).maxApplyingBytes / 8));
 }
 
-/** The windows of a Raft group, on a node with an average share of the shards. */
+/**
+ * Computes a Raft group's limits on bytes in flight and bytes being applied, for a node with an
+ * average share of the shards.
+ */
 export function windowsOf(memory: MemoryPlan, map: ClusterMap) {
   const share = Math.min(1, map.replicationFactor / presentNodes(map).length);
   const { windowBytes } = replicaPlanOf(memory, share * map.shards.length);

@@ -86,7 +86,8 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
     trustsWallClock: settings.trustClock,
     keep: (reading) =>
       directory.writeClock(reading).catch((error: unknown) => {
-        // The file only tells how long a stop of this machine took, which other nodes know too.
+        // A warning is enough. The file only helps to measure how long this node was stopped, and
+        // other nodes know that too.
         logger.warn({ error }, "the cluster's time could not be saved in the data directory");
       }),
   });

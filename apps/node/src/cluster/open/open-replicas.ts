@@ -30,13 +30,16 @@ interface LaterParts {
 }
 
 const MESSAGE_DELAYS = {
-  /** How much later a follower that nobody reads from or watches may apply a write. */
+  /** A follower that serves no reads or watches may apply a write this much later. */
   commitNoticeDelayMs: 50,
   commitNoticeEntries: 16,
-  /** How much longer a read takes when the follower that was quickest so far stalls. */
+  /** The extra latency of a read when the follower that usually responds first stalls. */
   readProbeDelayMs: 10,
 };
-/** Loading all of a child's index at once would delay its election and the calls that wait for it. */
+/**
+ * Delays loading the index of a shard that a split has just created. Loading it at once would delay
+ * the shard's election and the calls that wait for it.
+ */
 const CHILD_IMAGE_DELAY_MS = 1_000;
 const VERIFY = { timeoutMs: 2_000 };
 
@@ -126,7 +129,7 @@ function replicaInit(
     time: clusterClock,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     isForked: () => forks.has(group),
-    // A drop in a peer's map may belong to another history.
+    // Use only the map applied from this node's log. A peer's map may come from a forked history.
     droppedKeyspaces: () => (map.isForked ? [] : map.applied.droppedKeyspaces),
     isStandby: () => map.current.standby !== undefined,
     successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
@@ -187,7 +190,8 @@ async function isExpelled(
     if ([...seen.voters, ...seen.votersOutgoing, ...seen.learners].includes(self)) return false;
     if (group?.state !== "running" || featureLevelOf(map) < FEATURE_LEVELS.forkDetection)
       return true;
-    // A replica that was removed while it was away gets no message that would reveal a fork.
+    // Compare histories explicitly. A replica that was removed while offline gets no Raft message
+    // that would reveal a fork.
     return group.verifyHistory(node, VERIFY).then(
       () => true,
       () => false,

@@ -36,7 +36,7 @@ interface StorageDeps {
   /** Undefined until the host has started. */
   readonly host: () => RaftHost | undefined;
   readonly meta: () => MetaGroup;
-  /** The host's latest measurement. */
+  /** The free disk space, as last measured by the Raft host. */
   readonly freeBytes: () => number | undefined;
   readonly workerFindings: () => Pick<NodeReport, "balancer" | "divergent">;
   readonly onSealed: () => void;
@@ -157,7 +157,10 @@ function quorumReportOf(
   };
 }
 
-/** A store that cannot be asked may hold keys. */
+/**
+ * Whether a replica may have keys of the keyspace. If its store cannot be read, assume that it
+ * does.
+ */
 function mayHaveKeyspace(replica: OpenShardReplica, keyspace: number): boolean {
   try {
     return replica.hasKeyspace(keyspace);

@@ -27,7 +27,8 @@ export interface NodeData {
   readonly path: string;
   readonly directory: NodeDirectory;
   /**
-   * Only for figures and syncs. Entries go through `logs`, which encrypts them if there are keys.
+   * The raw Raft log, used only for statistics and syncs. Entries go through `logs`, which encrypts
+   * them if there are keys.
    */
   readonly log: RaftWal;
   readonly logs: SyncableLog;
@@ -53,7 +54,7 @@ export interface ClusterSetup {
   readonly tls: NodeTls | undefined;
   readonly monitoring: { readonly calls: PeerMonitor; readonly raft: HostObserver } | undefined;
   readonly failure: StoreFailure;
-  /** Registers further calls of peers, before the first one can come. */
+  /** Registers more handlers for peer calls. It is called before any peer can connect. */
   readonly servePeers: (parts: PeerServices) => void;
   readonly transactionStats: TransactionReporter["stats"];
   readonly onLockWait: (wait: LockWait) => void;

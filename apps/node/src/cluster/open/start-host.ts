@@ -24,7 +24,10 @@ export async function startHost(
   const { directory } = data;
   const { fileSystem } = data.ports;
   let host: RaftHost | undefined;
-  /** With a forked map, the node could confuse keyspaces, shards and users with the cluster's. */
+  /**
+   * Stops serving data after the cluster map has forked. Keyspaces, shards and users in this node's
+   * map could then be mistaken for different ones in the cluster's.
+   */
   const quarantine = (running: RaftHost): void => {
     map.isForked = true;
     failure.quarantine(forkedMap());

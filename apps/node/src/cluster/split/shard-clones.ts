@@ -1,7 +1,8 @@
 /**
- * Manages the store clones that become the child shards of splits (see `split-driver.ts`). A clone
- * is stored in the child's directory, with a note that identifies its seal. It bootstraps the child
- * only if the map has published that same seal.
+ * Manages the store clones that become the child shards of splits (see `split-driver.ts`). A split
+ * *seals* the parent, which stops its writes, and clones its store. The clone is kept in the
+ * child's directory, with a note that identifies the seal. The child starts from the clone only if
+ * the map has published that same seal.
  *
  * Invariant: this class never changes the directory of a child that has been opened on this node.
  */
@@ -22,7 +23,9 @@ interface ShardClonesDeps extends Pick<WorkerDeps, "self" | "map" | "logger"> {
   readonly fileSystem: FileSystem;
   readonly shardsPath: string;
   readonly storeFailure: Pick<StoreFailure, "failBy">;
-  /** Whether the Raft log has anything of the shard, even if it has been removed since. */
+  /**
+   * Whether the Raft log has any record of the shard, even if its replica has since been removed.
+   */
   readonly isInLog: (shard: number) => boolean;
 }
 
@@ -34,7 +37,7 @@ const PARENT_WAIT_MS = 5_000;
 
 export class ShardClones {
   readonly #deps: ShardClonesDeps;
-  /** The last work on each child's directory. */
+  /** The last queued task for each child's directory. Tasks on one directory run in sequence. */
   readonly #queues = new Map<number, Promise<unknown>>();
   /** Children that may have a clone which no replica uses. */
   readonly #unused = new Set<number>();
@@ -61,7 +64,10 @@ export class ShardClones {
     await Promise.all(this.#queues.values());
   }
 
-  /** Resolves when the clone is durable. @throws KvError if none is needed; what the disk throws */
+  /**
+   * Clones a sealed parent's store with `copy`. Resolves when the clone is durable.
+   * @throws KvError if no clone is needed, or any disk error
+   */
   keep(parent: number, seal: Seal, copy: (path: string) => Promise<void>): Promise<void> {
     const { child, epoch, revision } = seal;
     const note = { parent, epoch, revision };
@@ -108,7 +114,7 @@ export class ShardClones {
       if (this.#deps.isInLog(child)) return false;
       const { note, hasStore } = await this.#read(child);
       if (note !== undefined && hasStore && this.#canBootstrap(child, note)) return true;
-      // Without a log, the replica has acknowledged nothing.
+      // Deleting the files is safe: without a log, the replica has acknowledged nothing.
       await this.#remove(child);
       return false;
     });
@@ -164,7 +170,9 @@ export class ShardClones {
     return this.#opened.has(child) || this.#deps.isInLog(child);
   }
 
-  /** A seal that is newer than this node's map may still be published. */
+  /**
+   * Whether a clone may still be used. That includes one whose seal is newer than this node's map.
+   */
   #isNeeded(child: number, note: Note): boolean {
     const map: ClusterMap = this.#deps.map.current;
     const isUnderWay =

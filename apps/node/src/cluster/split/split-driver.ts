@@ -62,12 +62,21 @@ type Intent = NonNullable<MapShard["split"]>;
 
 const POLL_MS = 100;
 const STEP_MS = 5_000;
-/** Transactions wait while the gate is closed, so it is given up well before their deadlines. */
+/**
+ * How long to wait for prepared transactions to finish. New ones are blocked meanwhile, so this is
+ * well below their deadlines.
+ */
 const DRAIN = { firstMs: 2_000, mostMs: 8_000, gateMarginMs: 1_000, pollMs: 2 };
 const GATE_ID = Buffer.from("split");
-/** The shard is paused meanwhile, so a split is cancelled if its clones fail or its peers are slow. */
+/**
+ * Limits the time and the failed rounds for cloning. The shard takes no writes meanwhile, so the
+ * split is cancelled if clones fail or peers are slow.
+ */
 const CLONE = { firstMs: 15_000, mostMs: 3_600_000, rounds: 3 };
-/** The meta group's leader cancels an older intent, as when the shard has no majority. */
+/**
+ * After this time, the meta group's leader cancels an unfinished split, for example because the
+ * shard has no majority.
+ */
 const ABANDON = { firstMs: 60_000, mostMs: 3_600_000 };
 
 const cloneCall = z.object({ shard: z.int().min(0), revision: z.int().min(1) });
@@ -118,7 +127,7 @@ export class SplitDriver {
     clone: new GrowingTimeout(CLONE),
     intent: new GrowingTimeout(ABANDON),
   };
-  /** The intent that was seen last, and since when by the monotonic clock. */
+  /** The epoch of the latest intent, and when it was first seen, by the monotonic clock. */
   #seen = { epoch: 0, sinceMs: 0 };
   #endListening: () => void = () => undefined;
 
@@ -201,7 +210,8 @@ export class SplitDriver {
   async #seal(replica: OpenShardReplica, intent: Intent): Promise<void> {
     const { map, clock } = this.#deps;
     const { shard } = replica;
-    // Both come from the map that has the intent, so a replica that is ahead of it refuses them.
+    // The range and the generation both come from the map that has the intent, so a replica with a
+    // newer layout refuses these commands.
     const layout = layoutOf(map.current);
     const propose = (body: CommandBody) => this.#propose(replica, body, layout.generationOf(shard));
     const { child, epoch } = intent;
@@ -254,7 +264,9 @@ export class SplitDriver {
     await meta.change({ ...finish, founders: [...founders] }, this.#scope());
   }
 
-  /** @returns why no majority of `founders` has a clone; undefined as soon as one has */
+  /**
+   * @returns undefined as soon as a majority of `founders` has a clone, or else the reason why not
+   */
   async #cloneMajority(
     { shard }: OpenShardReplica,
     founders: readonly number[],

@@ -20,7 +20,9 @@ const grants = z
   .max(MAX_LIST)
   .default([]);
 
-/** A change whose request is that of the gRPC method. */
+/**
+ * Creates a route that passes its request unchanged to a gRPC method and returns an empty response.
+ */
 function forward<Name extends UnaryName>(
   method: Name,
   shape: { [Field in keyof Fields<Name>]-?: z.ZodType<Fields<Name>[Field]> } & z.ZodRawShape,

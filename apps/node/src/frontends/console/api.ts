@@ -86,17 +86,23 @@ export interface Overview {
   readonly ageMs: number;
   /** Whether this node reaches a majority of the nodes. */
   readonly hasMajority: boolean;
-  /** Without a majority, the time since it last had one, if it had one since it started. */
+  /**
+   * If this node has no majority, the time since it last had one. It is absent if there has been
+   * none since the node started.
+   */
   readonly majorityLostMs?: number | undefined;
   /** This node, and the cluster as it sees it. */
   readonly status: NodeStatus;
-  /** The last answer of each node, without `cluster`. That of a node that is down grows old. */
+  /**
+   * The last status of each node, without `cluster`. For a node that is down, `ageMs` keeps
+   * growing.
+   */
   readonly nodes: readonly (NodeStatus & { readonly ageMs: number })[];
   /** The findings of `titan doctor`, problems first. */
   readonly findings: readonly Finding[];
-  /** The problems and warnings among them, one for each cause. */
+  /** The findings that are problems or warnings, grouped by their cause. */
   readonly causes: readonly (Finding & { readonly effects: readonly Finding[] })[];
-  /** One every 2 s for 10 minutes, the oldest first. */
+  /** Load samples of the last 10 minutes, one every 2 s, oldest first. */
   readonly samples: readonly Sample[];
   /** The newest first. Empty unless the caller is an administrator. */
   readonly slowCalls: readonly SlowCall[];
@@ -143,8 +149,9 @@ interface OfPrefix {
 }
 
 /**
- * What the caller last saw: `revision` in a Raft keyspace (0 for no key), or `context` in a quorum
- * keyspace, where a concurrent write becomes a sibling. With neither, the key must not exist.
+ * The version of the key that the caller last saw. In a Raft keyspace that is `revision`, with 0
+ * for an absent key. In a quorum keyspace it is `context`, and a concurrent write is kept as a
+ * second value (a sibling). If neither is set, the key must not exist.
  */
 interface Seen {
   revision?: number | undefined;

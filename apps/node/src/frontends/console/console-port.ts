@@ -71,7 +71,10 @@ export class ConsolePort extends HttpListener {
   }
 }
 
-/** Tells access control the certificate. @returns what to do once that needs a new check */
+/**
+ * Registers the connection's client certificate for access control.
+ * @returns a function that closes the connection when the certificate must be checked again
+ */
 function register(
   tls: NodeTls,
   socket: Socket,

@@ -33,7 +33,10 @@ export interface Browser {
   disconnect(): void;
 }
 
-/** For how many checks of the budget, at four per second, a response may keep memory from others. */
+/**
+ * An unread response counts as stalled after this many checks of the memory budget, which runs four
+ * per second.
+ */
 const MAX_UNREAD_CHECKS = 8;
 
 type StreamName = "scan" | "watch";
@@ -105,7 +108,10 @@ export class Gateway {
     return outermost.map((hex) => Buffer.from(hex, "hex"));
   }
 
-  /** The caller's grants below `prefix`, or else `prefix` itself, which a handler may deny. */
+  /**
+   * Returns the readable prefixes that lie within `prefix`. If there are none, it returns `prefix`
+   * itself, and the handler decides on access.
+   */
   narrow(keyspace: string, prefix: Uint8Array): Uint8Array[] {
     const below = this.readable(keyspace).filter((granted) =>
       granted.subarray(0, prefix.length).equals(prefix),
@@ -127,7 +133,8 @@ function keepMemoryFor(browser: Browser, memory: Reservation): void {
   let checks = 0;
   const isStalled = () => (checks += 1) >= MAX_UNREAD_CHECKS;
   const holder = { owner: memory.owner, isStalled, evict: () => browser.disconnect() };
-  // The values become base64, JSON and bytes again.
+  // Reserve three times the size, because the values are copied into base64, JSON and the response
+  // bytes.
   memory.resize(3 * memory.bytes);
   memory.budget.supervise(holder);
   const end = (): void => {

@@ -16,7 +16,7 @@ const OF_KEY = { keyspace: z.string(), key: bytes };
 const SEEN = { ...OF_KEY, revision: count.optional(), context: bytes.optional() };
 const stale = z.boolean().optional();
 
-/** Without `value` it is a delete. */
+/** A put, or a delete if `value` is absent. */
 interface Edit extends z.output<z.ZodObject<typeof SEEN>> {
   readonly value?: Uint8Array;
   readonly ttlMs?: number | undefined;

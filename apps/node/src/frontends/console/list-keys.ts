@@ -61,7 +61,8 @@ export class KeyListing {
         try {
           hasMore = await this.#seek(prefix, start);
         } catch (error) {
-          // Otherwise a page that needs more calls than the rate limit allows could never load.
+          // Return a short page. Otherwise a page that needs more calls than the rate limit allows
+          // could never load.
           if (items.length > 0 && toApiError(error)?.code === "RATE_LIMITED") return shortPage;
           throw error;
         }
@@ -77,7 +78,7 @@ export class KeyListing {
     const hasFolders = (this.#request.delimiter?.length ?? 0) > 0;
     const limit = hasFolders ? Math.min(room, this.#batch) : room;
     let page = await this.#scan({ prefix, start }, limit, hasFolders);
-    // Sizes require the values, which are not read for folders alone.
+    // Scan again with values, which are needed to show the sizes of keys. Folders need none.
     if (hasFolders && page.entries.some(({ key }) => this.#folderOf(key) === undefined)) {
       page = await this.#scan({ prefix, start }, limit, false);
     }

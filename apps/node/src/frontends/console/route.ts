@@ -9,7 +9,10 @@ export type Route<Response> = (body: unknown, gateway: Gateway) => Promise<Respo
 export type Routes = { readonly [Name in keyof ConsoleApi]: Route<ConsoleApi[Name]["response"]> };
 
 export const count = z.int().min(0);
-/** `Buffer.from` skips invalid characters, which would turn a prefix into a shorter one. */
+/**
+ * A field in strict base64. `Buffer.from` alone skips invalid characters, which would turn a prefix
+ * into a shorter one.
+ */
 export const bytes = z.string().transform((text, context): Uint8Array => {
   const decoded = Buffer.from(text, "base64");
   if (decoded.toString("base64") !== text) context.addIssue("expected base64");

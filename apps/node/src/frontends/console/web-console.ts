@@ -26,7 +26,7 @@ import { OF_PREFIX, type Route, type Routes, route } from "./route.js";
 import { loadFiles, type StaticFiles, sendFile, sendText } from "./static-files.js";
 
 const MAX_STREAMS = 64;
-/** Room in a request beside its key and value. */
+/** The bytes that a request may have in addition to its key and value. */
 const ENVELOPE_BYTES = 65_536;
 const ORIGIN_ADVICE = "if the console is meant to be used there, add its URL to --console-origins";
 const SECURITY_HEADERS: Readonly<Record<string, string>> = {
@@ -137,7 +137,7 @@ export class WebConsole {
     }
     const end = sharedController();
     response.once("close", () => end.abort());
-    // A proxy's own Basic credentials are no token.
+    // Accept only a bearer token. Basic credentials may be meant for a proxy.
     const authorization = headers.authorization?.match(/^bearer .*/i)?.[0];
     const browser = {
       peer: peerOf(socket),

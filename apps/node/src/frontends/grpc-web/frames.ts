@@ -12,7 +12,10 @@ import { invalidField, KvError } from "../../model/kv/kv-error.js";
 export const HEADER_BYTES = 5;
 const COMPRESSED = 0x01;
 const TRAILER = 0x80;
-/** Decoding is not interrupted, so a body of millions of empty messages must not be taken. */
+/**
+ * Limits the messages in one body, because decoding millions of empty ones would block the event
+ * loop.
+ */
 const MAX_MESSAGES = 1_024;
 
 /** Returns views of the messages in a request's body. @throws KvError */
@@ -39,7 +42,7 @@ export function splitMessages(body: Buffer): Buffer[] {
 export function fromText(body: Buffer): Buffer {
   const pieces = body.toString("latin1").split(/(?<==)(?!=)/, MAX_MESSAGES + 1);
   const decoded = pieces.map((piece) => Buffer.from(piece, "base64"));
-  // Node's decoder skips what it does not understand.
+  // Check by encoding again, because Node's decoder silently skips invalid characters.
   const isExact = decoded.every((bytes, at) => bytes.toString("base64") === pieces[at]);
   if (isExact && pieces.length <= MAX_MESSAGES) return Buffer.concat(decoded);
   throw invalidField("request", "the body is not padded base64");

@@ -26,7 +26,10 @@ interface Route {
   readonly responseStream: boolean;
 }
 
-/** By path. Prefixes are not skipped, since that would get around a proxy's rules on paths. */
+/**
+ * The routes, by exact path. Extra path prefixes are not accepted, because they could bypass a
+ * proxy's path rules.
+ */
 const ROUTES: ReadonlyMap<string, Route> = new Map(
   Object.values(SERVICES).flatMap(({ fullName, methods }) =>
     Object.entries<Omit<Route, "method"> & { readonly name: string }>(methods as never).map(
@@ -38,7 +41,7 @@ const ROUTES: ReadonlyMap<string, Route> = new Map(
 const MEDIA_TYPE = /^application\/grpc-web(-text)?(?:\+proto)?\s*(?:;|$)/i;
 const BINARY: HeaderList = ["content-type", "application/grpc-web+proto"];
 const TEXT: HeaderList = ["content-type", "application/grpc-web-text+proto"];
-/** Otherwise nginx holds a stream's messages back until its buffer is full. */
+/** Without this header, nginx holds a stream's messages back until its buffer is full. */
 const UNBUFFERED: HeaderList = ["x-accel-buffering", "no"];
 const OK = "grpc-status:0\r\n";
 const UNIT_MS = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 } as const;
@@ -88,7 +91,10 @@ export class GrpcWeb implements ApiProtocol {
     }
   }
 
-  /** These requests have reached no handler. Clients of other protocols are answered in JSON. */
+  /**
+   * Rejects a request that has not reached a handler. A client that does not speak gRPC-Web gets
+   * the error as JSON.
+   */
   refuse(exchange: Exchange, failure: HttpFailure): void {
     const { method, headers } = exchange.request;
     if (method !== "POST" || !MEDIA_TYPE.test(headers["content-type"] ?? "")) {
@@ -220,7 +226,8 @@ async function stream(exchange: Exchange, route: Route, request: unknown): Promi
   for await (const answer of exchange.stream(route.method, request as never)) {
     if (!exchange.response.headersSent) {
       exchange.begin(200, [...(isEncoded ? TEXT : BINARY), ...UNBUFFERED]);
-      // An endless stream must not keep other uploads waiting. A pipeline still has calls to make.
+      // Release the request's memory, so that a long-lived stream does not block other uploads. A
+      // pipeline keeps it, because it still has calls to make.
       if (route.method !== "pipeline") exchange.body?.release();
     }
     const frame = toFrames(encode(route, answer));
@@ -229,7 +236,10 @@ async function stream(exchange: Exchange, route: Route, request: unknown): Promi
   end(exchange, undefined, OK);
 }
 
-/** The status is always in the body, which no proxy limits in size and no browser hides. */
+/**
+ * Ends the response. The status always goes in the body, because proxies limit the size of headers
+ * and browsers hide them.
+ */
 function end(exchange: Exchange, message: Uint8Array | undefined, trailer: string): void {
   const isEncoded = wantsText(exchange);
   const frames = toFrames(message, trailer);

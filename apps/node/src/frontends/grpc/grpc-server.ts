@@ -184,8 +184,8 @@ const ACCEPTED = "net.server.socket";
 const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 
 /**
- * Tracks the connections to one address through Node's diagnostics channel. grpc-js can cut its
- * connections off only with channelz on, which costs every call something.
+ * Tracks the connections to one address through Node's diagnostics channel, so that they can be
+ * closed. grpc-js can close them itself only with channelz enabled, which slows every call.
  */
 class ServerSockets {
   accepted = 0;

@@ -72,7 +72,8 @@ export class HealthState {
     signal.addEventListener("abort", wake);
     try {
       while (!signal.aborted) {
-        // It is set before the state is read, so that a change during the sending is not missed.
+        // Set the flag before reading the state, so that a change while the message is being sent
+        // is not missed.
         isCurrent = true;
         yield { status: this.#statusOf(service) };
         if (this.#isClosed) return;

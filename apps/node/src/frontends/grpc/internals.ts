@@ -100,9 +100,11 @@ export function checkInternals(): void {
 }
 
 /**
+ * Starts the gRPC server without binding a port, so that the caller can inject TLS connections.
+ *
  * nice-grpc creates its grpc-js server in `listen`, binds it at once and never exposes it. So
- * `bindAsync` is replaced for that one synchronous step. Should that ever miss, the address is
- * invalid, and the start fails rather than serve plaintext. The certificate providers of grpc-js
+ * `bindAsync` is replaced for that one synchronous step. If the replacement ever fails, the invalid
+ * address makes the start fail rather than serve plaintext. The certificate providers of grpc-js
  * are no alternative: they cannot serve plaintext on the same port, or tell a client why its
  * certificate is refused.
  */

@@ -206,7 +206,10 @@ class WatchStream implements WatchCarrier {
     return { frames: [...indexes.keys()], deliveries, bytes };
   }
 
-  /** After the first wake-up, it waits for the others of the same event loop iteration. */
+  /**
+   * Waits for a wake-up, and then for the rest of the event loop iteration, so that its changes
+   * share a response.
+   */
   async #sleep(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#wake = resolve;

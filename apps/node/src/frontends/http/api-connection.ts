@@ -12,11 +12,16 @@ import { type HttpFailure, httpFailure } from "../../http-server/http-failure.js
 import { unreadChunks } from "../../model/node-internals.js";
 import type { Exchange, ExchangeDeps } from "./exchange.js";
 
-/** Limits count checks, not time, so that a pause of the node is not blamed on its clients. */
+/**
+ * The interval between checks. Time limits count checks rather than elapsed time, so that a pause
+ * of the node is not blamed on its clients.
+ */
 export const CHECK_MS = 500;
 /** The time limit for receiving the request line and all headers. */
 export const HEAD_MS = 10_000;
-/** A body may pause for this long, and must average {@link MIN_BYTES_PER_CHECK} beyond it. */
+/**
+ * A request body may pause for this long. Beyond that, it must average {@link MIN_BYTES_PER_CHECK}.
+ */
 export const BODY_MS = 10_000;
 /** How long a client may leave a response unread. The bytes that it reads extend this time. */
 export const UNREAD_MS = 30_000;
@@ -45,7 +50,7 @@ const LIMIT_MS: Readonly<Record<Phase, number>> = {
 /** A draining connection stays open briefly, because a request may be on its way. */
 const DRAINING_LIMIT_MS = { ...LIMIT_MS, idle: CHECK_MS, linger: CHECK_MS, head: 4 * CHECK_MS };
 
-/** Measures how long a client stays in one phase. Moving bytes earns it more time. */
+/** Measures how long a client stays in one phase. Transferring bytes extends its time limit. */
 export class PhaseTimer {
   #limits = LIMIT_MS;
   #phase: Phase | undefined;
@@ -89,7 +94,7 @@ export abstract class ApiConnection {
   readonly socket: Socket;
   /** The client's address for access control and audit. It never equals that of a gRPC client. */
   readonly peer: string;
-  /** Why TLS allows no request on it. */
+  /** If TLS checks forbid requests on this connection, the reason. */
   readonly refusal: string | undefined;
   /** The last Host header that has passed the check. */
   allowedHost: string | undefined;
@@ -106,7 +111,7 @@ export abstract class ApiConnection {
   abstract get isBusy(): boolean;
   /** Whether a current request has arrived whole, and so may have been applied. */
   abstract get isServing(): boolean;
-  /** About how much Node holds of requests that are not being served yet. */
+  /** Estimates the bytes that Node has buffered for requests that are not being served yet. */
   abstract get bufferedBytes(): number;
   /** Asks the client to stop using the connection, and closes it afterwards. Idempotent. */
   abstract drain(): void;

@@ -8,9 +8,12 @@ import type { ApiConnection } from "./api-connection.js";
 import type { Exchange, HeaderList } from "./exchange.js";
 
 const METHODS = "GET, HEAD, PUT, DELETE, POST";
-/** The longest that Chromium accepts. */
+/** How long browsers may cache a preflight response. This is Chromium's maximum. */
 const PREFLIGHT_SECONDS = "7200";
-/** Browsers ignore the wildcard if a request has credentials. */
+/**
+ * The response headers that pages may read. They are listed because browsers ignore `*` if a
+ * request has credentials.
+ */
 const EXPOSED =
   "*, allow, accept-encoding, date, etag, retry-after, titan-cluster-id, titan-promoted-from, titan-reason, titan-siblings, titan-ttl-ms, www-authenticate";
 const EMBEDDED =
@@ -18,7 +21,7 @@ const EMBEDDED =
 
 export class ApiOrigins {
   readonly #sameOrigin: SameOrigin;
-  /** The ends of the names that begin with a wildcard. */
+  /** The suffixes of wildcard host names, such as `.example.com` for `*.example.com`. */
   readonly #suffixes: readonly string[];
 
   /** @param names the node's own host names */
@@ -28,7 +31,10 @@ export class ApiOrigins {
     this.#suffixes = wildcards.map((name) => name.slice(1).toLowerCase());
   }
 
-  /** Gives an allowed request from a page its CORS headers. @returns why it is refused */
+  /**
+   * Checks the Host and Origin headers, and sets the CORS headers of an allowed request.
+   * @returns the reason for refusing the request, or undefined if it is allowed
+   */
   refusalOf(exchange: Exchange, connection: ApiConnection): string | undefined {
     // Browsers always send a host. Health checks over HTTP/1.0 do not.
     const { host = "localhost", origin } = exchange.request.headers;
@@ -45,7 +51,8 @@ export class ApiOrigins {
     exchange.corsHeaders = [
       ...["access-control-allow-origin", origin],
       ...["access-control-expose-headers", EXPOSED],
-      // An unlisted origin may be this host without TLS, whose pages anyone on the way can forge.
+      // Allow credentials only for listed origins. An unlisted one may be this host without TLS,
+      // whose pages a network attacker can forge.
       ...(this.#sameOrigin.isListed(origin) ? ["access-control-allow-credentials", "true"] : []),
       ...["vary", "origin"],
     ];
@@ -79,8 +86,9 @@ export function preflightHeaders({ request, corsHeaders }: Exchange): HeaderList
 }
 
 /**
- * Frames, images and scripts are requested without an Origin, and a page can tell from them whether
- * a key exists. A link that the user follows is allowed.
+ * Whether another site's page has embedded this URL. Frames, images and scripts are requested
+ * without an Origin, and the page could tell from them whether a key exists. A link that the user
+ * follows is allowed.
  */
 function isFromOtherPage({ request: { headers } }: Exchange): boolean {
   const site = headers["sec-fetch-site"];

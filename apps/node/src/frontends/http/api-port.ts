@@ -58,7 +58,10 @@ const BACKLOG = 512;
 /** In these versions of Bun, the HTTP server may not accept connections from a separate listener. */
 const IS_OLD_BUN = /^1\.[0-4]\./.test(process.versions["bun"] ?? "");
 const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: IDLE_MS };
-/** A load balancer's probe has no client certificate, and may send any host. */
+/**
+ * Requests for this path skip the client checks, because a load balancer's probe has no client
+ * certificate and may send any host.
+ */
 export const PROBE_PATH = "/readyz";
 
 export class ApiPort {
@@ -89,7 +92,8 @@ export class ApiPort {
     const alpn = settings.apiHttp2 ? "any-http" : "http/1.1";
     this.#gate = tls?.gate(alpn, (socket, verdict) => this.#admit(socket, verdict));
     const accept = this.#gate?.accept ?? ((socket: Socket) => this.#admit(socket));
-    // Where the HTTP servers of Bun and Deno listen themselves, they cannot close in stages.
+    // Use a separate TCP listener if possible. When the HTTP servers of Bun and Deno listen
+    // themselves, they cannot close a connection in stages.
     const server = IS_OLD_BUN && tls === undefined ? this.#http1 : createListener(TCP_OPTIONS);
     const options = { flag: "--api-addr", label: "an API connection", maxConnections, logger };
     this.#listener = new HttpListener(server.on("connection", accept), options);
@@ -143,14 +147,18 @@ export class ApiPort {
     return (this.#closed ??= this.#closeListener());
   }
 
-  /** The system resets connections that are not accepted yet, and Node accepts one in each turn. */
+  /**
+   * Accepts the queued connections before closing the listener, because the system would reset
+   * them. Node accepts one per event loop iteration.
+   */
   async #closeListener(): Promise<void> {
     let quietTurns = 0;
     this.#listener.server.on("connection", () => (quietTurns = 0));
     for (let turn = 0; turn < BACKLOG && quietTurns < 2; turn += 1, quietTurns += 1)
       await yieldToEventLoop();
     const closed = new Promise((resolve) => this.#listener.server.close(resolve));
-    // Clients that were sent away earlier would reconnect just as the listener closes.
+    // Drain only now. Clients that were told to leave earlier would reconnect just as the listener
+    // closes.
     this.#drainConnections();
     await closed;
   }
@@ -159,7 +167,8 @@ export class ApiPort {
     const server = createServer({
       ...TCP_OPTIONS,
       maxHeaderSize: this.#deps.maxHeaderBytes,
-      // The limits of `ApiConnection` allow for slow links, and need no timer for each request.
+      // Disable Node's timeouts. Those of `ApiConnection` allow for slow links, and need no timer
+      // for each request.
       keepAliveTimeout: 0,
       headersTimeout: 0,
       requestTimeout: 0,
@@ -190,7 +199,8 @@ export class ApiPort {
   #startHttp2(connection: Http2Connection): void {
     const { settings, maxHeaderBytes } = this.#deps;
     this.#http2 ??= createHttp2Server({
-      // In megabytes. It would count unsent answers, which the memory budgets bound already.
+      // This limit, in megabytes, is effectively off. It would count unsent responses, which the
+      // memory budgets already bound.
       maxSessionMemory: 2 ** 20,
       maxHeaderListPairs: MAX_HEADERS,
       settings: {
@@ -206,7 +216,10 @@ export class ApiPort {
     this.#http2.emit("connection", connection.socket);
   }
 
-  /** @returns what to do once the connection's certificate needs a new check */
+  /**
+   * @returns a function that drains the connection when its client certificate must be checked
+   *   again
+   */
   #admit(socket: Socket, verdict?: ConnectionVerdict): (() => void) | undefined {
     const connection =
       (socket as TLSSocket).alpnProtocol === "h2"

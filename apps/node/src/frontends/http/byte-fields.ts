@@ -1,4 +1,4 @@
-/** Keys and values, which are bytes, as text in URLs and JSON. */
+/** Encodes and decodes binary keys and values as text in URLs and JSON. */
 
 import { isUtf8 } from "node:buffer";
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -8,7 +8,10 @@ type KeyEncoding = (typeof KEY_ENCODINGS)[number];
 
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 const LONE_SURROGATE = /\p{Surrogate}/u;
-/** JSON would take six bytes for each of these, and terminals act on them. */
+/**
+ * Control characters, which make a value be sent as base64. JSON would need six bytes for each, and
+ * terminals interpret them.
+ */
 // oxlint-disable-next-line no-control-regex
 const CONTROL = /[\0-\x08\x0b\x0c\x0e-\x1f]/;
 
@@ -20,7 +23,10 @@ export function keyOfUrl(field: string, text = "", encoding: KeyEncoding = "utf8
   throw invalidField(field, "expected pairs of hexadecimal digits");
 }
 
-/** Takes both alphabets, with or without padding. Node alone would skip what it does not know. */
+/**
+ * Decodes standard or URL-safe base64, with or without padding. Unlike Node's decoder, it rejects
+ * invalid characters.
+ */
 export function fromBase64(field: string, text: string): Buffer {
   const bytes = Buffer.from(text, "base64");
   const digits = text.replace(/={1,2}$/, "");
