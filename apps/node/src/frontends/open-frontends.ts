@@ -86,7 +86,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
   }
 }
 
-/** A node with two addresses for clients needs only one of them. */
+/** Listens on the node's one or two gRPC addresses. With two, it is enough if one of them works. */
 async function listenOnAddresses(
   { settings: { grpcAddr, secondGrpcAddr = grpcAddr }, logger }: FrontendSetup,
   listen: (address: string) => Promise<GrpcServer>,

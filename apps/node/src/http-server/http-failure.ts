@@ -36,7 +36,10 @@ export const BY_STATUS: Readonly<Record<StatusName, number>> = {
   DEADLINE_EXCEEDED: 504,
 };
 
-/** Clients repeat a request after 429, which would not help with a full disk or a large answer. */
+/**
+ * Status codes for specific reasons, which override `BY_STATUS`. For example, a full disk must not
+ * give 429, because clients would retry in vain.
+ */
 const BY_REASON: Readonly<Partial<Record<HttpFailure["reason"], number>>> = {
   ...Object.fromEntries(Object.entries(HTTP_REASONS).map(([name, [, code]]) => [name, code])),
   VALUE_TOO_LARGE: 413,
@@ -66,8 +69,10 @@ const HTTP_NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * The request may be a retry, and the record of its first attempt is gone. Over gRPC the outcome is
- * that of the attempt: the SDK knows about its earlier ones, and relies on this to renew its session.
+ * Overrides the outcome of `SESSION_EXPIRED` for HTTP. The request may be a retry whose first
+ * attempt is no longer on record, so the outcome is unknown. gRPC reports the outcome of this
+ * attempt alone, because the SDK tracks its earlier attempts and relies on that outcome to renew
+ * its session.
  */
 const ENDED_SESSION = {
   outcome: "unknown",
@@ -76,7 +81,10 @@ const ENDED_SESSION = {
     "its Idempotency-Key before, that attempt may have been applied",
 } as const;
 
-/** The shard's own message only advises a new number, with which a retry would be applied twice. */
+/**
+ * Replaces the shard's message, which only advises a new sequence number. A retry with a new number
+ * would be applied twice.
+ */
 const REUSED_KEY =
   "Idempotency-Key: was used for a different request, which may have been applied. This request " +
   "had no effect. To retry the first one, send it unchanged, with the same timestamps and TTL; " +
@@ -121,17 +129,22 @@ function isReusedKey({ reason, metadata }: HttpFailure): boolean {
 
 export function statusCodeOf(failure: HttpFailure): number {
   const { status, reason, metadata } = failure;
-  // Unlike a full keyspace, this is temporary.
+  // Reaching the limit on snapshots is temporary, unlike a full keyspace, so use the general
+  // status.
   if (metadata["snapshot"] === "limit") return BY_STATUS[status];
   if (isReusedKey(failure)) return 422;
   return BY_REASON[reason] ?? BY_STATUS[status];
 }
 
-/** A failure without an outcome is that of a read, or of a request that reached no handler. */
+/**
+ * Builds the JSON body of an error. The outcome defaults to `not-applied`, because only reads and
+ * requests that reached no handler lack one.
+ */
 export function errorBodyOf(failure: HttpFailure) {
   const { status, reason, message, metadata, retryMs } = failure;
   const { outcome = "not-applied", ...details } = metadata;
-  // The name of an unknown parameter is the client's own.
+  // Translate the field name at the start of the message, unless it is an unknown parameter that
+  // the client sent.
   const shown = message.replace(
     /^[\w.]+(?=: (?!is not a parameter))/,
     (field) => HTTP_NAMES.get(field) ?? field,

@@ -21,14 +21,14 @@ interface ListenerOptions {
   /** What the log calls one of its connections. */
   readonly label: string;
   readonly maxConnections: number;
-  /** Connections that it may take from the reserve of descriptors, once clients have all others. */
+  /** How many connections this port may accept beyond the process's limit on client connections. */
   readonly reservedConnections?: number;
   readonly logger: Logger;
 }
 
 export class HttpListener<Open extends Connection = Connection> {
   readonly server: Server;
-  /** In eviction order. */
+  /** The open connections. The first is the first to be evicted. */
   readonly connections = new Map<Socket | string, Open>();
   readonly #options: ListenerOptions;
 

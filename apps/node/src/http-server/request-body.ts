@@ -104,7 +104,10 @@ export class RequestBody implements Stallable {
     });
   }
 
-  /** The memory stays reserved while the request is served, so a burst waits at its clients. */
+  /**
+   * Frees the body's reserved memory. It is held until the request has been served, so that a burst
+   * of uploads queues at the clients.
+   */
   release(): void {
     if (this.#reject !== undefined) this.timeOut();
     this.#memory?.release();
@@ -149,7 +152,10 @@ export class RequestBody implements Stallable {
     if ((pausedBodies?.add(this).size ?? 0) * PAUSED_BYTES > this.#budget.fullBytes) this.evict();
   }
 
-  /** Chunks are copied, since each one costs far more than its bytes if it is small. */
+  /**
+   * Appends a chunk to one buffer, because many small chunks would take far more memory than their
+   * bytes.
+   */
   #add(chunk: Buffer): void {
     if (this.#reject === undefined) return;
     const size = this.#size + chunk.length;
@@ -167,7 +173,10 @@ export class RequestBody implements Stallable {
     if (size > SMALL_BYTES && this.#memory === undefined) this.#reserve(false);
   }
 
-  /** The rest is read and dropped, because many clients see no answer before they have sent all. */
+  /**
+   * Fails the read and discards the rest of the body. Many clients do not read the response until
+   * they have sent everything.
+   */
   #fail(error: unknown): void {
     const reject = this.#reject;
     if (!this.#stop()) return;

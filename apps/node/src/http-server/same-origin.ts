@@ -41,7 +41,10 @@ export class SameOrigin {
   }
 }
 
-/** Another site cannot send this type with a form, or without a preflight request. */
+/**
+ * Whether the content type is JSON. Another site cannot send that type from a form, or without a
+ * CORS preflight.
+ */
 export function isJson(headers: IncomingHttpHeaders): boolean {
   return /^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "");
 }

@@ -16,7 +16,10 @@ export interface TraceStep {
   end(error?: unknown): void;
 }
 
-/** Travels in `RequestScope`. It is absent unless tracing or the slow log is on. */
+/**
+ * Records the timed steps of one call. It is passed in `RequestScope`, and is absent unless tracing
+ * or the slow log is on.
+ */
 export interface CallTrace {
   /** @param subject the peer's number for `peer.call`, otherwise the shard */
   begin(name: StepName, subject: number): TraceStep;
@@ -49,7 +52,10 @@ export function endWith(step: Pick<TraceStep, "end">, work: Promise<unknown>): v
   );
 }
 
-/** The trace of work that several calls share. A peer continues the first sampled one. */
+/**
+ * Records the steps of shared work in the traces of all calls that share it. Peers get the trace
+ * context of the first sampled call.
+ */
 export class SharedTrace implements CallTrace {
   readonly #traces: CallTrace[] = [];
 

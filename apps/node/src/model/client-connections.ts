@@ -53,7 +53,10 @@ export class ClientConnections {
   #openFileLimit = Number.POSITIVE_INFINITY;
   /** This many connections fit even if every store has all its files open. */
   #safeConnections = Number.POSITIVE_INFINITY;
-  /** This many fit beside the descriptors in use, which are counted only beyond the safe number. */
+  /**
+   * How many connections fit, given the descriptors actually in use. It is measured only when there
+   * are more than `#safeConnections`.
+   */
   #maxConnections = 0;
   #headroom = 0;
   #isCounted = false;
@@ -145,7 +148,8 @@ export class ClientConnections {
 
   #measure(): void {
     const free = this.#openFileLimit - (this.#countInUse() ?? this.#openFileLimit);
-    // Admitted connections are not held against the extra ones of a port.
+    // Do not lower the limit below the connections already admitted, or they would use up a port's
+    // extra allowance.
     const admitted = Math.min(this.#maxConnections, this.#open);
     this.#maxConnections = Math.max(this.#open + free - this.#headroom, admitted);
     this.#isCounted = true;
@@ -165,7 +169,7 @@ export class ClientConnections {
 
 let knownLimit: number | undefined;
 
-/** Infinity where there is none, as on Windows. */
+/** Returns the process's limit on open files, or Infinity if there is none, as on Windows. */
 function openFileLimit(): number {
   try {
     if (process.platform === "linux") {
@@ -175,7 +179,7 @@ function openFileLimit(): number {
       knownLimit ??= reportedLimit();
     }
   } catch {
-    // Reading needs a descriptor too. The last limit stays.
+    // Reading the limit needs a free descriptor too. Keep the last known limit.
   }
   return knownLimit !== undefined && knownLimit > 0 ? knownLimit : Number.POSITIVE_INFINITY;
 }

@@ -1,6 +1,9 @@
 /** Helpers for arrays and for maps of lists. */
 
-/** Counts the leading items that satisfy `isBefore`, by binary search. No later item may. */
+/**
+ * Counts the items that satisfy `isBefore`, by binary search. They must all be at the start of the
+ * array.
+ */
 export function countBefore<Item>(
   sorted: readonly Item[],
   isBefore: (item: Item) => boolean,

@@ -31,8 +31,8 @@ export function decodeCall<Value>(
 }
 
 /**
- * Puts a checksum of an object in front of its fields: `{"crc32":N,…}`. One changed digit would
- * otherwise give another valid time or shard range.
+ * Adds a checksum as the first field of a JSON object: `{"crc32":N,…}`. Without it, one corrupt
+ * digit could give a wrong but valid time or shard range.
  * @param json an object with at least one field
  */
 export function withChecksum(json: Uint8Array): Buffer {

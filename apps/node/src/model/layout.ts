@@ -1,8 +1,9 @@
 /**
- * Binary layouts, each declared once for both directions. Puts and gets are coded by hand instead,
- * because a shared loop over fields is slower than straight code.
+ * Combinators that declare a binary layout once, for both encoding and decoding. Puts and gets have
+ * their own codecs instead, because a generic loop over fields is slower.
  *
- * Shards store the message of a refusal, so the messages and the order of checks are part of a format.
+ * Shards store the error message when they reject malformed bytes. So the messages and the order of
+ * checks are part of the stored format.
  */
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
@@ -177,7 +178,8 @@ export function oneOf<const Value>(values: readonly Value[], refusal: string): L
 }
 
 /**
- * A tag byte, then the fields of that variant. A value is the first variant whose constants it has.
+ * Encodes a tagged union: a tag byte, then the fields of that variant. A value is written as the
+ * first variant whose constant fields it matches.
  * @param refusal the message for an unknown tag
  */
 export function union<const Variants extends readonly (readonly [tag: number, Fields])[]>(

@@ -16,7 +16,9 @@ import { invalidField } from "../../model/kv/kv-error.js";
 interface Place {
   revision: number;
   delivered: number;
-  /** How many of the delivered changes this stream has yet to repeat. */
+  /**
+   * How many already delivered changes the resumed watch will still receive again, and must drop.
+   */
   repeats: number;
 }
 
@@ -28,7 +30,7 @@ export class EventPosition {
   #cluster: string | undefined;
   readonly #range: string;
   readonly #places = new Map<number, Place>();
-  /** By shard. */
+  /** The encoded position of each shard, indexed by shard number. */
   readonly #texts: string[] = [];
 
   /** @throws KvError `FIELD_INVALID` */
@@ -59,7 +61,10 @@ export class EventPosition {
     return [...this.#places].map(([shard, { revision }]) => ({ shard, revision }));
   }
 
-  /** Notes where a frame comes from. @returns false if the position is from another cluster */
+  /**
+   * Records which cluster and keyspace a response comes from.
+   * @returns false if the position is from another cluster
+   */
   belongsTo({ clusterId, keyspaceNumber }: WatchResponse): boolean {
     if (clusterId === undefined) return true;
     const cluster = fingerprint([clusterId]);
@@ -67,7 +72,10 @@ export class EventPosition {
     return (this.#cluster ??= cluster) === cluster;
   }
 
-  /** Moves past the next change of its shard. @returns false if it was delivered before */
+  /**
+   * Advances the position past one change.
+   * @returns false if the change was delivered before
+   */
   pass({ shard, entry }: Change): boolean {
     const place = this.#reach(shard, (entry?.revision ?? 1) - 1);
     if (place.repeats > 0) {

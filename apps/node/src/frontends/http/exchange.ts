@@ -41,7 +41,10 @@ export type RequestHead = Pick<IncomingMessage, "method" | "url" | "headers">;
 /** Alternating names and values. */
 export type HeaderList = readonly string[];
 
-/** No response may be cached, taken for another type, or embedded in another site's page. */
+/**
+ * These headers forbid caching a response, sniffing its content type, and embedding it in another
+ * site's page.
+ */
 export const SAFETY_HEADERS: HeaderList = [
   ...["cache-control", "no-store, no-transform"],
   ...["x-content-type-options", "nosniff"],
@@ -64,7 +67,10 @@ export abstract class Exchange implements UnaryContext {
   /** Whether the response is complete or the connection has closed. */
   isGone = false;
   corsHeaders: HeaderList | undefined;
-  /** A probable mistake in a request that is served nevertheless. It has no double quotes. */
+  /**
+   * The text of a `Warning` header about a probable mistake in a request that is still served. It
+   * must not contain double quotes.
+   */
   warning: string | undefined;
   body: RequestBody | undefined;
   pausedBodies: Set<RequestBody> | undefined;
@@ -84,7 +90,7 @@ export abstract class Exchange implements UnaryContext {
   abstract get hasStreamedBody(): boolean;
   /** Sends `100 Continue`. */
   abstract invite(): void;
-  /** Cuts the response off, in a way that the client cannot take for its end. */
+  /** Aborts the response, so that the client cannot mistake it for a complete one. */
   abstract abort(): void;
   protected abstract writeHead(status: number, headers: HeaderList): void;
   protected abstract createOutlet(): AnswerOutlet;
@@ -106,11 +112,14 @@ export abstract class Exchange implements UnaryContext {
 
   get(name: "authorization" | "traceparent"): string | undefined {
     const value = this.request.headers[name] as string | undefined;
-    // A proxy's own Basic credentials are no token.
+    // Ignore Basic credentials, which may be meant for a proxy.
     return value !== undefined && /^basic /i.test(value) ? undefined : value;
   }
 
-  /** It may be called once. Rejects if the body is too large or too slow, or memory is short. */
+  /**
+   * Reads the request's body, and may be called only once. Rejects if the body is too large or too
+   * slow, or memory is short.
+   */
   readBody(limit: BodyLimit): Promise<Buffer> {
     const { uploads, settings } = this.#deps;
     this.body = new RequestBody(this, uploads, settings.requestTimeout);
@@ -150,7 +159,11 @@ export abstract class Exchange implements UnaryContext {
     this.writeHead(status, all);
   }
 
-  /** HTTP/2 ends the body at once for HEAD, and after a reset. @returns false if it must drain */
+  /**
+   * Writes part of the body. It does nothing if the body has ended, as it has in HTTP/2 for HEAD
+   * and after a reset.
+   * @returns false if the caller must wait for `drain`
+   */
   write(chunk: string | Uint8Array, onSent?: () => void): boolean {
     return this.response.writableEnded || this.response.write(chunk, onSent);
   }

@@ -14,7 +14,10 @@ import { ApiConnection, MAX_HEADERS, type Phase, unreadOverhead } from "./api-co
 import { Exchange, type ExchangeDeps, type HeaderList, SAFETY_HEADERS } from "./exchange.js";
 
 const MAX_PIPELINED = 32;
-/** A client that has closed only its sending side looks like one that has gone, so this is short. */
+/**
+ * How long to keep serving a client that has closed its sending side. It is short, because such a
+ * client looks like one that has gone.
+ */
 const HALF_CLOSED_MS = 2_000;
 
 export class Http1Connection extends ApiConnection {
@@ -23,7 +26,7 @@ export class Http1Connection extends ApiConnection {
   /** The latest request, until a check finds that it has arrived whole. */
   #latest: IncomingMessage | undefined;
   #isDraining = false;
-  /** What `bytesRead` has beyond this belongs to the headers of the next request. */
+  /** The offset in the socket's input at which the headers of the next request begin. */
   #parsedBytes = 0;
 
   get isBusy(): boolean {
@@ -68,10 +71,13 @@ export class Http1Connection extends ApiConnection {
     else this.socket.once("close", this.deps.clock.schedule(HALF_CLOSED_MS, end));
   }
 
-  /** @param code of the parser's error */
+  /**
+   * Rejects input that the HTTP parser could not read.
+   * @param code the code of the parser's error
+   */
   refuseMalformed(code: string): void {
     if (!this.socket.writable) return;
-    // The request before it may be applied, so its client must get that answer and no other.
+    // The previous request may be applied, so send its response and nothing else.
     if (this.isServing) return this.drain();
     if (code === "HPE_HEADER_OVERFLOW") return this.#cutOff(this.headersTooLarge());
     const problem = `expected HTTP/1.1, with special characters percent-encoded (${code})`;
@@ -197,7 +203,7 @@ class Http1Exchange extends Exchange {
   }
 }
 
-/** HTTP/1.1 has one response on a connection at a time, and no way to cancel it but to close. */
+/** Tracks an unread HTTP/1.1 response. The only way to cancel one is to close its connection. */
 class HttpOutlet extends AnswerOutlet<ServerResponse> {
   protected writtenBytes(): number {
     return deliveredBytes(this.stream.req.socket);

@@ -29,7 +29,7 @@ const MAX_DEFERRED = 256;
  */
 const MAX_CANCELLED = 400;
 
-/** The streams of all connections to a port. Their number and their headers are bounded together. */
+/** Limits the number and the total header size of the streams of all connections to a port. */
 export class Http2Streams {
   readonly pausedBodies = new Set<RequestBody>();
   /** The oldest first. */
@@ -219,7 +219,11 @@ class Http2Exchange extends Exchange {
     return !this.input.endAfterHeaders;
   }
 
-  /** @param sentBytes of the whole connection, since Node does not count them for a stream */
+  /**
+   * Enforces the stream's time limits.
+   * @param sentBytes the bytes sent on the whole connection, because Node does not count them per
+   *   stream
+   */
   check(sentBytes: number): void {
     const phase = this.#currentPhase();
     const readBytes = (this.body?.receivedBytes ?? 0) + this.#discardedBytes;
@@ -243,7 +247,8 @@ class Http2Exchange extends Exchange {
     const headers: Record<string, string | number | undefined> = { ":status": status };
     for (let at = 0; at < list.length; at += 2) headers[list[at] as string] = list[at + 1];
     this.response.respond(headers);
-    // Node would reset the stream, and some clients then drop the response.
+    // Read and discard the rest of the request. Otherwise Node would reset the stream, and some
+    // clients then drop the response.
     this.input.on("data", ({ length }: Buffer) => (this.#discardedBytes += length)).resume();
   }
 
@@ -270,7 +275,10 @@ class Http2Outlet extends Outlet {
   }
 }
 
-/** `close` would first end the response, which would then look complete. */
+/**
+ * Resets a stream with `destroy`. With `close`, the response would be ended first and look
+ * complete.
+ */
 function reset(stream: ServerHttp2Stream): void {
   stream.destroy(new Error("the response was cut off"));
 }

@@ -43,8 +43,8 @@ const WRITTEN = { revision: REVISION, shard: SHARD, ...VERSIONS.omit({ siblings:
 const NOT_FOUND = httpFailure("KEY_NOT_FOUND", "the key has no value");
 
 /**
- * nginx ignores `no-transform`, and makes the ETag of what it compresses weak, which then never
- * satisfies If-Match. It leaves a response alone that names its coding.
+ * This header stops nginx from compressing a response. nginx ignores `no-transform`, and it weakens
+ * the ETag of a response that it compresses. A weak ETag never satisfies If-Match.
  */
 const UNCOMPRESSED = ["content-encoding", "identity"];
 
@@ -188,7 +188,8 @@ function headersOf({ revision, ttlMs, versions }: GetResponse): string[] {
 /** Parses a write's URL and headers, so that an invalid request is refused before its body is sent. */
 function writeOf(exchange: Exchange, query: QueryOf<typeof OF_WRITE>, rest: string) {
   const { headers } = exchange.request;
-  // No value has the tag "*", so taking it for one would make a create-only write unconditional.
+  // Treat a quoted "*" as the wildcard. As a literal tag it would match nothing, and make a
+  // create-only write unconditional.
   const isQuoted = headers["if-none-match"] === '"*"';
   const conditions = preconditionsOf(isQuoted ? { ...headers, "if-none-match": "*" } : headers);
   const quorum = toQuorumOptions(query);

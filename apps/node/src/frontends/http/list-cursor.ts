@@ -17,11 +17,12 @@ import {
 import { decodeCursor } from "../../routing/scan-range.js";
 import { fromBase64, toBase64Url } from "./byte-fields.js";
 
-/** Version 1 is the cursor of a scan by itself. */
+/** The cursor format's version. Version 1 is a plain scan cursor, without the parameters. */
 const VERSION = 2;
 /**
- * To keep URLs short, the cursor does not repeat the prefix, with which the position begins, or the
- * bound at which the scan started, which the position replaces.
+ * To keep URLs short, the cursor omits two things. The prefix is stored only as a length, because
+ * the position begins with it. The bound at which the scan started is not needed, because the
+ * position replaces it.
  */
 const CURSOR = versioned(
   VERSION,

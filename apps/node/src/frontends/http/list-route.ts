@@ -55,7 +55,8 @@ export const LIST_KEYS = route({
     const given = { snapshotId: snapshotIdOf(query), range: toRange(query), keyspace, reverse };
     const listing = resumeListing(given, query.cursor);
     const { snapshotId, ...scan } = { ...listing, keysOnly };
-    // The next request may reach a node of an older release.
+    // Use the old cursor format until all nodes are upgraded, because the next request may reach
+    // any node.
     const cursorAt = (position: Uint8Array): string =>
       context.featureLevel() >= FEATURE_LEVELS.listCursors
         ? toListCursor(position, listing)
@@ -86,7 +87,8 @@ export const LIST_KEYS = route({
         if (length >= RESPONSE_BYTES) break;
       }
     } catch (error) {
-      // The status is sent, so the page ends early. If the cause lasts, the next request reports it.
+      // If the 200 status was already sent, just end the page early. If the error persists, the
+      // next request reports it.
       if (cursor === undefined || exchange.isGone) throw error;
     }
     if (cursor !== undefined) exchange.end(cursor === "" ? "]}\n" : `],"cursor":"${cursor}"}\n`);

@@ -22,7 +22,7 @@ const ERROR = z
 
 const FAILED = { description: "The request has failed.", content: json(ERROR) };
 
-/** It is in version 3.0, which more generators understand than 3.1. */
+/** Generates the document in OpenAPI 3.0, which more code generators support than 3.1. */
 export function openApiDocument(routes: readonly Route[]): object {
   const bearer = { type: "http", scheme: "bearer" } as const;
   const generator = new OpenApiGeneratorV3([

@@ -31,7 +31,10 @@ export function count(max: number, description: string) {
   return z.int(expected).min(1, expected).max(max, expected).optional().describe(description);
 }
 
-/** A number alone is refused: some would mean seconds by it, and others milliseconds. */
+/**
+ * A duration parameter. It requires a unit, because a bare number could mean seconds or
+ * milliseconds.
+ */
 export function duration(description: string) {
   return z
     .string()
@@ -134,7 +137,10 @@ export function toReadOptions(query: QueryOf<typeof READ>): ReadOptions | undefi
 type QuorumQuery = Omit<QueryOf<typeof KEY_WRITE>, "consistency"> &
   Pick<QueryOf<typeof READ>, "consistency"> & { readonly requestId?: string | undefined };
 
-/** Undefined without a parameter for quorum keyspaces, since a Raft keyspace refuses them. */
+/**
+ * Builds the quorum options. Returns undefined if the query has no quorum parameter, because a Raft
+ * keyspace refuses such options.
+ */
 export function toQuorumOptions(query: QuorumQuery): QuorumOptions | undefined {
   const { consistency, r = 0, w = 0, context, requestId, siblings = false } = query;
   const isRaft =

@@ -7,7 +7,10 @@ import { invalidField } from "../../model/kv/kv-error.js";
 import type { Exchange } from "./exchange.js";
 import { text } from "./parameters.js";
 
-/** Any value, or one with one of these revisions. */
+/**
+ * The tags of a header: `*` matches any existing value, and a list matches values with one of those
+ * revisions.
+ */
 type Tags = "*" | readonly number[];
 
 export interface Preconditions {
@@ -42,8 +45,10 @@ export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | u
 }
 
 /**
- * For requests whose target has no ETag. Ignoring a precondition would make a write unconditional.
- * @param isStrict also refuses those that always hold there, since they were meant for a key
+ * Rejects preconditions on a request whose target has no ETag. Ignoring one would make a write
+ * unconditional.
+ * @param isStrict if true, also rejects preconditions that always hold for this target, because the
+ *   client meant them for a key
  */
 export function refusePreconditions(headers: IncomingHttpHeaders, isStrict = false): void {
   const { "if-match": match, "if-none-match": noneMatch } = headers;
@@ -74,7 +79,8 @@ function requireTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags
 }
 
 /**
- * Leaves out the tags that can match nothing: foreign ones, and in `If-Match` weak ones.
+ * Parses a header's entity tags. It drops those that can never match: tags that are not revisions,
+ * and weak tags in `If-Match`.
  * @returns undefined if the header is malformed
  */
 function parseTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags | undefined {
@@ -98,8 +104,9 @@ export function includesRevision(tags: Tags, revision: number): boolean {
 }
 
 /**
- * The conditions of a transaction, which must all hold. "One of these revisions" is therefore
- * tested by its opposite, and then the write belongs into the branch `otherwise`.
+ * Converts preconditions to a transaction's comparisons. All comparisons must hold, so "one of
+ * these revisions" cannot be tested directly. It is tested as "none of them" with `isInverted` set,
+ * and the caller then puts the write in the `otherwise` branch.
  */
 export function toCompares(
   key: Uint8Array,

@@ -15,7 +15,7 @@ import type { Exchange } from "./exchange.js";
 export type Parameters = Readonly<Record<string, z.ZodOptional>>;
 export type QueryOf<Shape extends Parameters> = z.output<z.ZodObject<Shape>>;
 
-/** By media type. */
+/** The schema of a body, keyed by media type. */
 type Content = Readonly<Record<string, z.ZodType>>;
 
 interface RouteResponse {
@@ -63,7 +63,10 @@ export function json(schema: z.ZodType): Content {
 
 const NO_QUERY = Object.freeze({});
 
-/** A misspelled parameter is refused, since the request would do something else without it. */
+/**
+ * Parses and validates a query string. Unknown parameters are refused, because ignoring a
+ * misspelled one would change what the request does.
+ */
 export function parseQuery(shape: Parameters, search: string): QueryOf<Parameters> {
   if (search === "") return NO_QUERY;
   const query: Record<string, unknown> = {};
@@ -82,7 +85,10 @@ export function parseQuery(shape: Parameters, search: string): QueryOf<Parameter
   return query;
 }
 
-/** A switch without a value is on. */
+/**
+ * Converts a parameter's text to a number or a boolean if its schema expects one. A flag without a
+ * value is true.
+ */
 function typed(schema: z.ZodOptional, text: string): unknown {
   const inner = schema.unwrap();
   if (inner instanceof z.ZodNumber) return /^\d+$/.test(text) ? Number(text) : text;
@@ -99,7 +105,9 @@ function checked<Value>(schema: z.ZodType<Value>, value: unknown, name: string):
   throw invalidField(field, message.replace(/^Invalid (input|option): /, "").slice(0, 256));
 }
 
-/** Refuses a body that is not the content itself, which would be stored as it came. */
+/**
+ * Refuses a compressed or partial body, which would otherwise be stored as if it were the value.
+ */
 export function checkPlainBody({ request: { headers } }: Exchange): void {
   const message = "compressed request bodies are not supported";
   if (!/^identity$/i.test(headers["content-encoding"] ?? "identity")) {
@@ -113,7 +121,11 @@ export function checkPlainBody({ request: { headers } }: Exchange): void {
   }
 }
 
-/** @param convert lets the parsed JSON be dropped before the call, which may take long */
+/**
+ * Reads, validates and converts a JSON body.
+ * @param convert builds the request, so that the parsed JSON can be freed before the call, which
+ *   may take long
+ */
 export async function readJson<Body, Request>(
   exchange: Exchange,
   schema: z.ZodType<Body>,
@@ -147,7 +159,10 @@ export async function readJson<Body, Request>(
 const ITEMS_PER_OPERATION = 16;
 const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
 
-/** Parsed, a few bytes such as `{},` take many times their size, so their number is bounded. */
+/**
+ * Limits the number of JSON items before parsing, because a few bytes such as `{},` take far more
+ * memory once parsed.
+ */
 function checkItemCount(bytes: Buffer, maxOperations: number): void {
   let left = ITEMS_PER_OPERATION * (maxOperations + 1);
   if (bytes.length <= left) return;

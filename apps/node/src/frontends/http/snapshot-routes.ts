@@ -10,7 +10,10 @@ const PATH = "/v1/snapshots/{snapshot}";
 
 export const SNAPSHOT = { snapshot: text("Read at this snapshot, from POST /v1/snapshots.") };
 
-/** @throws KvError `FIELD_INVALID` beside a parameter that chooses how fresh a read is */
+/**
+ * Returns the snapshot ID in a query, if it has one.
+ * @throws KvError `FIELD_INVALID` if the query also has a read option such as `consistency`
+ */
 export function snapshotIdOf(
   query: QueryOf<typeof SNAPSHOT & typeof READ>,
 ): Uint8Array | undefined {

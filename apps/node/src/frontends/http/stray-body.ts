@@ -7,7 +7,7 @@ import { SMALL_BYTES } from "../../model/memory-budget.js";
 import type { Exchange } from "./exchange.js";
 import type { Parameters, QueryOf, Route } from "./route.js";
 
-/** Without one of these parameters, a request would read or delete other data. */
+/** The parameters that select data. Ignoring one of them would read or delete the wrong keys. */
 const SELECTOR = /^(keyspace|keyEncoding|key|prefix|start|end|cursor|snapshot|from|context)$/;
 const CONDITION = /^(if|if-match|if-none-match|revision)$/i;
 const DEFAULTS: Readonly<Record<string, string>> = { keyspace: "default", keyEncoding: "utf8" };
@@ -20,7 +20,7 @@ export function hasStrayBody(exchange: Exchange, { body, method }: Route): boole
   if (body !== undefined) return false;
   const announced = exchange.request.headers["content-length"];
   if (announced !== undefined) return Number(announced) > 0;
-  // Nothing in the body of a POST is refused, so it is not worth waiting for.
+  // A stray body never gets a POST refused, so do not wait for a streamed one.
   return method !== "POST" && exchange.hasStreamedBody;
 }
 
@@ -53,7 +53,10 @@ export async function checkStrayBody(
   }
 }
 
-/** A Raft keyspace has no contexts, so there a field of that name is the application's own. */
+/**
+ * Whether the request is for a Raft keyspace. Those have no contexts, so a `context` field in the
+ * body is not a misplaced parameter there.
+ */
 async function isInRaftKeyspace(exchange: Exchange, query: QueryOf<Parameters>): Promise<boolean> {
   const { keyspace = "default" } = query;
   if (keyspace === "default") return true;

@@ -82,7 +82,8 @@ export const WATCH_KEYS = route({
     } catch (error) {
       if (exchange.isGone) return;
       const failure = exchange.failureOf(error);
-      // An EventSource never reconnects after an error status, as while its node restarts.
+      // Report a temporary failure as an event with status 200, because an EventSource never
+      // reconnects after an error status.
       if (lastId !== "" && TRANSIENT.has(failure.status)) begin(exchange);
       if (!response.headersSent) throw namesUnknownShard(failure) ? compacted() : error;
       // The error event needs an ID too. Otherwise, a client that stores each event's ID would lose
@@ -103,7 +104,10 @@ function rangeOf(query: QueryOf<typeof QUERY>): KeyRange {
   return { prefix: NO_BYTES, start: key, end: keyAfter(key) };
 }
 
-/** A cluster never loses a shard, so such a position is from another one. */
+/**
+ * Whether the position names a shard that does not exist. Shards are never removed, so it must come
+ * from another cluster.
+ */
 function namesUnknownShard({ reason, metadata }: HttpFailure): boolean {
   return reason === "FIELD_INVALID" && metadata["field"] === "from";
 }

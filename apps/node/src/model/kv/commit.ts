@@ -3,7 +3,10 @@
 import type { KeyBounds } from "@titan/kv-common";
 import type { WriteOperation } from "./requests.js";
 
-/** A revision of 0 means that the key had no value. */
+/**
+ * A key that a transaction has read, and the revision that it saw. A revision of 0 means that the
+ * key had no value.
+ */
 export interface KeyRead {
   readonly key: Uint8Array;
   readonly revision: number;
@@ -19,7 +22,10 @@ export interface Commit {
   readonly operations: readonly WriteOperation[];
 }
 
-/** Each range must hold exactly those of the keys that lie within it. */
+/**
+ * Reads `keys` at one instant. Each range must contain exactly the listed keys that fall within it,
+ * and no others.
+ */
 export interface ConsistentRead {
   readonly keys: readonly Uint8Array[];
   readonly ranges: readonly KeyBounds[];
@@ -32,9 +38,12 @@ export interface ScanAndFetch extends KeyBounds {
   /** For both limits, 0 means the most that is allowed. */
   readonly limit: number;
   readonly maxBytes: number;
-  /** Precedes a value to form the key that is fetched. Without it, nothing is fetched. */
+  /**
+   * For each row, the key made of this prefix and the row's value is fetched too. Without it,
+   * nothing is fetched.
+   */
   readonly fetchPrefix: Uint8Array | undefined;
-  /** Leaves the rows' values empty. It excludes `fetchPrefix`. */
+  /** Leaves the rows' values empty. It cannot be combined with `fetchPrefix`. */
   readonly keysOnly?: boolean | undefined;
   /** Declines the call if one page cannot hold all of the range. */
   readonly wholeRange?: boolean | undefined;

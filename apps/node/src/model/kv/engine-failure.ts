@@ -21,10 +21,12 @@ export const OUT_OF_DESCRIPTORS: Meaning = [
   "the node is out of file descriptors; the request was not applied",
 ];
 
-/** Unlike a damaged record, it says nothing about the key, and a retry will succeed. */
+/** Unlike a damaged record, a damaged index loses no data, so the client should retry. */
 const INDEX_DAMAGED: Meaning = ["NOT_SERVING", "a key index is damaged and is being rebuilt"];
 
-/** A code of the store that is not listed is a defect of the server. */
+/**
+ * Maps the store's error codes to client errors. An unlisted code indicates a bug in the server.
+ */
 const MEANINGS: Readonly<Record<string, Meaning>> = {
   BITCASK_DISK_FULL: [
     "DISK_FULL",

@@ -59,7 +59,7 @@ interface KvErrorInit {
   readonly message: string;
   /** @default "not-applied" */
   readonly outcome?: Outcome;
-  /** What the code's comment in the contract promises, for example `limit` and `actual`. */
+  /** The details that error.proto documents for the code, for example `limit` and `actual`. */
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
@@ -81,7 +81,7 @@ export class KvError extends Error {
   }
 }
 
-/** The error of a field whose value is outside its range. `field` as the contract spells it. */
+/** Creates the error for an invalid request field. `field` is its name in the .proto files. */
 export function invalidField(field: string, problem: string): KvError {
   return new KvError({
     code: "FIELD_INVALID",
@@ -100,7 +100,10 @@ export function isReusedWriteId({ code, metadata }: KvError): boolean {
   return code === "FIELD_INVALID" && metadata["field"] === "write_id";
 }
 
-/** Shortens a client's name for a message, without the half surrogate that trailers refuse. */
+/**
+ * Shortens a client-supplied name for an error message. It avoids ending in half a surrogate pair,
+ * which gRPC trailers reject.
+ */
 export function shownName(name: string): string {
   return name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
 }

@@ -25,7 +25,7 @@ export interface KvLimits {
 
 export const MAX_KEY_BYTES = 65_535;
 
-/** 100 years keep every expiry a safe integer and a valid date. */
+/** The longest TTL is 100 years, so that every expiry is a safe integer and a valid date. */
 const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
 
 /** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE` */

@@ -25,7 +25,10 @@ export interface PutOperation {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly ttlMs: number;
-  /** Only in a commit: `ttlMs` applies only if the key is absent. Needs feature level 7. */
+  /**
+   * If true, an existing key keeps its expiry, and `ttlMs` applies only to a new key. It is allowed
+   * only in a commit, and needs feature level 7.
+   */
   readonly keepTtl?: boolean | undefined;
 }
 
@@ -73,13 +76,13 @@ export interface Increment {
 
 export type Compare = Condition & {
   readonly key: Uint8Array;
-  /** A JSON comparison does not round its numbers. Needs feature level 8. */
+  /** If set, a JSON comparison compares numbers without rounding. Needs feature level 8. */
   readonly exact?: true;
   /** With `exact`: how many bytes of stored values the whole command may parse. */
   readonly parseBytes?: number;
   /**
-   * With `exact`: `roundsFractions` and `known` count, and exceeding `parseBytes` leaves the write ID
-   * unused. Needs feature level 9.
+   * If set with `exact`, `roundsFractions` and `known` take effect, and exceeding `parseBytes` does
+   * not use up the write ID. Needs feature level 9.
    */
   readonly deferrable?: true;
 };
@@ -100,7 +103,7 @@ export interface ScanRequest extends KeyBounds {
   readonly keysOnly: boolean;
   /** With `keysOnly`, allows pages that have a `count` instead of entries. */
   readonly countOnly?: boolean | undefined;
-  /** It comes from an earlier page of the same range and direction. */
+  /** Where to resume. It must come from an earlier page of the same range and direction. */
   readonly cursor: Uint8Array;
   /** Keys per page at most. */
   readonly pageSize: number;

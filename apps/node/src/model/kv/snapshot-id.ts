@@ -14,7 +14,7 @@ const ID = struct({
   shardCount: varint,
   /** Keyspaces from this number on were created later. */
   nextKeyspace: varint,
-  /** In the cluster's time. */
+  /** When the snapshot was taken, by the cluster's clock. */
   takenAtMs: varint,
 });
 export type SnapshotScope = Omit<ValueOf<typeof ID>, "secret">;
@@ -37,7 +37,9 @@ export function scopeOf(id: Uint8Array): SnapshotScope {
   throw invalidField("snapshot_id", "was not issued by OpenSnapshot");
 }
 
-/** @param shards those that a node has lost, if it still holds others */
+/**
+ * @param shards the shards whose part of the snapshot a node has lost, if it still has other parts
+ */
 export function snapshotLost(why: string, shards?: readonly number[]): KvError {
   const listed = shards && { shards: shards.slice(0, LISTED_SHARDS).join() };
   return new KvError({

@@ -1,9 +1,15 @@
 /** Detects changes after which no administrator could authenticate. Pure, as the map requires. */
 import { type AccessState, allRoles, isAdminRole, type User } from "./access-state.js";
 
-/** A token that expires sooner only postpones the lockout that a removal causes. */
+/**
+ * After credentials are removed, an administrator must have access for at least this long. A token
+ * that expires sooner would only postpone the lockout.
+ */
 const MIN_AFTER_REMOVAL = { ms: 86_400_000, text: "24 hours" };
-/** A cluster may use only short-lived tokens, so enabling needs just the time to renew one. */
+/**
+ * Enabling access control requires only enough time to renew a token, because a cluster may use
+ * only short-lived tokens.
+ */
 const MIN_AFTER_ENABLING = { ms: 300_000, text: "5 minutes" };
 
 export function adminsOf(state: AccessState): User[] {
@@ -12,10 +18,11 @@ export function adminsOf(state: AccessState): User[] {
 }
 
 /**
- * A certificate name alone proves nothing: the nodes may not verify certificates, and nobody may
- * hold one with that name. So only the certificate that the caller presented counts.
+ * Checks that an administrator could still authenticate after a change. Of certificates, only the
+ * one that the caller presented counts. A configured certificate name proves nothing: the nodes may
+ * not verify certificates, and nobody may hold one with that name.
  * @param presented the names in the caller's verified certificate
- * @returns why the change must be refused, if it must
+ * @returns the reason for refusing the change, or undefined if it is safe
  */
 export function lockoutReason(
   before: AccessState,

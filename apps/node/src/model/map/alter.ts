@@ -98,7 +98,7 @@ export function checkLevels(map: ClusterMap, levels: Levels): void {
   }
 }
 
-/** The replicas of the shards that have the fewest and the most. */
+/** The smallest and the largest number of replicas that any shard has. */
 function replicaCounts({ shards }: ClusterMap): { fewest: number; most: number } {
   const counts = shards.map(({ replicas }) => replicas.length);
   return { fewest: Math.min(...counts), most: Math.max(...counts) };

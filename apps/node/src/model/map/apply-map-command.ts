@@ -41,7 +41,10 @@ import { beginSplit, cancelSplit, finishSplit, growShards, setAutoSplit } from "
 import { changeStandby } from "./standby.js";
 
 const MAX_KEYSPACES = 1024;
-/** An unfinished restore keeps its progress in such a keyspace. One of them does not count. */
+/**
+ * Matches the keyspace in which an unfinished restore keeps its progress. One such keyspace is
+ * exempt from `MAX_KEYSPACES`.
+ */
 export const RESTORE_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
 const MAX_NODES = 1000;
 
@@ -202,7 +205,9 @@ function claimNode(map: ClusterMap, node: MapNode, claim: Claim): MapChange {
   throw refuse("CLUSTER_STATE", `node ${node.id} has started on another copy of its data`);
 }
 
-/** Two nodes at one address would each be taken for the other. */
+/**
+ * Refuses addresses that another node has, because the two nodes would be mistaken for each other.
+ */
 function requireFreeAddresses(map: ClusterMap, self: number | undefined, facts: NodeFacts): void {
   const { grpcAddr, raftAddr } = facts;
   for (const node of map.nodes) {

@@ -32,7 +32,10 @@ export function reportBackup(
   return changed(map, { backups });
 }
 
-/** Remembers a backup that the target no longer has, as when its volume is not mounted. */
+/**
+ * Merges a feed's new report with its previous one. If the backup's ID has changed, `replacedId`
+ * remembers the original. That happens, for example, when the target's volume is not mounted.
+ */
 function succeeding(before: MapFeed | undefined, { replacedId, ...feed }: MapFeed): MapFeed {
   const { id = before?.id } = feed;
   if (id === undefined) return feed;
@@ -40,7 +43,7 @@ function succeeding(before: MapFeed | undefined, { replacedId, ...feed }: MapFee
   return { ...feed, id, ...(original !== id && { replacedId: original }) };
 }
 
-/** Without a target, it forgets everything. */
+/** Removes the status of one target's backup, or of all backups if `target` is empty. */
 export function forgetBackups(map: ClusterMap, target = ""): MapChange {
   const { backups, ...rest } = map;
   if (backups === undefined) return done(map);
@@ -59,7 +62,10 @@ interface FeedAges extends Omit<MapFeed, "reportedAtMs" | "lastGapAtMs"> {
   readonly lastGapAgeMs: number | undefined;
 }
 
-/** The lag of a backup follower that has fallen silent grows with time. */
+/**
+ * Computes how old the backups are. For a follower that has stopped reporting, the time since its
+ * last report is added to its lag.
+ */
 export function backupAges({ backups }: ClusterMap, nowMs: number): BackupAges | undefined {
   if (backups === undefined) return undefined;
   const since = (atMs: number): number => Math.max(0, Math.round(nowMs - atMs));

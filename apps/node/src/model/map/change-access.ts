@@ -45,7 +45,10 @@ export function changeAccess(
   return changed(map, { access });
 }
 
-/** A later keyspace of the same name must not be open to the users of a dropped one. */
+/**
+ * Removes all grants on a dropped keyspace, so that they do not apply to a later keyspace of the
+ * same name.
+ */
 export function withoutGrantsOn(access: AccessState, keyspace: string): AccessState {
   const roles = access.roles.map((role) => ({
     ...role,

@@ -26,8 +26,9 @@ interface Handover {
 }
 
 /**
+ * Reorders each shard's replicas so that the preferred leaders are balanced by weight.
  * @param placement each shard's replicas, the preferred leader first
- * @param sizes relative, by shard; 1 where absent
+ * @param sizes the relative size of each shard; a missing size counts as 1
  */
 export function evenLeaders(
   placement: Placement,

@@ -14,7 +14,10 @@ export const FEATURE_LEVELS = {
   first: 0,
   /** The map has a level, and unknown fields are kept as they are. */
   openFields: 1,
-  /** Shards know set-ttl, take with its holds, delete-range, and writes that keep an expiry. */
+  /**
+   * Shards support set-ttl, take (which can hold entries back from other callers), delete-range,
+   * and writes that keep an expiry.
+   */
   expireAndTake: 2,
   /** The map has users, roles and quotas, and peers know traced calls. */
   operations: 3,
@@ -26,7 +29,10 @@ export const FEATURE_LEVELS = {
   transactions: 6,
   /** Shards can be split, and routed calls carry their generation. */
   splits: 7,
-  /** Shards know the marks of cuts, and peers know the calls of snapshots. */
+  /**
+   * Shards can mark a cut (the state of all shards at one instant), and peers support the calls for
+   * snapshots.
+   */
   snapshots: 7,
   /** The replication factor and the settings of keyspaces can be changed. */
   alterations: 7,
@@ -62,15 +68,15 @@ export const FEATURE_LEVELS = {
   exactRequests: 8,
   /** Every node states its Raft history, so a replica is checked for a fork before it is deleted. */
   forkDetection: 8,
-  /** The HTTP API reads cursors that name their listing. */
+  /** The HTTP API accepts cursors that include the listing's parameters. */
   listCursors: 8,
-  /** Nodes pin the views of a cut for a backup. */
+  /** Nodes can keep their stores' state at a cut open for a backup. */
   orderedBackups: 8,
   /** Nodes keep a journal of changed quorum keys once a continuous backup asks for it. */
   quorumJournals: 8,
   /** The map records that a continuous backup needs a new base. */
   baseReports: 8,
-  /** Peers know the calls that keep a resent write from running on a second node. */
+  /** Peers support the calls that keep a resent write from running on a second node. */
   writeClaims: 8,
   /** A shard tells a cut's coordinator whether it has changed, and how long its writes waited. */
   pacedCuts: 8,

@@ -44,7 +44,8 @@ export function genesisMap(
     .map((founder, at): MapNode => ({ ...founder, number: at + 1, state: "active" }));
   const { replicationFactor, virtualNodes } = shape;
   const members = { nodes, replicationFactor, featureLevel };
-  // A placement that depends on the level begins at that level, so that no balancer undoes it.
+  // If the placement relies on host zones, record the feature level at once. Otherwise the balancer
+  // would undo the placement.
   const needsLevel = separatesHosts(members) && countHosts(nodes) < nodes.length;
   const zoned = nodes.map((node) => ({ ...node, zone: zoneOf(members, node.number) }));
   const placement = placeReplicas(zoned, shape);
@@ -72,8 +73,8 @@ export function genesisMap(
 }
 
 /**
- * Places the replicas of all shards on these nodes: for each shard their numbers, the preferred
- * leader first. What can stay as in `previous` stays.
+ * Places the replicas of all shards on these nodes. Returns each shard's node numbers, the
+ * preferred leader first. Replicas stay where `previous` has them if possible.
  */
 export function placeReplicas(
   nodes: readonly MapNode[],

@@ -42,7 +42,7 @@ export const setQuotaSchema = quotaSchema
   .partial()
   .extend({ type: z.literal("set-quota"), keyspace: z.string().max(64) });
 
-/** What a standby takes over from its primary. */
+/** The keyspaces, users and roles that a standby copies from its primary. */
 export const catalogSchema = z.object({
   keyspaces: z.array(
     z.object({
@@ -53,7 +53,7 @@ export const catalogSchema = z.object({
       quota: quotaSchema.optional(),
     }),
   ),
-  /** For the first quorum keyspace. */
+  /** The quorum secret to use if this creates the standby's first quorum keyspace. */
   secret: text,
   /** `keptUser` stays as it is, with its roles, whatever the primary has done to it. */
   access: accessSchema.extend({ keptUser: text.optional() }).optional(),
@@ -62,8 +62,9 @@ export const catalogSchema = z.object({
 export const mapCommandSchema = z.discriminatedUnion("type", [
   // Sets the initial map. It has no effect if the same cluster already has one.
   command("found", { map: mapSchema }),
-  // Repeated by the same node, it only updates the facts. `featureLevel` is the highest that the
-  // node's release knows, and is given only where the map has a level.
+  // Adds a node. If the same node repeats it, it only updates its addresses, zone and weight.
+  // `featureLevel` is the highest level that the node supports, and is sent only if the map has a
+  // level.
   command("add-node", {
     id: text,
     joinToken: text,
@@ -108,13 +109,14 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     // check of admin-lockout.ts.
     presented: z.array(z.string()).readonly().optional(),
   }),
-  // From now on `move.add` may keep a replica.
+  // Records a replica move. From now on, node `move.add` may have a replica.
   command("begin-move", { ...ofShard, move: moveSchema }),
-  // That very move is over, and `replicas` is what the configuration of the shard's group says.
+  // Ends the given move. `replicas` is the membership of the shard's Raft group after it.
   command("finish-move", { ...ofShard, move: moveSchema, replicas }),
   // The same replicas in another order; the first one should lead.
   command("set-replica-order", { ...ofShard, replicas }),
-  // From feature level 7, as are the next four. A target equal to the shard count ends a growth.
+  // This and the next four commands need feature level 7. A target equal to the current shard count
+  // stops further splits.
   command("grow-shards", { target: count, reason: splitReason, ifEpoch: count.optional() }),
   // Turning it off also ends an automatic growth. `stopsGrowth` ends a requested one too.
   command("set-auto-split", { isOn: z.boolean(), stopsGrowth: z.boolean().optional() }),
@@ -129,7 +131,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   }),
   // Only one of `finish-split` and `cancel-split` succeeds for an intent.
   command("cancel-split", { shard: ofShard.shard, epoch: count, failure: z.string().optional() }),
-  // Only a standby has the next three. It is created at feature level 7.
+  // The next three commands apply only to a standby, which always has at least feature level 7.
   command("claim-standby", { term: count, holder: z.string().max(64), isPromoting: z.boolean() }),
   command("update-standby", {
     term: count,
@@ -138,7 +140,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     catalog: catalogSchema.optional(),
   }),
   command("promote-standby", { term: count, promotion: promotionSchema }),
-  // From feature level 7, as is the next.
+  // This and the next command need feature level 7.
   command("report-backup", { backupAtMs: z.int().optional(), feed: feedSchema.optional() }),
   command("forget-backups", { target: z.string().max(1024) }),
   command("pause-balancer", { isPaused: z.boolean() }),
@@ -146,7 +148,9 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("raise-feature-level", { level: count, ifEpoch: count }),
 ]);
 
-/** A map never changes, and every peer that starts asks for it. */
+/**
+ * Caches each map's encoding, because a map is immutable and every peer that starts asks for it.
+ */
 const ENCODED = new WeakMap<ClusterMap, Uint8Array>();
 
 /** Callers share the bytes, and must not change them. */
