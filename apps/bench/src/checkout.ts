@@ -28,7 +28,10 @@ export function importFrom<Path extends keyof Modules>(checkout: string, path: P
   return import(pathToFileURL(join(checkout, path)).href) as Promise<Modules[Path]>;
 }
 
-/** Resolves a path from where the command was typed, which npm has left. */
+/**
+ * Resolves a path relative to the directory in which the user ran the command. npm changes the
+ * working directory, but keeps the original in `INIT_CWD`.
+ */
 export function fromCaller(path: string): string {
   return resolve(process.env["INIT_CWD"] ?? ".", path);
 }

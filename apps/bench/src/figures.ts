@@ -9,12 +9,15 @@ export function ascending(values: readonly number[]): number[] {
   return values.toSorted((a, b) => a - b);
 }
 
-/** Of an even number of values, the upper middle one. */
+/** Returns the median. For an even number of values, it is the upper of the middle two. */
 export function median(values: readonly number[]): number {
   return quantile(ascending(values), 0.5);
 }
 
-/** Of an even number of values, the geometric mean of the middle two, which favours no side. */
+/**
+ * Returns the median. For an even number of values, it is the geometric mean of the middle two,
+ * which favours neither side of a comparison.
+ */
 export function evenMedian(values: readonly number[]): number {
   return Math.sqrt(median(values) * quantile(ascending(values).toReversed(), 0.5));
 }

@@ -1,4 +1,4 @@
-/** Ways to put load on a store, and the keys that it is made of. */
+/** Load generators for the benchmarks, and the keys and values that they use. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ascending, quantile } from "./figures.js";
 
@@ -31,7 +31,7 @@ export interface Client extends Store {
 
 export type Measurement = Readonly<Record<"calls" | "opsPerSecond" | "p50Ms" | "p99Ms", number>>;
 
-/** Gives each of `count` keys of 16 bytes once, out of order. */
+/** Maps the numbers below `count` to distinct 16-byte keys, in scattered order. */
 export function keyOf(number: number, count: number): Buffer {
   return Buffer.from(`key-${String((number * 7919) % count).padStart(12, "0")}`);
 }
@@ -98,7 +98,10 @@ export async function measure(
   return { calls, opsPerSecond, p50Ms: quantile(sorted, 0.5), p99Ms: quantile(sorted, 0.99) };
 }
 
-/** Mostly by few callers: V8 optimises code that runs once per round only after many rounds. */
+/**
+ * Warms up a store, mostly with few callers. That produces many small batches, which V8 needs to
+ * optimise code that runs once per batch.
+ */
 export async function warmUp(store: Store, durationMs: number): Promise<void> {
   const { put, get } = worksOf(store);
   for (const call of [put, get]) {

@@ -40,7 +40,10 @@ export async function runJob(script: string, job: object, nodeFlags: string[] = 
   return { results, ending: `the process exited with ${status}` };
 }
 
-/** A worker sets itself up by its start function, which returns how it answers orders. */
+/**
+ * A worker's start function. It takes the setup, and returns the handler for later messages
+ * (*orders*).
+ */
 type Start = (setup: never) => Promise<(order: never) => unknown>;
 type Answerer<Of extends Start> = Awaited<ReturnType<Of>>;
 

@@ -16,7 +16,8 @@ import { runShell } from "./shell/shell.js";
  */
 export async function runCli(words: readonly string[], ports: CliPorts): Promise<ExitCode> {
   let compat: OpenMode | undefined;
-  // Scripts for the other stores call a node as soon as they have started it.
+  // In a compatibility mode, wait for the node to start, because scripts for the other stores call
+  // a node right after launching it.
   const openClient: CliPorts["openClient"] = (settings) =>
     ports.openClient(settings, compat !== undefined);
   const exitCode = await run(words, { ...ports, openClient }, async (initial) => {
@@ -47,7 +48,7 @@ async function run(
     const parsed = await parse(base);
     const warnings = [
       ...(parsed.kind === "text" ? [] : settingWarnings(parsed.settings, ports.env)),
-      // The runner prints those of a command, also in the shell.
+      // For a command, the runner prints the parser's warnings itself, as it does in the shell.
       ...(parsed.kind === "work" ? [] : (parsed.warnings ?? [])),
     ];
     for (const warning of warnings) await runner.warn(warning, fallback);

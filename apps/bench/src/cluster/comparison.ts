@@ -1,4 +1,7 @@
-/** Runs a part on two checkouts at once, which take turns at every sample. */
+/**
+ * Compares two checkouts by running one benchmark (a *part*) on both at once. They take turns at
+ * every sample.
+ */
 import { evenMedian, fixed, pairedRatio, type Row } from "../figures.js";
 import type { Figures, Sampler } from "./stage.js";
 
@@ -6,7 +9,7 @@ import type { Figures, Sampler } from "./stage.js";
 const RATES = ["opsPerSecond", "perCpuSecond"];
 /** Counts of failed calls. They are summed, since a median would hide rare ones. */
 const FAILURES = ["failed", "failures"];
-/** Calls grow with a sample's duration. */
+/** Figures that are not compared. The number of calls depends on a sample's duration. */
 const UNCOMPARED = ["calls"];
 
 const SIDES = ["before", "now"] as const;
@@ -14,12 +17,12 @@ type Side = (typeof SIDES)[number];
 type Pair = Readonly<Record<Side, Figures>>;
 
 /**
- * Lets two stages meet before each sample. Their samples then run one after the other, while
- * neither does anything else.
+ * Synchronizes the two runs before each sample. Their samples then run one after the other, while
+ * neither run does anything else.
  */
 export class Comparison {
   readonly #pairs = new Map<string, Pair[]>();
-  /** Takes the second side's sample, once the first side waits. */
+  /** Set while one side waits for the other. The second side calls it to run both samples. */
   #meet: ((run: () => Promise<Figures>) => Promise<Pair>) | undefined;
 
   samplerOf(side: Side): Sampler {
@@ -46,7 +49,10 @@ export class Comparison {
     });
   }
 
-  /** The order is random, because a fixed pattern could correlate with the part's own. */
+  /**
+   * Runs both samples in random order, because a fixed pattern could correlate with the benchmark's
+   * own order.
+   */
   async #run(label: string, now: () => Promise<Figures>, before: () => Promise<Figures>) {
     const pair =
       Math.random() < 0.5

@@ -1,4 +1,7 @@
-/** What a part of the benchmark runs on: its settings, its clean-up and its samples. */
+/**
+ * The cluster benchmark consists of named *parts*. A `Stage` is the environment in which one part
+ * runs: it has the settings, closes the part's resources and stores its samples.
+ */
 import { fixed, median } from "../figures.js";
 
 export interface Settings {
@@ -6,7 +9,7 @@ export interface Settings {
   readonly checkout: string;
   /** All checkouts of the run, this one included. They must take the same samples. */
   readonly checkouts: readonly string[];
-  /** For the part's data; removed afterwards. */
+  /** The directory for the part's data. It is removed afterwards. */
   readonly directory: string;
   readonly rounds: number;
   /** The duration of one measurement. */

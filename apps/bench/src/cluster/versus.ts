@@ -5,7 +5,7 @@ import type { Cell, Stage } from "./stage.js";
 
 export interface Workload {
   readonly name: string;
-  /** By "Titan" and "etcd". */
+  /** The servers to measure, keyed by "Titan" and "etcd". */
   readonly stores: ReadonlyMap<string, Servers>;
 }
 

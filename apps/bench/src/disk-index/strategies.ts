@@ -17,7 +17,10 @@ const SETTINGS: Record<string, BitcaskOptions> = {
   "`levelled`": { indexCompactionStrategy: "levelled" },
   "`levelled`, growth 4": { indexCompactionStrategy: "levelled", indexLevelGrowth: 4 },
 };
-/** The smallest memtable gives the index as many levels as 40 times the keys have by default. */
+/**
+ * With the smallest memtable, the index has as many levels as it would have by default with 40
+ * times as many keys.
+ */
 const STORE = {
   index: "disk",
   indexMemtableBytes: 65_536,

@@ -29,11 +29,11 @@ export interface Figures {
   readonly step: Step;
   readonly operations: number;
   readonly ms: number;
-  /** Of all threads. */
+  /** The CPU time of all threads. */
   readonly cpuMs: number;
   /** The longest delay of the event loop. */
   readonly stallMs: number;
-  /** The peak of the process so far. */
+  /** The peak resident memory of the process so far. */
   readonly residentBytes: number;
 }
 
@@ -77,7 +77,7 @@ async function readCold(isPresent: boolean): Promise<number> {
   const count = Math.ceil(job.keys / KEYS_PER_COLD_READ);
   const read = async (): Promise<void> => {
     check(await engine.get?.(randomKey(isPresent)), isPresent);
-    // Like a request, the next call arrives in another turn, even if this one did not wait.
+    // Yield to the event loop between calls, as with real requests, even if this call did not wait.
     await setImmediate();
   };
   await repeat(read, CALLERS, count);

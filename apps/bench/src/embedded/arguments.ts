@@ -23,7 +23,10 @@ export type Arguments = ReturnType<typeof parseArguments>;
 
 const QUICK = { rounds: 1, keys: 20_000, seconds: 0.1 };
 const FULL = { rounds: 5, keys: 1_000_000, seconds: 1 };
-/** Ten times as many must fit 32 bits, and a tenth must hold a scan of 100 from any start. */
+/**
+ * The allowed range of `--keys`. Ten times the maximum must fit in 32 bits. A tenth of the minimum
+ * must allow a scan of 100 rows from any start.
+ */
 const KEYS = { min: 10_000, max: 100_000_000 };
 
 /** @throws TypeError that says what is wrong */

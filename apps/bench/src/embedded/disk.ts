@@ -11,8 +11,8 @@ async function filesOf(directory: string): Promise<string[]> {
 }
 
 /**
- * Fsyncs every file: what a store without a call for it needs before its bytes are on disk. The files
- * that it removes meanwhile don't matter.
+ * Fsyncs every file in a directory, for stores that have no sync call of their own. Files that the
+ * store removes meanwhile are skipped.
  */
 export async function syncDirectory(directory: string): Promise<void> {
   for (const path of await filesOf(directory)) {
@@ -22,7 +22,10 @@ export async function syncDirectory(directory: string): Promise<void> {
   }
 }
 
-/** Reads every file. A virtual machine may drop unused pages from its cache within a minute. */
+/**
+ * Reads every file into the page cache. A virtual machine may drop unused pages from its cache
+ * within a minute.
+ */
 export async function cacheDirectory(directory: string): Promise<void> {
   const buffer = Buffer.allocUnsafe(4 * 1024 * 1024);
   for (const path of await filesOf(directory)) {

@@ -15,7 +15,7 @@ export type Phase =
       readonly isAwaited?: boolean;
     }
   | { readonly kind: "get-many"; readonly cache: ValueCache }
-  /** Reads and updates, zipf, with a cache of a tenth. */
+  /** A mix of reads and updates of Zipf-distributed keys, with a cache for a tenth of the data. */
   | { readonly kind: "mix"; readonly readShare: number }
   | { readonly kind: "scan" }
   | { readonly kind: "remove" }
@@ -25,7 +25,7 @@ export type Phase =
   | { readonly kind: "space" }
   /** Durable puts and gets while garbage is collected, relative to no merge. */
   | { readonly kind: "merge-latency" }
-  /** Reads of the system alone, without a store. */
+  /** Plain file reads without a store, as an upper bound for uncached gets. */
   | { readonly kind: "read-floor" };
 
 export type KeyChoice = "uniform" | "zipf" | "missing";
@@ -38,7 +38,7 @@ export interface Job {
   /** The built checkout from which Titan is loaded. */
   readonly checkout: string;
   readonly phase: Phase;
-  /** Exists; holds `keys` keys already unless the phase writes its own. */
+  /** An existing directory. It already has `keys` keys, unless the phase writes its own. */
   readonly directory: string;
   readonly keys: number;
   readonly valueBytes: number;

@@ -1,7 +1,7 @@
 /**
- * Keys and values of the workload. A key is 16 hexadecimal digits, the image of its number under a
- * permutation of 64-bit integers: keys come in no order, never twice, and any number of them can be
- * made without keeping them.
+ * Generates the workload's keys and values. A key is 16 hexadecimal digits, computed from its
+ * number by a permutation of 64-bit integers. So keys are distinct and in random order, and need
+ * not be stored.
  */
 
 /** Bytes of a key; all are ASCII. */
@@ -57,7 +57,10 @@ export class KeySpace {
     this.#seed = seed;
   }
 
-  /** A flat string that no one has hashed yet, as an application would bring it. */
+  /**
+   * Returns the key with this number. It is a new flat string whose hash V8 has not cached, like a
+   * key from a real application.
+   */
   key(number: number): string {
     let left = mix32(this.#seed);
     let right = number >>> 0;
@@ -84,7 +87,10 @@ export class KeySpace {
   }
 }
 
-/** `VALUE_COUNT` values of `valueBytes`, the caller's to read only. */
+/**
+ * Creates `VALUE_COUNT` values of `valueBytes` each. They share memory, so the caller must not
+ * change them.
+ */
 export function createValues(seed: number, valueBytes: number): readonly Buffer[] {
   const random = new Random(seed);
   const pool = Buffer.alloc(VALUE_POOL_BYTES + valueBytes);

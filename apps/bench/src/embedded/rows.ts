@@ -8,9 +8,9 @@ import { type KeyChoice, type Phase, RANKS, type ValueCache } from "./job.js";
 /** What the stores hold while a row is measured. */
 export interface Dataset {
   readonly name: string;
-  /** Ends the ids of rows that several datasets have. */
+  /** Appended to the IDs of rows that exist for several datasets. */
   readonly suffix: string;
-  /** Share of the command's `--keys`. */
+  /** The number of keys, as a multiple of `--keys`. */
   readonly keysFactor: number;
   readonly valueBytes: number;
 }
@@ -18,12 +18,14 @@ export interface Dataset {
 export type Unit = "per second" | "ms" | "bytes" | "times";
 
 export interface Row {
-  /** For `--rows`. */
+  /** The name by which `--rows` selects the row. */
   readonly id: string;
   readonly label: string;
   readonly dataset: Dataset;
   readonly phase: Phase;
-  /** Instead of `phase`, where the row is about something that only Titan can set. */
+  /**
+   * The phase that Titan runs instead of `phase`, if the row needs a setting that only Titan has.
+   */
   readonly titanPhase?: Phase;
   readonly metric: string;
   readonly unit: Unit;
@@ -125,10 +127,13 @@ const SCANS = [
   row("first-scan", "first scan after open", SCAN, ms("firstMs")),
 ];
 
-/** Updates last: what was loaded stays as it was for the rows before. */
+/** The mixes with updates run last, so that earlier rows see the data as it was loaded. */
 const MIXES = [mix("C", 1), mix("B", 0.95), mix("A", 0.5)];
 
-/** No peer reads its keys when it opens, so one stands for all. Each takes minutes to load. */
+/**
+ * Only one peer runs on the largest dataset, because each takes minutes to load it. No peer reads
+ * its keys when it opens, so one is representative.
+ */
 const ONE_PEER = { peers: ["lmdb"] } as const;
 
 /** The rows of a dataset run in this order, so those that change the data come last. */

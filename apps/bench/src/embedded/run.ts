@@ -34,7 +34,9 @@ const NODE_FLAGS = ["--expose-gc", "--max-old-space-size=8192"];
 const LOAD: Phase = { kind: "load" };
 /** Phases that begin with an empty store of their own. */
 const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer", "space"];
-/** What does not vary, or takes so long that it is measured in the first round only. */
+/**
+ * Phases that run only in the first round, because their results do not vary or they take too long.
+ */
 const ONCE: readonly Phase["kind"][] = ["space"];
 
 export class BenchmarkRun {
@@ -62,7 +64,7 @@ export class BenchmarkRun {
     const rows = this.#options.rows.filter((row) => row.dataset === dataset);
     const isKept = dataset.keysFactor > 1;
     for (const phase of phasesOf(rows)) {
-      // Loading ten times as much takes long.
+      // The largest dataset is loaded only once, because that takes long.
       const isOnce = (phase.kind === "load" && isKept) || ONCE.includes(phase.kind);
       if (isOnce && round > 0) continue;
       for (const store of rotated(stores, round)) {
@@ -114,7 +116,10 @@ function remove(directory: string): Promise<void> {
   return rm(directory, { recursive: true, force: true });
 }
 
-/** In the order of the rows, each once, with a load before the first that needs data. */
+/**
+ * Lists the rows' phases in order, without duplicates. A load comes before the first phase that
+ * needs data.
+ */
 function phasesOf(rows: readonly Row[]): readonly Phase[] {
   const phases = new Map<string, Phase>();
   for (const row of rows) {

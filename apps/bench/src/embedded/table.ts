@@ -33,7 +33,11 @@ export function toMarkdown(options: Arguments, outcome: Outcome): string {
   return [...sections, ...outcome.failures].join("\n\n");
 }
 
-/** The titles of its lines state the units, so the cells omit them. @returns at most one table */
+/**
+ * Builds the table of latencies during a merge. The row titles state the units, so the cells omit
+ * them.
+ * @returns one table, or none if no such row was measured
+ */
 function mergeTable(rows: readonly Row[], outcome: Outcome): string[] {
   const cells = rows.flatMap((row) => (row.grid === undefined ? [] : [{ ...row.grid, row }]));
   if (cells.length === 0) return [];

@@ -38,8 +38,8 @@ const CHEAPEST = {
 };
 
 /**
- * Stands for a program's own heap. V8 starts no incremental collection in a heap under 8 MiB, which
- * would favour a store whose code happens to keep the worker just below that.
+ * Simulates an application's own heap. V8 starts no incremental collection in a heap under 8 MiB,
+ * which would favour a store whose code happens to keep the worker just below that.
  */
 const BALLAST = Array.from({ length: 500_000 }, () => 0);
 Object.assign(globalThis, { BALLAST });

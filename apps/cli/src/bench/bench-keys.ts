@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import type { ByteClient } from "../ports.js";
 
-/** The digits of {@link benchKey} suffice up to here. */
+/** The most keys that a benchmark may use. Their numbers fit the ten digits of {@link benchKey}. */
 export const MAX_BENCH_KEYS = 1_000_000_000;
 const FORM = /^key-\d{10}$/;
 /** Well below what servers take at once by default. */

@@ -42,7 +42,10 @@ export class Measurement {
 
   constructor(readonly operation: BenchOperation) {}
 
-  /** A failed call has no latency: one that failed at once would make the others look good. */
+  /**
+   * Records one call. The latency of a failed call is ignored, because quick failures would improve
+   * the percentiles.
+   */
   record(outcome: CallOutcome, latencyMs: number): void {
     if (typeof outcome === "string") {
       this.#histogram.record(latencyMs);

@@ -26,7 +26,10 @@ export class CertificateDirectory {
     if (found !== undefined) throw new UsageError(`${found} already exists: ${advice}`);
   }
 
-  /** The CA that ca.key belongs to, and all of ca.crt, which holds several during a rotation. */
+  /**
+   * Reads the CA whose key is ca.key. `bundle` is all of ca.crt, which has several CAs during a
+   * rotation.
+   */
   async readCa(): Promise<KeyedCertificate & { readonly bundle: string }> {
     const { certFile, keyFile } = this.filesOf("ca");
     try {
@@ -49,7 +52,7 @@ export class CertificateDirectory {
   /** The certificate goes first, so that an interrupted rotation leaves a CA that works. */
   async write(name: string, { pem, key }: KeyedCertificate): Promise<void> {
     const { certFile, keyFile } = this.filesOf(name);
-    // If this fails, so does the first file, with the reason.
+    // Ignore a failure here. Writing the first file then fails too, and reports the reason.
     await mkdir(this.#path, { recursive: true }).catch(() => undefined);
     await replace(certFile, pem);
     await chmod(certFile, 0o644);

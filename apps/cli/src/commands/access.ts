@@ -186,7 +186,10 @@ async function createToken(
   }
 }
 
-/** The cluster cannot know that the only copy of a token is about to be overwritten. */
+/**
+ * Refuses to overwrite a file that holds an administrator's token with the token of a user who is
+ * none. The cluster cannot detect this way of locking yourself out.
+ */
 async function checkReplaceable(
   { client, call, ports }: CommandContext,
   path: string,

@@ -9,7 +9,10 @@ import type { NewFile } from "../ports.js";
 
 type Signal = AbortSignal | undefined;
 
-/** Also true of URLs that the SDK refuses, so that they never become directories. */
+/**
+ * Whether a location is a URL. That includes URLs that the SDK does not support, so that they are
+ * never treated as directory names.
+ */
 export function isUrl(location: string): boolean {
   return /^(s3:|[a-z][a-z\d+]+:\/\/)/i.test(location);
 }
@@ -72,7 +75,7 @@ export async function isGone(location: string, signal: Signal): Promise<boolean>
   }
 }
 
-/** An object that is written when it is committed. */
+/** Creates an S3 object whose content is buffered and uploaded on `commit`. */
 export async function newObject(url: string, signal: Signal): Promise<NewFile> {
   const [storage, name] = await parentOf(url, signal);
   // A wrong bucket or credentials should be reported before the work is done.

@@ -29,7 +29,10 @@ async function setUp(stage: Stage, backend: Setup["backend"]): Promise<Setup> {
   return { backend, endpoints: titan.nodes.map(({ address }) => address) };
 }
 
-/** @param size the calls of each process in a burst. With several processes, a pool makes a fifth. */
+/**
+ * @param size the number of calls that each process makes in a burst. With several processes, the
+ *   pool makes a fifth as many.
+ */
 export const bursts =
   (backend: Setup["backend"], size: number, processes = 1): Part =>
   async (stage) => {

@@ -1,6 +1,7 @@
 /**
- * GeoNames' cities with two indexes. Embedded, `@titan/collections` is compared with node:sqlite, and
- * in a cluster with the same indexes maintained by hand.
+ * Benchmarks a collection of GeoNames' cities with two indexes. Embedded, `@titan/collections` is
+ * compared with node:sqlite. In a cluster, it is compared with application code that maintains the
+ * same indexes.
  */
 
 import { join } from "node:path";

@@ -59,7 +59,10 @@ export const distantNodes = atDistance(async ({ stage, delayMs, record }) => {
   await record("Copy of a replica", () => rateTo(titan, spare, replace));
 });
 
-/** Times the middle of the rows on their way to a node, since `begin` takes effect only later. */
+/**
+ * Measures the rate at which the rows reach a node. It times only the span from 10 % to 90 % of the
+ * bytes, because `begin` takes effect after a delay.
+ */
 async function rateTo(titan: Titan, node: TitanNode, begin: () => unknown): Promise<number> {
   const delivered = () => titan.cluster.network.deliveredBytes(titan.nodes.indexOf(node));
   const before = delivered();

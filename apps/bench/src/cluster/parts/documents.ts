@@ -62,7 +62,10 @@ export const documents: Part = async (stage) => {
   return `${table(head, rows)}\n\nFailed calls: ${failed.join(", ")}.`;
 };
 
-/** Each call of the result loads the next {@link LOAD} of all `keys`. */
+/**
+ * Returns a function that loads the next `LOAD.keys` keys each time it is called (see
+ * {@link LOAD}).
+ */
 function loaderOf(store: Subject, keys: number) {
   let next = 0;
   const entry = () => ({ key: keyOf(next, keys), value: pick(VALUES, next++) });

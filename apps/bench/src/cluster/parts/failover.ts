@@ -1,4 +1,7 @@
-/** From kill -9 of a node to the next successful write on every shard, compared with etcd's. */
+/**
+ * Measures the time from `kill -9` of a node until every shard accepts a write again, and compares
+ * it with etcd.
+ */
 import { fixed, table } from "../../figures.js";
 import { pick, untilAnswered, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";

@@ -19,7 +19,9 @@ import type { Part } from "../stage.js";
 import type { startBackupFollower } from "../workers/follower.js";
 
 const PEAK_CALLERS = 1024;
-/** An open loop keeps every latency, so a long one runs in steps. */
+/**
+ * `measureOpen` keeps every latency in memory, so a long run is divided into steps of this length.
+ */
 const STEP_MS = 10_000;
 const MAX_PLAIN_MS = 60_000;
 const MAX_BASE_SECONDS = 600;
@@ -32,7 +34,8 @@ export function follow(keys: number): Part {
     await titan.leaders();
     const client = await titan.connect();
     await repeat((batch) => client.batch(batchOf(batch, keys)), 1, keys / BATCH_PUTS);
-    // A delta has a key once, so no key is written twice within one.
+    // Cycle through all keys. The backup saves a key only once per interval, so repeated keys would
+    // reduce its work.
     let puts = 0;
     const put: Call = () => client.put(keyOf(puts++, keys), VALUE);
     await measure(put, PEAK_CALLERS, Math.min(ms, STEP_MS));
@@ -41,7 +44,8 @@ export function follow(keys: number): Part {
       const before = { cpu: cpuMicros(titan.pids), puts };
       let p99Ms = 0;
       for (let leftMs = durationMs; leftMs > 0; leftMs -= STEP_MS) {
-        // A step bounds its calls, so a stall shows in the latency and does not end the run.
+        // Allow any number of calls in flight, so that a stall shows as latency instead of ending
+        // the run. The step's length bounds them.
         const step = await measureOpen(put, rate, Math.min(leftMs, STEP_MS), Infinity);
         p99Ms = Math.max(p99Ms, step.p99Ms);
       }

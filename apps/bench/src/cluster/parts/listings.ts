@@ -10,7 +10,7 @@ import { versusEtcd } from "../versus.js";
 const USERS = 2_000;
 const KEYS_PER_USER = 10;
 const WARM_UP_MS = 5_000;
-/** The SDK changes its node after 64 scans, and each node must have run the code. */
+/** The SDK switches to another node after 64 scans, so this many calls warm up all three nodes. */
 const WARM_UP_CALLS = 3 * 64;
 
 const userOf = (sequence: number): string =>

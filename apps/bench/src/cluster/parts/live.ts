@@ -25,7 +25,7 @@ function orderOf(id: number): Order {
   return { id, customer: id % CUSTOMERS, status: "open", placed: id, note: "x".repeat(200) };
 }
 
-/** Reads a view until the order `id` leads its page. */
+/** Reads a live query's pages until the order `id` is the first item. */
 async function readUntil(view: LiveView<Order>, id: number): Promise<void> {
   for (let page = await view.next(); page.done !== true; page = await view.next()) {
     if (page.value.items[0]?.id === id) return;

@@ -29,7 +29,7 @@ const REQUESTS = {
 };
 type Work = keyof typeof REQUESTS;
 
-/** The arguments of h2load, and the least that each successful call returns. */
+/** Builds h2load's arguments for a workload, and the minimum size of a successful response. */
 type Request = (address: string, work: Work) => Promise<{ args: string[]; responseBytes: number }>;
 
 interface Subject extends Record<"leader" | "follower", string> {

@@ -29,7 +29,10 @@ const WORKERS = 8;
 const BACKLOG = 100_000;
 const JOBS_PER_SECOND = 2_000;
 const BATCH = Array.from({ length: 1_000 }, (_, order) => ({ to: "ada@example.com", order }));
-/** Each title, with Titan's way and the peer's. In the first two rows, each job ends by itself in both. */
+/**
+ * Each row has its title, then the entry of `ways` to use for Titan and for pg-boss. In the first
+ * two rows, both stores complete jobs one by one.
+ */
 const ROWS = [
   ["`concurrency: 8`; eight workers of pg-boss", "together", "separate"],
   ["Eight calls of `work`; eight workers of pg-boss", "separate", "separate"],
@@ -44,7 +47,9 @@ interface IdleWorker {
 interface Subject {
   readonly name: string;
   addBatch(): Promise<unknown>;
-  /** Each way runs at least so many jobs, and returns their number. */
+  /**
+   * The ways to process jobs, by name. Each runs at least `jobs` jobs, and returns how many it ran.
+   */
   readonly ways: Readonly<Record<string, (jobs: number) => Promise<number>>>;
   /** Starts a worker on a second queue, which is empty. */
   startIdleWorker(onJob: () => void): Promise<IdleWorker>;
@@ -106,7 +111,10 @@ async function titanSubject(
   };
 }
 
-/** Its own workers pause between polls, so loops fetch and complete the backlog directly. */
+/**
+ * Starts pg-boss. Its own workers pause between polls, so the benchmark fetches and completes jobs
+ * in its own loops.
+ */
 async function startPeer(stage: Stage): Promise<Subject[]> {
   const hasPostgres = spawnSync("postgres", ["--version"]).status === 0;
   if (!hasPostgres || Number.parseInt(process.versions.node, 10) < 22) {
@@ -181,7 +189,10 @@ async function measureDelay(subject: Subject): Promise<Figures> {
   return { ms: median(delays) };
 }
 
-/** A lead is above 1 if Titan is ahead, so that of a time is the peer's figure divided by Titan's. */
+/**
+ * Builds the result tables. "Titan's lead" is above 1 if Titan is better, so for times it is the
+ * peer's figure divided by Titan's.
+ */
 function tablesOf(stage: Stage, names: readonly string[]): string {
   const rowOf = (field: string, [title, way, peerWay]: readonly [string, string, string]): Row => {
     const labels = names.map((name) => `${name}, ${way}`);

@@ -100,7 +100,10 @@ async function measureRates(stage: Stage, works: Works): Promise<string> {
   ]);
 }
 
-/** Each fault hits the node that coordinates most calls. All works run at the same time. */
+/**
+ * Measures how long each fault pauses calls. The fault hits the busiest node, while all workloads
+ * run at the same time.
+ */
 async function measurePauses(stage: Stage, titan: Titan, works: Works): Promise<string> {
   const everyWork: Call = (at) => Promise.allSettled(Object.values(works).map((call) => call(at)));
   for (let round = 0; round < Math.min(stage.settings.rounds, stage.settings.trials); round += 1) {

@@ -1,6 +1,6 @@
 /**
- * Whether a larger cluster could carry more. All nodes share this machine, so the measure is the CPU
- * time that the busiest one spends per operation, with even leaders.
+ * Estimates whether a larger cluster could handle more load. All nodes share this machine, so it
+ * measures the CPU time per operation on the busiest node, with leaders spread evenly.
  */
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
@@ -12,14 +12,20 @@ import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
 const SIZES = [3, 6, 12] as const;
-/** Every size leads them evenly. */
+/** This number of shards divides evenly among the nodes of every cluster size. */
 const SHARDS = 24;
 const KEY_COUNT = 20_000;
-/** CPU time is counted in steps of 10 ms, and twelve nodes get little each. */
+/**
+ * Samples run this many times longer than usual, because CPU time is counted in steps of 10 ms and
+ * each of twelve nodes uses little.
+ */
 const DURATION_FACTOR = 5;
-/** So many nodes on few cores may hold an election. */
+/** Retry writes, because many nodes on few cores can cause an election. */
 const RETRY = { retryUnknown: true };
-/** The SDK's default would leave each of twelve nodes fewer calls at once than the others get. */
+/**
+ * Raises the SDK's limit on concurrent calls. The default would give each of twelve nodes fewer
+ * than a smaller cluster's nodes get.
+ */
 const MAX_CALLS = 65_536;
 /** Callers and warm-up are per node, since each node batches and optimizes its code by itself. */
 const LOADS = {

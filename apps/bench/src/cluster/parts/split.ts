@@ -87,7 +87,10 @@ async function sampleSplit(stage: Stage, index: string, count: number): Promise<
   });
 }
 
-/** The bytes of an average node, once they have stayed within 1 % for longer than a trim waits. */
+/**
+ * Waits until the disk use has stayed within 1 % for longer than a split delays its cleanup.
+ * Returns the final and the peak bytes per node.
+ */
 async function untilQuiet({ directory, nodes }: Titan): Promise<{ bytes: number; peak: number }> {
   const looks: number[] = [];
   for (let waitedMs = 0; waitedMs < QUIET.timeoutMs; waitedMs += QUIET.everyMs) {

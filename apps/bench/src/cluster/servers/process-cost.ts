@@ -8,7 +8,10 @@ export interface Servers {
   readonly run: () => Promise<Pick<Measurement, "calls" | "opsPerSecond">>;
 }
 
-/** A number in proc(5)'s stat, counted as there. The name, field 2, may hold blanks. */
+/**
+ * Reads a numeric field of /proc/PID/stat, numbered as in proc(5). Field 2, the name, may contain
+ * spaces.
+ */
 function statField(pid: number, field: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[field - 3]);

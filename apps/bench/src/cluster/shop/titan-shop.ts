@@ -1,10 +1,13 @@
-/** The shop in collections. */
+/** Implements the shop benchmark's store with `@titan/collections`. */
 import type { TitanClient } from "@titan/client";
 import type { Collection } from "@titan/collections";
 import { importFrom } from "../../checkout.js";
 import type { Customer, Order, Product, ShopStore, Table } from "./shop.js";
 
-/** @param prefix begins the names. A release without hash tags gets it without its braces. */
+/**
+ * @param prefix the prefix of the collections' names. Its braces are removed for a release that
+ *   does not support hash tags.
+ */
 export async function openTitanShop(
   checkout: string,
   db: TitanClient<Uint8Array>,

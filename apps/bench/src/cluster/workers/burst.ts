@@ -76,7 +76,10 @@ type Order =
       readonly callers: number;
     };
 
-/** An order with a `name` prepares the data. The others answer with the messages of failed calls. */
+/**
+ * Starts the worker. A message with a `name` prepares the data. Any other message runs calls, and
+ * returns the error messages of those that failed.
+ */
 export async function start(setup: Setup) {
   const db = await open(setup);
   let works: Record<Work, Call> | undefined;

@@ -3,7 +3,9 @@ import { TitanClient } from "@titan/client";
 import { type FollowProgress, followBackup } from "@titan/client/backup";
 import { serve } from "../../processes.js";
 
-/** Answers any order with the figures since the last one. */
+/**
+ * Starts the backup. The worker answers every message with the figures since the previous message.
+ */
 export async function startBackupFollower(setup: { endpoints: string[]; directory: string }) {
   let last: FollowProgress | undefined;
   let maxLagMs = 0;

@@ -1,12 +1,13 @@
 /**
- * What a store must do to be measured. Each adapter uses its store as well as its documentation
- * allows; where a store has several ways to the same end, the fastest measured one is taken.
+ * The adapter interface through which the benchmark uses each store. An adapter follows its store's
+ * documentation, and where there are several ways to do something, it uses the one that measured
+ * fastest.
  */
 import type { Transfer } from "../../bank.js";
 
 export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "node:sqlite"] as const;
 export type PeerName = (typeof PEERS)[number];
-/** `titan-before` is Titan as another checkout has built it. In the order of the table. */
+/** The stores in table order. `titan-before` is Titan as built by another checkout. */
 export const STORES = ["titan", "titan-before", ...PEERS] as const;
 export type StoreName = (typeof STORES)[number];
 
@@ -16,11 +17,11 @@ export function isPeer(store: StoreName): store is PeerName {
 
 /** What the settings of a store depend on. */
 export interface EngineSettings {
-  /** The caller has created it. */
+  /** The data directory, which the caller has already created. */
   readonly directory: string;
   /** Whether a write is acknowledged only once it survives a power cut. */
   readonly isDurable: boolean;
-  /** Callers that write at once, where the best setting depends on it. */
+  /** The number of concurrent writers. Some stores choose their settings by it. */
   readonly callers: number;
   /** The size of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
   readonly valueCacheBytes: number | undefined;
@@ -35,24 +36,29 @@ export interface Put<Value = Buffer> {
   readonly value: Value;
 }
 
-/** What a read gives: only its length is looked at. */
+/** A value that was read. The benchmark uses only its length. */
 export interface ReadValue {
   readonly length: number;
 }
 
 /** An open store. Keys are strings of 16 ASCII characters. */
 export interface Engine {
-  /** Puts or removals in one large batch that suit the store best, as measured. */
+  /** The batch size, in puts or removals, that measured fastest for this store. */
   readonly batchOperations?: number;
-  /** Blocks on the disk. */
+  /** Reads a value synchronously, blocking on the disk if necessary. */
   readonly getSync: (key: string) => ReadValue | undefined;
-  /** Does not block on the disk. */
+  /** Reads a value without blocking on the disk. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
   /** Omitted where `getSync` of each key is faster. @returns the number of keys found */
   getMany?(keys: readonly string[]): Promise<number>;
-  /** One write of a caller of its own, durable when the store was opened so. */
+  /**
+   * Writes one value for one caller. The write is durable if the store was opened with `isDurable`.
+   */
   put(key: string, value: Buffer): Promise<unknown>;
-  /** The writes of one turn's callers, if `load` is not the way to make them. */
+  /**
+   * Writes the puts that concurrent callers make in one event loop iteration. If it is absent,
+   * `load` is used.
+   */
   putTurn?(puts: readonly Put[]): Promise<unknown>;
   /** Durable like `put`; `undefined` in a store without transactions. */
   readonly transfer?: Transfer;
@@ -70,7 +76,7 @@ export interface Engine {
   countKeys?(): Promise<number>;
   /** Makes everything written so far durable. */
   sync(): Promise<unknown>;
-  /** Gives back space as far as the store can while open. */
+  /** Reclaims as much disk space as the store can while it is open. */
   compact(): Promise<unknown>;
   close(): Promise<unknown>;
 }

@@ -1,6 +1,9 @@
 import type { Engine, EngineSettings, StoreName } from "./engine.js";
 
-/** Loads the store's module, without opening anything: what follows can then be timed. */
+/**
+ * Imports a store's module and returns its `open` function, so that opening can be timed without
+ * the import.
+ */
 export async function importEngine(
   store: StoreName,
   checkout: string,

@@ -50,7 +50,8 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
   };
   const batcher = new TurnBatcher(write);
   return {
-    // Its own getMany goes through the thread pool; reading in place is faster when cached.
+    // There is no `getMany`: LevelDB's uses the thread pool, and synchronous reads are faster for
+    // cached data.
     getSync: (key) => db.getSync(key),
     get: (key) => db.get(key),
     put: (key, value) => batcher.put(key, value),

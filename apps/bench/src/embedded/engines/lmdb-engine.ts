@@ -22,7 +22,10 @@ interface LmdbDatabase {
 
 /** From so many callers on, `overlappingSync` is the faster setting (measured: 123k to 147k/s). */
 const OVERLAPPING_CALLERS = 1024;
-/** Larger transactions leave so long a list of free pages that the updates after them crawl. */
+/**
+ * The size of a transaction. Larger ones leave a long list of free pages, which makes later updates
+ * very slow.
+ */
 const TRANSACTION_OPERATIONS = 1000;
 
 export function openLmdb(settings: EngineSettings): Engine {
@@ -40,7 +43,8 @@ export function openLmdb(settings: EngineSettings): Engine {
     await db.put(key, value);
     await db.flushed;
   };
-  // Without a sync to wait for, transactions in place are faster than those on its thread.
+  // When there is no sync to wait for, synchronous transactions are faster than those on lmdb's
+  // write thread.
   const putAll = async (puts: readonly Put[]): Promise<void> => {
     db.transactionSync(() => {
       for (const { key, value } of puts) db.putSync(key, value);
@@ -48,7 +52,8 @@ export function openLmdb(settings: EngineSettings): Engine {
   };
   return {
     batchOperations: TRANSACTION_OPERATIONS,
-    // Its own getMany reads ahead on a thread, which pays only for what is not in memory.
+    // There is no `getMany`: lmdb's prefetches on a thread, which helps only for data that is not
+    // in memory.
     getSync: (key) => db.getBinaryFast(key),
     put: isOverlapping ? putDurably : (key, value) => db.put(key, value),
     // lmdb runs the callbacks of concurrent callers in one transaction, with one sync.

@@ -11,7 +11,7 @@ export async function importTitan(checkout: string) {
 async function openTitan(library: typeof Bitcask, settings: EngineSettings): Promise<Engine> {
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
-    // Merges are asked for by the phase that measures them.
+    // Only the phases that measure merges start them.
     autoMerge: false,
     valueCacheBytes: settings.valueCacheBytes,
     ordered: true,
@@ -30,7 +30,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       return found;
     },
     put: (key, value) => store.put(key, value),
-    // The store coalesces by itself what callers put in one turn.
+    // The store itself batches the puts of one event loop iteration.
     putTurn: (puts) => Promise.all(puts.map(({ key, value }) => store.put(key, value))),
     transfer: transferIn(store),
     load: (puts) => store.batch(puts.map(({ key, value }) => ({ type: "put", key, value }))),
@@ -39,7 +39,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     readIndex(keys) {
       let count = 0;
       for (const key of keys) if (store.has(key)) count += 1;
-      // Their order, too.
+      // Scan the keys too, so that their sorted order is loaded.
       for (const { length } of store.keysSync()) if (length > 0) count -= 1;
       if (count !== 0) throw new Error(`lookups found ${count} more keys than the scan`);
     },

@@ -1,6 +1,6 @@
 /**
- * Group commit on the user's side, for stores that sync once per call: what is put while a batch is
- * in flight, or in the same turn, goes into the next batch together.
+ * Application-level group commit, for stores that sync once per call. Puts that arrive in the same
+ * event loop iteration, or while a batch is in flight, are written together in the next batch.
  */
 
 import type { Put } from "./engine.js";
@@ -25,7 +25,8 @@ export class TurnBatcher<Value = Buffer> {
       this.#waiting.push({ key, value, resolve, reject });
       if (this.#isBusy) return;
       this.#isBusy = true;
-      // After the promise jobs of this turn: all that is put in it shares the batch.
+      // Wait for the pending promise jobs, so that all puts of this event loop iteration share the
+      // batch.
       setImmediate(() => void this.#drain());
     });
   }

@@ -10,9 +10,12 @@ import {
   valueCacheBytes,
 } from "./phase.js";
 
-/** Callers; in every turn each of them has one operation answered. */
+/** The number of callers. In each turn, every caller completes one operation. */
 const CALLERS = 64;
-/** Turns between two looks at the clock; their keys are made before it runs. */
+/**
+ * The number of turns between two checks of the clock. Their keys are generated before timing
+ * starts.
+ */
 const CHUNK_TURNS = 64;
 
 interface Turn {

@@ -7,9 +7,10 @@ import type { KeySpace } from "../key-space.js";
 import { assertCount, type PhaseRun } from "./phase.js";
 
 /**
- * From the call of open to the first value, files in the page cache; then the memory that an open
- * store takes, per key, over a process that has opened nothing; of a store that keeps its index in
- * memory, once all of that is there.
+ * Measures two things:
+ * - The time from calling `open` to the first value, with the files in the page cache.
+ * - The resident memory per key that opening adds. For a store with an in-memory index, this is
+ *   measured once the whole index is loaded.
  */
 export const runOpen: PhaseRun = async ({ job, keySpace, open }) => {
   const key = keySpace.key(job.keys >> 1);
@@ -51,7 +52,10 @@ export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
   return { closeMs: closedAt - startedAt, reopenMs };
 };
 
-/** The longest wait of a timer while the index is rebuilt, without the files that closing wrote. */
+/**
+ * Measures the longest event loop stall while the index is rebuilt. It first deletes the files that
+ * a clean close writes, to simulate a crash.
+ */
 export const runRecovery: PhaseRun = async ({ job, open }) => {
   const dataFiles = (await readdir(job.directory)).filter((name) => name.endsWith(".data")).sort();
   const newestHint = dataFiles.slice(-1).map((name) => name.replace(".data", ".hint"));

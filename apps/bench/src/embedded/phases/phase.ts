@@ -9,7 +9,10 @@ export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
   readonly random: Random;
-  /** Omitted settings are the cheapest. The worker closes the store that was opened last. */
+  /**
+   * Opens the store. Omitted settings default to the cheapest choice. The worker closes the store
+   * that was opened last.
+   */
   readonly open: (settings?: Partial<Omit<EngineSettings, "directory">>) => Promise<Engine>;
 }
 
@@ -18,7 +21,10 @@ export type PhaseRun<Kind extends Phase["kind"] = Phase["kind"]> = (
   phase: Extract<Phase, { kind: Kind }>,
 ) => Promise<Metrics>;
 
-/** Time before a measurement in which the same is done, so that code is compiled and caches are warm. */
+/**
+ * The warm-up time, as a share of the measurement time. It lets the code be compiled and the caches
+ * fill.
+ */
 export const WARM_UP_SHARE = 0.4;
 
 /** A cache that holds only part of the data needs a longer warm-up, to learn what is popular. */
@@ -48,8 +54,8 @@ export async function durationMs(work: () => unknown): Promise<number> {
 }
 
 /**
- * Items per second of the time spent in `work`, after a warm-up.
- * @param nextChunk makes the items between two checks of the clock, and is not timed
+ * Measures items per second after a warm-up, counting only the time spent in `work`.
+ * @param nextChunk generates the items for one call of `work`, and is not timed
  */
 export async function chunkRate<Item>(
   job: Job,

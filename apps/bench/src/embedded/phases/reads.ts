@@ -25,7 +25,7 @@ const MANY_KEYS = 100;
 export const runRead: PhaseRun<"read"> = async (context, phase) => {
   const { job } = context;
   const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
-  // What a missing key gives has no length.
+  // A missing key counts as zero bytes.
   const length = phase.keys === "missing" ? 0 : job.valueBytes;
   const nextKeys = keyChunks(context, phase.keys);
   if (phase.cache === "all" || phase.cache === "default") await readAll(context, engine);
@@ -90,13 +90,13 @@ async function awaitEach({ get }: Engine, keys: readonly string[]): Promise<numb
 const ROWS = 100;
 
 /**
- * Scans of 100 rows from the place of a random key on: the first one after opening, then, when everything
- * has been read once, many.
+ * Measures scans of 100 rows from a random key. It times the first scan after opening, and then the
+ * steady rate once all data has been read.
  */
 export const runScan: PhaseRun = async (context) => {
   const { job, keySpace, random, open } = context;
   const engine = await open({ valueCacheBytes: PEER_CACHE_BYTES });
-  // From the upper end fewer rows would follow; half of the keys are behind any such start.
+  // Start in the lower half of the key range, so that at least 100 rows follow.
   const start = () => `${random.nextInt(8).toString(16)}${keySpace.key(random.next()).slice(1)}`;
   const scan = async () => assertCount(await engine.scan(start(), ROWS), ROWS, "rows");
   const firstMs = await durationMs(scan);
@@ -110,8 +110,9 @@ export const runScan: PhaseRun = async (context) => {
 const RECORD_HEADER_BYTES = 24;
 
 /**
- * What reading alone takes: one `fs.readSync` of a record's size at a random place in the data files, into
- * memory that is there already. No store that asks the system for each value can be faster in Node.
+ * Measures the cost of the read alone: one `fs.readSync` of a record's size, from a random offset
+ * in the data files into an existing buffer. No store that makes a system call for each value can
+ * be faster in Node.
  */
 export const runReadFloor: PhaseRun = async (context) => {
   const { job, random } = context;

@@ -74,7 +74,10 @@ export const runDurablePut: PhaseRun<"durable-put"> = async (
   return { opsPerSecond };
 };
 
-/** Slow stores need not remove everything: measurements last at most so many times `seconds`. */
+/**
+ * The removal phase stops after this many times `seconds`, even if a slow store has not removed
+ * everything.
+ */
 const LIMIT_FACTOR = 4;
 
 /** Removes keys in no order, in batches, and makes that durable once at the end. */
@@ -99,8 +102,9 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
 const OVERWRITES = 5;
 
 /**
- * Disk space after every key was overwritten five times and garbage was collected, by live data: as the
- * store is closed, and, of one that leaves more behind to be opened by, without that.
+ * Measures disk space relative to the live data, after every key was overwritten five times and
+ * garbage was collected. `timesLiveClosed` includes the index image that Titan writes on closing,
+ * and `timesLive` does not.
  */
 export const runSpace: PhaseRun = async (context) => {
   const { job } = context;
