@@ -34,13 +34,13 @@ export class OutputFailed extends Error {
   }
 }
 
-/** How far a command of many steps came before it failed. */
+/** The progress of a multi-step command at the time it failed. */
 export interface SoFar {
   /** Names the input that the server refused, such as `"line 3: "`. */
   readonly place?: string;
-  /** Is appended to the message of the cause. */
+  /** Describes the progress. It is appended to the cause's message. */
   readonly text: string;
-  /** The same in numbers, for scripts. */
+  /** The progress as numbers, for scripts. */
   readonly counts: Readonly<Record<string, number>>;
   readonly outcome: Outcome;
   /** What to do next, where that does not follow from the cause. */

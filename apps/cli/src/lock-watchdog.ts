@@ -34,7 +34,8 @@ function follow(line: string): void {
   const current = { termAtMs, killAtMs, isTerminated: terminated === 1 };
   due = current;
   clearTimeout(timer);
-  // If this process was the one that paused, a later line is waiting in its input.
+  // Check only after pending input has been read. If the watchdog itself was paused, a newer line
+  // may be waiting.
   const check = (): void => void setImmediate(() => due === current && endWork());
   timer = setTimeout(check, Math.max(0, termAtMs - machineMs()));
 }

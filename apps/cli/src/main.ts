@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { loadProgram } from "@titan/platform/code-cache";
 import type * as Program from "./process.js";
 
-// If the event loop ever ran out of work before the command ended, that would be no success.
+// Exit with a failure if the event loop runs out of work before the command has finished.
 process.once("beforeExit", () => process.exit(1));
 const loaded = loadProgram(fileURLToPath(new URL("program.cjs", import.meta.url)));
 void (loaded.exports as typeof Program).run().then(async ({ exitCode, hasUsedClient }) => {

@@ -23,7 +23,7 @@ export interface ClientSettings {
 /** Signals that are passed on to a command. */
 export type PassedSignal = "SIGINT" | "SIGTERM";
 
-/** 0 sends nothing. */
+/** A signal that ends a process, or 0 to only check that the process exists. */
 export type EndingSignal = "SIGTERM" | "SIGKILL" | 0;
 
 export type ProcessEnd = { readonly code: number } | { readonly signal: NodeJS.Signals };
@@ -52,7 +52,9 @@ export interface RunningProcess {
   stopWatchdog(): void;
 }
 
-/** A file that has its name only once it is whole. Calls fail with OutputFailed. */
+/**
+ * A new file that appears at its path only once it is complete. Its methods fail with OutputFailed.
+ */
 export interface NewFile {
   /** Whether committing it replaces a regular file. */
   readonly replacesFile?: boolean;

@@ -15,7 +15,8 @@ const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.
 };
 
 /**
- * Fits the largest batch that `titan batch` reads, so that it is the server that names its limit.
+ * This fits the largest batch that `titan batch` reads, so that users see the server's limit rather
+ * than the client's.
  */
 const MAX_MESSAGE_BYTES = 320 * 1024 * 1024;
 

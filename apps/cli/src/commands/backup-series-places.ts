@@ -18,12 +18,15 @@ export const COMPLETE = /^titan-\d{8}T\d{9}Z$/;
 const PARTIAL = /^titan-[\da-f-]{36}\.partial$/;
 const MARK = ".partial";
 const TREE = { recursive: true, force: true };
-/** A run keeps touching its unfinished backup, so that an overlapping run leaves it alone. */
+/**
+ * A run updates its unfinished backup's modification time at this interval, so that an overlapping
+ * run does not remove it as abandoned.
+ */
 const TOUCH_MS = 5_000;
 const ABANDONED_MS = 60_000;
 
 export interface SeriesPlace {
-  /** The paths of what was there at the start, without unfinished backups. */
+  /** The paths that were in the series when this run began, excluding unfinished backups. */
   readonly earlier: readonly string[];
   /** Where the new backup is to be written. */
   readonly partial: string;
@@ -52,7 +55,7 @@ export async function directoryPlace(
   const remove = async (old: string): Promise<void> => {
     const doomed = newPartial();
     await rename(old, doomed).catch((error: unknown) => {
-      // An overlapping run was faster.
+      // A missing directory means that an overlapping run has already removed it.
       if (posixCode(error) !== "ENOENT") throw error;
     });
     await rm(doomed, TREE);
@@ -60,7 +63,7 @@ export async function directoryPlace(
   for (const name of names.filter((one) => PARTIAL.test(one))) {
     const { mtimeMs = 0 } = (await stat(join(directory, name)).catch(() => undefined)) ?? {};
     if (Math.abs(Date.now() - mtimeMs) <= ABANDONED_MS) continue;
-    // Another user may own it.
+    // Only warn on failure, because another user may own the directory.
     await remove(join(directory, name)).catch((error: unknown) =>
       warn(`an unfinished backup was not removed: ${reasonOf(error)}`),
     );
@@ -87,9 +90,10 @@ export async function directoryPlace(
 }
 
 /**
- * Objects cannot be renamed. So an empty `NAME.partial` marks a backup that is being written or
- * removed. A run removes only what it saw before it began, and only once its own backup is
- * verified, so concurrent runs cannot remove each other's.
+ * Implements a series in object storage. Objects cannot be renamed, so an empty `NAME.partial`
+ * marks a backup that is being written or removed. A run removes only backups that existed before
+ * it began, and only once its own is verified. So concurrent runs cannot remove each other's
+ * backups.
  */
 export async function bucketPlace(
   url: string,
@@ -122,7 +126,8 @@ export async function bucketPlace(
       }
       return child(url, own);
     },
-    // After other failures the store may be down, and the next run cleans up.
+    // Erase the backup only if it failed verification. After other failures the storage may be
+    // down, and the next run cleans up.
     abandon: async (failure) => {
       const cause = (failure as Error | undefined)?.cause ?? failure;
       if ((cause as { code?: unknown } | undefined)?.code === "BACKUP_MISMATCH")

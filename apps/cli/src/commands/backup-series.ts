@@ -1,6 +1,7 @@
 /**
- * A directory of dated backups. An old one is removed only once the new one is durable, and only if
- * the remaining verified backups can fully replace it.
+ * Implements `titan backup --keep`, which maintains a *series*: a directory of dated backups. An
+ * old backup is removed only once the new one is durable, and only if the remaining verified
+ * backups can fully replace it.
  */
 
 import { Buffer } from "node:buffer";
@@ -14,17 +15,20 @@ import { bucketPlace, COMPLETE, datedName, directoryPlace } from "./backup-serie
 
 type Signal = AbortSignal | undefined;
 
-/** A file in a dated backup, with the path of an incremental backup that builds on it. */
+/**
+ * Matches a note file inside a dated backup. The note has the path of an incremental backup that
+ * builds on that backup.
+ */
 const DEPENDENT = /^needed-by-[\da-f]{32}$/;
 
 export interface SeriesSteps {
   create(path: string): Promise<unknown>;
-  /** Whether the backup that was created must replace no other. */
+  /** Returns true if no old backup may be removed after this run. */
   keepsAll?(): boolean;
   /** Verifies a backup with the current key. */
   inspect(path: string): Promise<BackupContents>;
   warn(text: string): Promise<void>;
-  /** Names a backup in object storage. @default now */
+  /** The time after which a backup in object storage is named. @default now */
   readonly nowMs?: number;
   readonly signal?: Signal;
 }
@@ -70,9 +74,11 @@ export async function addToSeries(
 }
 
 /**
- * Keeps `base` in its series for as long as `path` exists. It does nothing for other bases.
+ * Writes a note into `base` that keeps `--keep` from removing it while the incremental backup at
+ * `path` exists. It does nothing if `base` is not in a series.
  * @param base a backup or its manifest, or a copy of either
- * @param path absent for a stream, whose base is kept until the note is deleted
+ * @param path undefined for a backup written to a stream, whose base is kept until the note is
+ *   deleted
  */
 export async function noteDependent(
   base: string,
@@ -82,13 +88,17 @@ export async function noteDependent(
 ): Promise<void> {
   for (const directory of await datedBackupsOf(base, signal)) {
     const note = child(directory, `needed-by-${id}`);
-    // A bucket's series may be pruned from a machine that cannot see this one's files.
+    // A series in a bucket may be pruned from a machine that cannot see local paths. In that case
+    // the note names itself, so that it never looks obsolete.
     const isVisible = path !== undefined && (isUrl(path) || !isUrl(directory));
     await writeAt(note, absolute(isVisible ? path : note), signal);
   }
 }
 
-/** A series may have been copied, and `--keep` may run in either place. */
+/**
+ * Finds the dated backups that `base` refers to. There can be two, because a series may have been
+ * copied and `--keep` may run on either copy.
+ */
 async function datedBackupsOf(base: string, signal: Signal): Promise<string[]> {
   const named = (isUrl(base) ? base : await realpath(base)).replace(/manifest\.json$/, "");
   const found = COMPLETE.test(basename(named)) ? [absolute(named)] : [];
@@ -97,7 +107,7 @@ async function datedBackupsOf(base: string, signal: Signal): Promise<string[]> {
   const series = manifest?.series;
   if (manifest === undefined || !series) return found;
   const original = child(series, datedName(manifest.startedAt));
-  // In a bucket, a backup is named before it starts.
+  // In a bucket, a backup's name is chosen before its start time is known, so search all of them.
   const names = isUrl(series) ? await namesIn(series, signal).catch(() => []) : undefined;
   const dated = names?.filter((name) => COMPLETE.test(name)).map((name) => child(series, name));
   for (const path of dated?.reverse() ?? [original]) {
@@ -147,8 +157,8 @@ function uncounted(path: string, reason: unknown): string {
 }
 
 /**
- * Compares the origin of two backups, so that those of a reinstalled, empty cluster do not displace
- * the ones that are needed to restore it.
+ * Whether an old backup is a full backup of the same cluster and keys as the new one. This keeps
+ * backups of a reinstalled, empty cluster from displacing those needed to restore it.
  */
 function isSameSeries(
   { path, manifest }: Dated,
@@ -163,7 +173,7 @@ function isSameSeries(
   );
 }
 
-/** Revisions give the right order also after the clock went back. */
+/** Orders backups by their shards' revisions, which is correct even if the clock has gone back. */
 function newestFirst(a: Dated, b: Dated): number {
   const leads = a.manifest.shards.map(({ revision }, at) =>
     Math.sign((b.manifest.shards[at]?.revision ?? 0) - revision),
@@ -209,7 +219,8 @@ async function manifestOf(
   onFailure?: (error: unknown) => Promise<void>,
 ): Promise<BackupManifest | undefined> {
   const file = path.endsWith(".json") ? path : child(path, "manifest.json");
-  // A store that fails for a moment must not hide a backup that depends on another.
+  // Rethrow errors from object storage. A temporary failure must not hide a backup that depends on
+  // another.
   const bytes = await readAt(file, signal).catch(async (error: unknown) => {
     if (isUrl(file)) throw error;
     await onFailure?.(error);

@@ -57,8 +57,8 @@ export async function transferOptions(
 }
 
 /**
- * A text file gives the same key whatever its encoding, line ends and surrounding white space. Any
- * other file is taken byte for byte.
+ * Reads the encryption key file. A text file gives the same key whatever its encoding, line ends
+ * and surrounding white space. Any other file is used byte for byte.
  */
 export async function readKey(
   { encryptionKeyFile }: TransferFlags,
@@ -136,7 +136,10 @@ export function terminable(work: Work): Work {
   };
 }
 
-/** Other commands exit with 0 when their reader goes away, but that would pass for a clean stop here. */
+/**
+ * Runs a long-lived command, and makes a closed output a failure. Other commands exit with 0 in
+ * that case, but here a supervisor would take that for a clean stop.
+ */
 export async function asService(run: () => Ending): Ending {
   try {
     return await run();

@@ -53,7 +53,8 @@ export function registerBackup(program: CliCommand): void {
   addFollowOptions(command);
   command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
-    // Alone, these words name a directory, as they did in earlier releases.
+    // These words are actions only if more arguments follow. Alone they name a directory, as in
+    // earlier releases.
     const isAction = ["in-doubt", "list", "forget"].includes(first) && rest.length > 0;
     if (isAction || first === "verify") return planAction(command, first, rest);
     if (rest.length > 0) throw new UsageError("name one destination");

@@ -17,7 +17,10 @@ import { toLevels, withWriteLevels } from "../parse/consistency.js";
 import { noteWrites, noting } from "./collection-writes.js";
 import { printMissing } from "./keys.js";
 
-/** These bounds are far above what servers take, so that it is the server that names its limit. */
+/**
+ * These limits are far above what servers accept, so that users see the server's own error about
+ * its limit.
+ */
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
@@ -120,7 +123,7 @@ async function readOperations(
     }
     lines.push(parsed);
   }
-  // Input may arrive slowly, so deadlines become times to live only now.
+  // Convert expiry times to TTLs only now, because reading the input may have taken long.
   const nowMs = ports.clock.wallMs();
   const written = new Set<string>();
   const operations = lines.flatMap(({ operation, expiresAtMs }) => {

@@ -124,7 +124,7 @@ async function bench(context: CommandContext, plan: BenchPlan, keepsKeys: boolea
   try {
     await print.answer(resultJson(result), (colors) => resultText(result, colors));
   } finally {
-    // The keys also go when Ctrl-C has ended the load, or nobody reads the result.
+    // Remove the keys even if Ctrl-C has ended the load or the output is closed.
     if (plan.mix.has("put") && !keepsKeys) cleanUpCode = await cleanUp(plan.prefix, context);
   }
   if (result.isInterrupted) return EXIT.interrupted;

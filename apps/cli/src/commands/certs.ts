@@ -44,7 +44,8 @@ export function registerCerts(program: CliCommand): void {
     )
     .examples(HELP)
     .plan((kind: string, name: string | undefined, hosts: string[], flags: Flags) => {
-      // The environment may name files that this command has yet to make.
+      // Ignore the credentials in the environment, which may name files that this command has yet
+      // to create.
       program.setOptionValue("isOffline", true);
       return async (context) => {
         if (kind !== "ca") return makeLeaf(context, toLeaf(kind, name, hosts), flags);

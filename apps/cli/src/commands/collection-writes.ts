@@ -7,7 +7,10 @@ import { type DirectWrite, LiveCollections } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 
-/** Keys outside of collections cost no further call, and a failed call is ignored. */
+/**
+ * Records and warns about writes to keys of collections. It makes no calls for other keys, and
+ * ignores a failed call.
+ */
 export async function noteWrites(
   { client, call, print }: CommandContext,
   writes: readonly DirectWrite[],

@@ -27,7 +27,8 @@ export async function exportSnapshot(
   job: SnapshotExport,
 ): Promise<Remainder | undefined> {
   const { range } = job;
-  // Times to live count from the snapshot, which is taken after this.
+  // TTLs are relative to the snapshot, which is taken after this moment, so the computed expiry
+  // times are never late.
   const startedAtMs = ports.clock.wallMs();
   let last: Uint8Array | undefined;
   async function* read(): Entries {
@@ -45,7 +46,8 @@ export async function exportSnapshot(
     if (job.isRequired || call.signal.aborted || !isClientError(error)) throw error;
     // No node answers, so a scan would only wait for as long again.
     if (error.code === "CLIENT_UNAVAILABLE" && error.reason === undefined) throw error;
-    // A scan needs less than a snapshot: no write to the logs, and with a hash tag only one shard.
+    // Fall back to a scan, which may still work: it writes nothing to the Raft logs, and with a
+    // hash tag it needs only one shard.
     const rest = last === undefined ? range : { ...range, gt: last };
     return { range: rest, why: explain(error) };
   }

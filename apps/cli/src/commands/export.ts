@@ -96,7 +96,8 @@ async function run(
       await readAtLevel(context, flags, (levels) =>
         write(scanLatest(context, { ...rest.range, ...levels }, hasDeadlines), levels),
       );
-      // Only now, because the scan may have failed for the same reason.
+      // Warn only after the scan has succeeded, because it may fail for the same reason as the
+      // snapshot.
       if (rest.why) await print.warn(`the export is not a snapshot, because ${rest.why}`);
     }
     await file?.commit();
@@ -117,7 +118,10 @@ async function run(
   if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.summary(text, json);
 }
 
-/** The newest comes last, so that it wins where siblings cannot be stored. */
+/**
+ * Reads all concurrent values (siblings) of a quorum key, oldest first. The newest then wins on
+ * import into a keyspace without siblings.
+ */
 async function siblingsOf(
   context: CommandContext,
   { key, revision }: ExportedEntry,
@@ -139,8 +143,9 @@ async function siblingsOf(
 }
 
 /**
- * A time to live counts from when the server read the entry, which may then wait in buffers while
- * the output is slow. So deadlines count from the start of the scan, and an old scan is restarted.
+ * Scans the current data, and converts TTLs to expiry times. A TTL counts from when the server read
+ * the entry, which may then wait in buffers if the output is slow. So expiry times count from the
+ * start of the scan, and the scan is restarted when it gets too old.
  */
 async function* scanLatest(
   { client, call, ports }: CommandContext,

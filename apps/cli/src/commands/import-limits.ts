@@ -61,8 +61,9 @@ export class ImportLimits {
   }
 
   /**
-   * Call it after the last entry. Quotas only warn, since the entries may replace existing keys.
-   * So does a missing keyspace, which a script may create once the file has passed.
+   * Warns if the import would exceed a quota, or if the keyspace is missing. Call it after the last
+   * entry. Neither is an error: the entries may replace existing keys, and a script may create the
+   * keyspace after the dry run.
    */
   async checkKeyspace(): Promise<void> {
     const { client, call, print, settings } = this.#context;

@@ -132,7 +132,7 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
     if (dryRun) await limits.checkKeyspace();
   } catch (error) {
     await window.settled();
-    // When nothing was sent, the error about the file says all that there is to say.
+    // If nothing was written, report the error alone, without a summary of the progress.
     if (!call.signal.aborted && !window.hasFailed && window.applied === 0) throw error;
     throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine);
   } finally {

@@ -235,7 +235,10 @@ Examples:
   titan cas job --remove --if-revision 17
 `;
 
-/** A repeated flag would replace the earlier condition. */
+/**
+ * Wraps an option's parser to refuse a second, different value, which would silently replace the
+ * first condition.
+ */
 function once<Value>(parse: (text: string) => Value): (text: string, earlier?: Value) => Value {
   return (text, earlier) => {
     const value = parse(text);

@@ -81,7 +81,7 @@ function parseLevel(text: string, name: string): number | "majority" {
   return text === "majority" ? text : parseCount(text, name, MAX_REPLICAS);
 }
 
-/** The words stand for the defaults of a new keyspace. */
+/** Converts "none" and "majority" to undefined, because they are the defaults of a new keyspace. */
 function numberIn(value: number | string | undefined): number | undefined {
   return typeof value === "number" ? value : undefined;
 }

@@ -29,7 +29,7 @@ interface LockFlags {
 }
 
 export function registerLock(program: CliCommand): void {
-  // The command would have to share the terminal that the shell reads.
+  // The shell has no `lock`, because the child command would compete with it for the terminal.
   if (program.isShell) return;
   const ttlHelp = "time until the lock is released if this machine fails (default: 10s)";
   program
@@ -96,10 +96,11 @@ async function acquire(
   { ttl: ttlMs = DEFAULT_TTL_MS, wait = DAY_MS }: LockFlags,
   { client, call, endpoints, print }: CommandContext,
 ): Promise<Lock> {
-  // One try within --timeout tells a server that does not answer from a lock that is held.
+  // Try once within --timeout first, to distinguish a server that does not answer from a lock that
+  // is held.
   const free = await client.tryLock(key, { ...call, ttlMs }).catch((error: unknown) => {
     call.signal.throwIfAborted();
-    // The client's own message would speak of a lock that is not free.
+    // Replace the client's timeout message, which would wrongly say that the lock is held.
     throw isTimeout(error) ? noAnswer(call.timeoutMs, ttlMs, endpoints) : error;
   });
   if (free !== undefined) return free;
@@ -118,8 +119,8 @@ function isTimeout(error: unknown): boolean {
 }
 
 /**
- * Starts the command and passes signals on to it. After a signal or the loss of the lock, it ends all
- * that is left of the command's work, so that nothing runs beside the next holder.
+ * Starts the command and forwards signals to it. After a signal or the loss of the lock, it
+ * terminates all of the command's processes, so that none overlaps with the lock's next holder.
  */
 async function supervise(
   start: () => RunningProcess,

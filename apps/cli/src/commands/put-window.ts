@@ -22,7 +22,7 @@ const MAX_LATENESS_MS = 100;
 const MAX_LEAD_MS = 1_000;
 /** The lead decays by this factor with each put, so it halves after about 700 puts. */
 const LEAD_DECAY = 0.999;
-/** Memory for the keys that were written, and the overhead of each. */
+/** The memory limit for remembering which keys were written, and the overhead per key. */
 const WRITTEN_BYTES = 16 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 64;
 
@@ -33,7 +33,7 @@ export class PutWindow {
   late = 0;
   /** The number of entries that expired while they waited for room, and were not sent. */
   expired = 0;
-  /** Stays short, because no put is begun after the first failure. */
+  /** The failed writes. The list stays short, because no put starts after the first failure. */
   readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `inFlight`.
   readonly #inFlight = new Set<string>();
@@ -123,7 +123,8 @@ export class PutWindow {
     try {
       let revision = 0;
       let isAdded = false;
-      // A further sibling cannot be written again, so it allows for the longest delay.
+      // An additional sibling (a concurrent value of a quorum key) cannot be rewritten to correct
+      // its TTL, so use the maximum lead.
       const leadMs = siblings === undefined ? this.#leadMs : MAX_LEAD_MS;
       const isInTime = await this.#write(put, leadMs, async (ttlMs) => {
         // Writing the same value twice does no harm, so an unknown outcome is retried.
@@ -139,7 +140,8 @@ export class PutWindow {
   }
 
   /**
-   * The server counts a time to live from when the write arrives, which queues and retries delay.
+   * Sends an entry with its TTL shortened by `leadMs`. The server counts the TTL from the write's
+   * arrival, which queues and retries delay.
    * @returns whether the entry is certain to expire in time
    */
   async #write(
@@ -169,7 +171,8 @@ export class PutWindow {
         );
       } catch (error) {
         if (!isClientError(error) || error.reason !== "NEEDS_CONSENSUS") throw error;
-        // A quorum keyspace has no conditions. The key's further siblings have not been sent yet.
+        // A quorum keyspace has no conditional writes. A plain put is safe, because the key's other
+        // siblings have not been sent yet.
         await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
       }
     }).catch(() => false);

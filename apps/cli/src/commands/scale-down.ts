@@ -138,7 +138,10 @@ function surplusNodes(
   return surplus;
 }
 
-/** Only a definite answer counts: a DNS failure says nothing about the hosts. */
+/**
+ * Whether DNS confirms that no surplus host exists. Only "not found" counts, because other DNS
+ * failures say nothing about the hosts.
+ */
 async function hasNoSurplusHost(
   { ports }: CommandContext,
   name: string,

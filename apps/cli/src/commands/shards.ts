@@ -100,11 +100,12 @@ async function grow(context: CommandContext, target: number, flags: ShardsFlags)
   const endMs = ports.clock.monotonicMs() + (flags.detach ? 0 : (flags.wait ?? Infinity));
   const poll = poller(context);
   let cluster = await clusterOf(context);
-  // The first split may be over already.
+  // Also check for shards that a split has created, because the growth may already have finished.
   const hasSplits = cluster.shards.length < target || cluster.shards.some(({ origin }) => origin);
   if (hasSplits && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
   let reported = "";
-  // The first node to answer may not have the new map yet.
+  // Count polls that show no growth instead of giving up at once, because a node may not have the
+  // new map yet.
   let looksWithoutGrowth = 0;
   while (!isGrown(cluster, target) && ports.clock.monotonicMs() < endMs) {
     const isAbandoned = Math.max(cluster.growth?.target ?? 0, cluster.shards.length) < target;

@@ -17,7 +17,10 @@ export class SiblingLines {
     this.#context = context;
   }
 
-  /** Call it for each unexpired entry. The first of a key replaces the stored values. */
+  /**
+   * Whether an entry is a further sibling of the previous entry's key. Call it for each unexpired
+   * entry. The first entry of a key replaces the stored values instead.
+   */
   continuesKey({ key, isSibling }: ImportEntry): boolean {
     const previous = this.#lastKey;
     this.#lastKey = key;
@@ -25,8 +28,8 @@ export class SiblingLines {
   }
 
   /**
-   * Adds a value to the key's others. The put itself shows the kind of keyspace, since a node that
-   * is cut off may refuse to list keyspaces.
+   * Adds a value as a further sibling of its key. The put's result shows whether this is a quorum
+   * keyspace; listing keyspaces could fail on a node that is cut off.
    * @returns false, and warns once, if the target is not a quorum keyspace
    */
   async add({ key, value }: ImportEntry, options: QuorumPutOptions): Promise<boolean> {

@@ -36,7 +36,8 @@ export function translateDistkv(
   if (command === "status" || command === "help") flags.delete("consistency");
   else if (level !== undefined) flags.set("consistency", level);
   const options = ON_KEYS.get(command);
-  // Titan's own options select Titan's own syntax. Otherwise `-5` and `-` are plain values.
+  // If the arguments include a Titan option, parse them with Titan's syntax. Otherwise `-5` and `-`
+  // are plain values.
   if (
     command === undefined ||
     options === undefined ||
@@ -56,7 +57,11 @@ export function translateDistkv(
   return { words: [command, ...options, "--", ...args], warnings, adapt };
 }
 
-/** TLS is off until it is enabled, and then the server's name defaults to localhost. */
+/**
+ * Applies distkv's TLS defaults: TLS is off unless enabled, and the server name defaults to
+ * localhost.
+ * @returns warnings about flags that have no effect
+ */
 function applyTlsDefaults(flags: Flags, env: Environment): string[] {
   const names = [...flags.keys()].filter((name) => name.startsWith("tls-"));
   for (const name of names) if (flags.get(name) === "") flags.delete(name);

@@ -65,7 +65,10 @@ export function openMode(
   };
 }
 
-/** The SDK never retries a status call, so another call waits for the node. */
+/**
+ * Wraps `status` so that it waits for a node that is starting. The SDK never retries a status call,
+ * so this waits with another call and then tries again.
+ */
 function onceListening(status: Work): Work {
   return async (context) => {
     try {

@@ -1,4 +1,4 @@
-/** Reads a file or standard input, until Ctrl-C at the latest. */
+/** Reads a file or standard input. Ctrl-C aborts the read. */
 
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";

@@ -40,17 +40,26 @@ interface ParsedRow {
   readonly skipped: number;
 }
 
-/** The parser has no limit on cells, and does not declare the row that it is collecting. */
+/**
+ * Exposes the parser's undeclared state, which holds the row being parsed. It is needed to limit
+ * the number of cells, which the parser does not do.
+ */
 type ParserState = { readonly state: { readonly record: readonly unknown[] } };
 
 const DELIMITERS = [",", ";", "\t", "|"];
 /** The header is searched within these bounds. */
 const HEAD_LENGTH = 64 * 1024;
 const HEAD_LINES = 100;
-/** The parser holds empty lines until the next row. A spreadsheet has half as many rows. */
+/**
+ * Limits consecutive empty lines, which the parser keeps in memory until the next row. This is
+ * twice the rows that a spreadsheet can have.
+ */
 const MAX_EMPTY_LINES = 2 ** 21;
 const EXPIRY_COLUMNS = ["ttlms", "expiresatms"];
-/** Excludes 60.000, whose point may separate thousands. */
+/**
+ * Matches a valid expiry cell. It rejects values such as 60.000, whose point may be a thousands
+ * separator.
+ */
 const EXPIRY_CELL = /^(\d+(\.0|(\.\d+)?e\+?\d+)?)?$/i;
 const QUOTE_ADVICE = 'write a quote inside a quoted cell as "", or use --no-quotes';
 
@@ -124,7 +133,8 @@ function findLayout(head: string, decoder: RecordDecoder, options: TableOptions)
   const lines = head.split(/(?<=\n|\r(?!\n))/, HEAD_LINES);
   for (const [index, text] of lines.entries()) {
     for (const dialect of dialects) {
-      // Padding in the whole header shows that the file is aligned by hand.
+      // If every header cell after the first begins with a space, the file is padded for alignment,
+      // so trim its cells.
       const cells = firstRow(text, dialect);
       const trim = cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(" "));
       const names = trim ? firstRow(text, { ...dialect, trim }) : cells;
@@ -226,7 +236,8 @@ async function* rowsOf(
   function* drain(error: unknown): Generator<Row> {
     for (const { record: cells, raw, skipped } of parsed.splice(0)) {
       const line = firstFreeLine + skipped;
-      // `relax_quotes` admits 5" in an unquoted cell, but also a quoted cell that is closed wrongly.
+      // `relax_quotes` allows an unquoted cell such as 5", but it also accepts text after a closing
+      // quote. Detect that here.
       const isMisquoted = (cell: string): boolean =>
         cell.startsWith('"') && !raw.includes(`"${cell.replaceAll('"', '""')}"`);
       if (dialect.quote && cells.some(isMisquoted)) {

@@ -4,9 +4,9 @@ import { type Buffer, isUtf8 } from "node:buffer";
 import { bufferOf } from "@titan/kv-common/import";
 import type { Encoding } from "../encoding.js";
 
-// Control characters, line and paragraph separators, and marks that reorder text on screen: what could
-// break a line of output, move the cursor or make one key look like another. And U+FFFD, which stands for
-// lost bytes wherever it comes from somewhere else.
+// Matches characters that could break a line, move the cursor or make one key look like another:
+// control characters, line and paragraph separators, and bidirectional marks. It also matches
+// U+FFFD, which readers would take for lost bytes.
 const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff\ufffd]/u;
 const UNSAFE_IN_PROSE = /[^\P{Cc}\n\t]|[\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/u;
 const NAMED: Readonly<Record<string, string>> = {

@@ -1,6 +1,7 @@
 /**
- * What a command prints with. A command gives each result in words and as an object, and the
- * printer picks by `--json`. Answers go to standard output, and everything else to standard error.
+ * Prints a command's output. A command supplies each result both as text and as an object, and
+ * `--json` selects which is printed. Results go to standard output, and everything else to standard
+ * error.
  */
 
 import picocolors from "picocolors";
@@ -52,7 +53,10 @@ export class Printer {
     return this.answer(json, ({ green }) => `${green("OK:")} ${text}\n`);
   }
 
-  /** Says that there is no answer, as for a missing key. Only the shell says it on standard output. */
+  /**
+   * Reports that there is no result, as for a missing key. The text goes to standard error, except
+   * in the shell.
+   */
   async remark(text: string, json?: object): Promise<void> {
     if (this.isJson) return json && this.json(json);
     await (this.#isShell ? this.streams.write(`${text}\n`) : this.streams.note(`titan: ${text}\n`));
@@ -70,8 +74,8 @@ export class Printer {
   }
 
   /**
-   * Prints a warning on standard error. The exit code does not change. As JSON it waits for the
-   * outcome, because the standard error of a failing command is one object.
+   * Prints a warning on standard error, without changing the exit code. With `--json` it is
+   * deferred until the command ends, because a failing command must print exactly one object there.
    */
   async warn(text: string): Promise<void> {
     if (this.isJson) this.streams.deferredWarnings.push(text);
@@ -124,7 +128,7 @@ export class Printer {
     return `${name}\t${printable(value, this.#encodings.value)}\n`;
   }
 
-  /** The key as it stands in a sentence. */
+  /** Formats a key in single quotes, for use in a message. */
   quoted(key: Uint8Array): string {
     return `'${printable(key, this.#encodings.key)}'`;
   }

@@ -33,7 +33,10 @@ export class Streams {
     await this.out.write(chunk);
   }
 
-  /** Writes to standard error, after all earlier output. Never rejects: nobody could be told. */
+  /**
+   * Writes to standard error, after all earlier output. It never rejects, because there is nowhere
+   * to report the failure.
+   */
   async note(text: string): Promise<void> {
     await this.finish().catch(() => {});
     try {

@@ -32,13 +32,16 @@ export type Ending = Promise<ExitCode | void>;
 /** A command with its arguments, ready to run. */
 export type Work = (context: CommandContext) => Ending;
 
-/** What parsing leaves behind: the work to run, or text to print in its place. */
+/** The result of parsing: the work to run, or text to print instead. */
 export interface Chosen {
   work?: Work;
   text: string;
 }
 
-/** Commander's command, whose action hands work to the caller of the parser instead of doing it. */
+/**
+ * A Commander command whose action does not run the work, but stores it in `chosen` for the
+ * parser's caller.
+ */
 export class CliCommand extends Command {
   readonly isShell: boolean;
   readonly chosen: Chosen;

@@ -21,7 +21,8 @@ export const CREDENTIAL_VARIABLES = Object.keys(FLAGS).map((flags) => {
 
 export function declareCredentials(program: Command): void {
   for (const [flags, help] of Object.entries(FLAGS)) program.option(flags, help);
-  // Commander's message about an unknown option would repeat the secret.
+  // Declare `--token` only to refuse it. Commander's message about an unknown option would print
+  // the secret.
   const token = new Option("--token <token>").hideHelp().argParser(() => {
     throw new UsageError("other users can see arguments: use --token-file or TITAN_TOKEN");
   });

@@ -32,8 +32,9 @@ export function selectMode(
 }
 
 /**
- * Calls `parse`. Only a line that it refuses is changed: `--consistency` is moved behind the
- * command, and another store's flag is explained.
+ * Calls `parse`, and handles two kinds of unknown option. If `--consistency` precedes the command,
+ * it is moved after it and parsing is retried. Another store's flag gets an error that names
+ * Titan's equivalent.
  * @throws UsageError
  */
 export function withForeignFlags<Parsed>(

@@ -8,7 +8,10 @@ import type { CliCommand } from "./command.js";
 const KEY = ["keyspace", "hex", "base64", "key-encoding"];
 const KEY_AND_VALUE = [...KEY, "value-encoding"];
 
-/** The global options about data that each command, or action, applies. Others apply none. */
+/**
+ * For each command or action, the global keyspace and encoding options that it uses. Unlisted
+ * commands use none.
+ */
 const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   put: KEY_AND_VALUE,
   get: KEY_AND_VALUE,
