@@ -119,7 +119,10 @@ export class Runner {
   }
 }
 
-/** A broken output is thrown by the next write, and aborts the calls that are in flight. */
+/**
+ * Whether an error was caused by the broken output. The next write throws that failure, and calls
+ * in flight are aborted.
+ */
 function followsFrom(reason: unknown, broken: Error): boolean {
   if (reason instanceof StoppedMidway) return followsFrom(reason.cause, broken);
   if (isClientError(reason)) return reason.code === "CLIENT_ABORTED";

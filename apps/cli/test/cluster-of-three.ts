@@ -1,4 +1,4 @@
-/** A cluster of three nodes that is well, as a node of it answers; tests break what they are about. */
+/** The status of a healthy cluster of three nodes. Each test changes the part that it checks. */
 import type { ClusterNodeStatus, ClusterStatus, NodeStatus, ShardStatus } from "@titan/client";
 import type { StatusAnswer } from "@titan/client/doctor";
 import type { Failure } from "../src/failure.js";
@@ -47,7 +47,7 @@ export const THREE: ClusterStatus = {
   divergent: [],
 };
 
-/** What `nodeId` answers. */
+/** Returns the status that node `nodeId` reports. */
 export function answerOf(
   nodeId: string,
   cluster: ClusterStatus | undefined = THREE,
@@ -88,7 +88,7 @@ export function noAnswerOf(
   };
 }
 
-/** With some fields of some nodes changed. */
+/** Returns a copy of the cluster in which the given nodes have changed fields. */
 export function withNodes(
   changes: Readonly<Record<string, Partial<ClusterNodeStatus>>>,
   cluster: ClusterStatus = THREE,
@@ -96,7 +96,7 @@ export function withNodes(
   return { ...cluster, nodes: cluster.nodes.map((one) => ({ ...one, ...changes[one.nodeId] })) };
 }
 
-/** With all replicas of some nodes changed. */
+/** Returns a copy of the cluster in which all replicas on the given nodes have changed fields. */
 export function withReplicas(
   changes: Readonly<Record<string, Partial<ShardStatus["replicas"][number]>>>,
   cluster: ClusterStatus = THREE,

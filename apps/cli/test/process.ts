@@ -99,7 +99,10 @@ export class Server {
     return new Server(endpoint, child, directory);
   }
 
-  /** One that waits for a cluster which is not there; it answers soon. */
+  /**
+   * Starts a node that keeps waiting to join a cluster that does not exist. It returns before the
+   * node listens.
+   */
   static async startWaiting(): Promise<Server> {
     const endpoint = await freeAddress();
     const addresses = ["--grpc-addr", endpoint, "--raft-addr", await freeAddress()];
@@ -108,7 +111,7 @@ export class Server {
     return new Server(endpoint, child, directory);
   }
 
-  /** Stops the process in its tracks, its connections open, as a machine that hangs does. */
+  /** Suspends the process with its connections open, to simulate a hung machine. */
   freeze(): void {
     this.#child.kill("SIGSTOP");
   }

@@ -1,4 +1,4 @@
-/** Runs the command in process, with everything around it played. */
+/** Runs the `titan` command in this process, with fake streams, clock and client. */
 import { Buffer } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { PassThrough, Readable, Writable } from "node:stream";
@@ -26,7 +26,7 @@ export interface Outcome {
   readonly stdoutBytes: Buffer;
   readonly stderr: string;
   readonly client: TestClient;
-  /** What clients were opened with. */
+  /** The settings with which each client was opened. */
   readonly opened: readonly ClientSettings[];
 }
 
@@ -59,13 +59,13 @@ export class Sink extends Writable {
   }
 }
 
-/** What each test plays by itself. */
+/** The ports that each test supplies itself. */
 type Played = Pick<
   CliPorts,
   "stdin" | "stdout" | "stderr" | "env" | "homeDirectory" | "version" | "openClient"
 >;
 
-/** Real files, a clock that stands still. */
+/** The remaining ports: real files, and a clock that does not advance by itself. */
 function world(): Omit<CliPorts, keyof Played> {
   const openFile = (path: string): Readable => createReadStream(path);
   return {
@@ -83,7 +83,7 @@ function world(): Omit<CliPorts, keyof Played> {
   };
 }
 
-/** The standard input of the test's own process is nobody's business. */
+/** Like `sizeOf`, but never looks at the real standard input of the test process. */
 async function sizeOfFile(path: string): Promise<number | undefined> {
   return path === "-" ? undefined : sizeOf(path);
 }
@@ -114,7 +114,7 @@ export async function titan(words: readonly string[], stage: Stage = {}): Promis
   return { code, stdout: text, stdoutBytes: bytes, stderr: stderr.text, client, opened };
 }
 
-/** A shell at a played terminal. */
+/** A shell on a simulated terminal. */
 export interface Terminal {
   readonly client: TestClient;
   readonly screen: Sink;

@@ -15,12 +15,15 @@ const PORTS = ["s3", "master", "volume", "filer"].flatMap((one) => [
 const USER = { accessKey: "test-access-key", secretKey: "test/secret+key" };
 
 export interface Seaweed {
-  /** The variables that reach it. */
+  /** The environment variables with which an S3 client connects to it. */
   readonly env: Record<string, string>;
   stop(): Promise<unknown>;
 }
 
-/** For its first 15 s it delays writes, which no setting changes. */
+/**
+ * Starts SeaweedFS with one bucket. It delays writes for its first 15 s, and no setting changes
+ * that.
+ */
 export async function startSeaweed(directory: string, bucket: string): Promise<Seaweed> {
   const addresses = await freeAddresses(PORTS.length);
   const actions = ["Admin", "Read", "Write", "List"];

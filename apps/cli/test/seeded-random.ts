@@ -1,8 +1,8 @@
-/** Random numbers that come again with the same seed, which `TITAN_SEED` sets. */
+/** Reproducible random numbers. `TITAN_SEED` sets the seed. */
 import type { Random } from "@titan/platform";
 
 export interface SeededRandom extends Random {
-  /** To be said when a test fails. */
+  /** The seed, to be printed when a test fails. */
   readonly seed: number;
 }
 

@@ -1,7 +1,7 @@
-/** Time for tests of what is told as work continues. */
+/** A clock for tests of progress output. */
 import { VirtualClock } from "@titan/platform/testing";
 
-/** Time that moves on by a second whenever somebody looks. */
+/** A clock that advances by one second each time it is read. */
 export class TickingClock extends VirtualClock {
   override monotonicMs(): number {
     this.stall(1_000);

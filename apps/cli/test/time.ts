@@ -1,6 +1,6 @@
 import type { VirtualClock } from "@titan/platform/testing";
 
-/** All that is ready runs: promises, and what waits for the next event loop iteration. */
+/** Waits one event loop iteration, so that pending promises and immediates run. */
 export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Lets time pass until `work` has settled. */

@@ -13,8 +13,9 @@ export const HISTORY_LINES = 1_000;
 const MAX_LINE_LENGTH = 4_096;
 
 /**
- * `$TITAN_HISTORY` (empty: no file), else `titan/history` in `$XDG_STATE_HOME`, else in `~/.local/state`
- * (XDG Base Directory Specification 0.8, which has relative paths ignored).
+ * Returns the path of the history file. It is `$TITAN_HISTORY` if that is set, and an empty value
+ * means no file. Otherwise it is `titan/history` in `$XDG_STATE_HOME` or `~/.local/state`. A
+ * relative `$XDG_STATE_HOME` is ignored, as the XDG Base Directory Specification 0.8 requires.
  */
 export function historyPath(env: Environment, homeDirectory: string): string | undefined {
   const named = env["TITAN_HISTORY"];
@@ -62,7 +63,8 @@ export class ShellHistory {
     if (this.#lines.length > HISTORY_LINES) this.#lines.shift();
     const path = this.#path;
     if (path === undefined) return;
-    // Appended line by line, so that shells side by side all keep theirs and a crash loses nothing.
+    // Append each line at once, so that concurrent shells all keep their history and a crash loses
+    // nothing.
     this.#writing = this.#writing
       .then(() => appendFile(path, `${line}\n`, { mode: 0o600 }))
       .catch(() => {});

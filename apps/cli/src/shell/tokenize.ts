@@ -15,9 +15,9 @@ import { UsageError } from "../errors.js";
 
 /** A word of a line. */
 export interface Token {
-  /** What it stands for; bytes from `\xNN` as {@link escapedByte} writes them. */
+  /** The word after unquoting. Bytes from `\xNN` are represented as in {@link escapedByte}. */
   readonly text: string;
-  /** Where it stands in the line, half-open, in UTF-16 units. */
+  /** The word's position in the line, in UTF-16 units. `end` is exclusive. */
   readonly start: number;
   readonly end: number;
 }

@@ -19,7 +19,10 @@ const IS_WINDOWS = process.platform === "win32";
  * so they can be found and terminated.
  */
 const MARKS = "TITAN_LOCK_RUNS";
-/** The watchdog steps in at this share of the lease, when this process should have reacted. */
+/**
+ * The watchdog terminates the command when this share of the lease has passed. By then, this
+ * process should have done so itself.
+ */
 const WATCHDOG_SHARE = 0.965;
 
 /** See `CliPorts.runProcess`. */
@@ -47,7 +50,8 @@ export function runProcess(
     });
     // "close" could come much later: children of the command may keep its streams open.
     const [code, signal] = (await once(child, "exit")) as [number | null, NodeJS.Signals | null];
-    // After this process was suspended, an overdue timer first reports that the lock is lost.
+    // Let overdue timers run first. If this process was suspended, one of them reports that the
+    // lock is lost.
     await sleep(0);
     return signal === null ? { code: code ?? 0 } : { signal };
   };
@@ -58,7 +62,7 @@ export function runProcess(
   return {
     ended,
     kill(signal) {
-      // The children are recorded while they still have their parent.
+      // Record the descendants first, while they can still be found through their parent.
       if (tree === undefined) killOnWindows(child);
       else tree.kill(0);
       child?.kill(signal);
@@ -71,7 +75,8 @@ export function runProcess(
       }
       const pid = child?.exitCode === null && child.signalCode === null ? child.pid : undefined;
       if (pid === undefined || pids.includes(pid)) return pids;
-      // The processes of this system cannot be listed, or the command has only just ended.
+      // The command was not in the list, because this system cannot list processes or the command
+      // has just ended. Signal it directly.
       if (IS_WINDOWS && signal !== 0) killOnWindows(child);
       child?.kill(signal);
       return [pid, ...pids];
@@ -95,7 +100,7 @@ function startWatchdog(mark: string): ChildProcess {
   watchdog.on("error", (error) =>
     process.emitWarning(`the command has no watchdog: ${error.message}`),
   );
-  // It exits once it has ended the work.
+  // Ignore write errors, because the watchdog exits once it has terminated the command.
   watchdog.stdin?.on("error", () => {});
   return watchdog;
 }

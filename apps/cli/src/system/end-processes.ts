@@ -1,4 +1,4 @@
-/** Ends a set of processes, first by asking and then by force. */
+/** Terminates a set of processes, first with SIGTERM and then with SIGKILL. */
 
 import type { Clock, EndingSignal } from "../ports.js";
 

@@ -15,7 +15,7 @@ interface ProcessInfo {
   readonly parent: number;
   /** Its session, or its process group where `ps` does not tell the session. */
   readonly session: number;
-  /** Tells it from a later process with the same ID. */
+  /** The start time, which distinguishes the process from a later one with the same ID. */
   readonly started: string;
   readonly ignoresHangup: boolean;
   /** Contains its environment, unless that belongs to another user. */
@@ -26,7 +26,10 @@ const PS_ROW = /^\s*(\d+)\s+(\d+)\s+(\d+)\s+([^Z\s]\S*)\s+(\S+\s+\S+\s+\S+\s+\S+
 
 export class ProcessTree {
   readonly #mark: string;
-  /** The start of each process that was found, by its ID. They stay members when their parent ends. */
+  /**
+   * The start time of each process that was found, by its ID. A process stays a member when its
+   * parent exits.
+   */
   #members = new Map<number, string>();
 
   /** @param command must not have been reaped, or its ID could be that of another process */

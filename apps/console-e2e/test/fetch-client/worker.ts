@@ -2,7 +2,7 @@
 import { connect, SCENARIOS, type Scenario, toJson } from "./scenarios.js";
 
 const client = connect("http://127.0.0.1/titan", {
-  // Slots that abandoned calls kept would be used up at once.
+  // The limits are low, so that the test fails quickly if abandoned calls leak their slots.
   maxConcurrentCalls: 2,
   maxConcurrentScans: 2,
   maxConcurrentWatches: 2,

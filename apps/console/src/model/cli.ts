@@ -41,7 +41,10 @@ function quote(word: string): string {
   return /^[\w@+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-/** Uses hex for what a clipboard or terminal may alter, and for what the CLI treats specially. */
+/**
+ * Turns bytes into a command-line argument. It uses hex if a clipboard or terminal could alter the
+ * text, or the CLI would treat it specially.
+ */
 function encode(base64: string): [argument: string, encoding?: "hex"] {
   const text = toText(atob(base64));
   const isPlain = text !== undefined && text !== "-" && !/(?![ \n])[\p{C}\p{Z}\uFFFD]/u.test(text);

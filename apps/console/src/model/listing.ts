@@ -6,7 +6,7 @@ export type Row = ListItem & { readonly path: Bytes; readonly readAtMs: number }
 
 export interface Listing {
   readonly rows: readonly Row[];
-  /** Where the part that is not loaded begins. */
+  /** The first key of the part that is not loaded yet, or undefined if all is loaded. */
   readonly next: Bytes | undefined;
 }
 

@@ -1,7 +1,10 @@
 /** The browser's state as signals: storage, time, visibility, theme and location. */
 import { computed, effect, type Signal, signal } from "@preact/signals";
 
-/** The path is part of the name, because one proxy may serve the consoles of several clusters. */
+/**
+ * Creates a signal that is saved in the browser's storage. The storage key includes the page's
+ * path, because one proxy may serve the consoles of several clusters.
+ */
 export function stored<Value extends string = string>(
   area: "localStorage" | "sessionStorage",
   name: string,
@@ -54,7 +57,9 @@ effect(() => {
   document.documentElement.style.colorScheme = isDark.value ? "dark" : "light";
 });
 
-/** Routes are in the fragment, so keys reach neither a proxy's path rules nor its log. */
+/**
+ * The current route. It is in the URL's fragment, so that proxies never see or log the keys in it.
+ */
 const hash = signal(location.hash);
 addEventListener("hashchange", () => (hash.value = location.hash));
 export const pagePath = computed(() => /^#\/([^?]*)/.exec(hash.value)?.[1] ?? "");

@@ -11,7 +11,7 @@ const MAX_CHANGES = 50;
 const MAX_SILENCE_MS = 15_000;
 const MAX_BACKOFF_MS = 5000;
 
-/** `atMs` is when the node collected it, by the browser's clock. */
+/** The latest cluster overview. `atMs` is when the node collected it, by the browser's clock. */
 export const overview = signal<(Overview & { readonly atMs: number }) | undefined>(undefined);
 export const isDisconnected = signal(false);
 export const lacksMajority = computed(() => overview.value?.hasMajority === false);
@@ -20,7 +20,7 @@ export const shardRates = signal<ReadonlyMap<number, number>>(new Map());
 
 export const watched: Signal<LiveRequest["watch"]> = signal(undefined);
 export const isWatching = signal(false);
-/** The newest first. */
+/** The most recent changes of the watched keys, newest first. */
 export const changes = signal<readonly (KeyChange & { readonly atMs: number })[]>([]);
 export const changeCount = signal(0);
 /** Grows whenever keys may have changed without an entry in `changes`. */

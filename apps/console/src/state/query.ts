@@ -61,7 +61,8 @@ export class Query<Data> {
 }
 
 /**
- * New `inputs` start a new query, so a late answer never appears under another heading.
+ * Loads data for a component. New `inputs` start a new query, so a late response for old inputs is
+ * never shown.
  * @param version reads signals; the query is invalidated when it returns a new, defined value
  */
 export function useQuery<Data>(

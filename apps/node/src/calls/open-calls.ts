@@ -39,7 +39,10 @@ export interface OpenCalls extends Omit<CallsSetup, "callerOf"> {
 /** Administrative calls are admitted apart from those on keys, so neither starves the other. */
 const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBytes: 16_777_216 };
 const INCIDENT_DIGITS = 16;
-/** Below `--max-request-bytes`, so that large requests queue before admission would refuse them. */
+/**
+ * The share of `--max-request-bytes` for requests that are still arriving. It is below 1, so that
+ * large requests queue before admission control would refuse them.
+ */
 const UPLOAD_SHARE = 0.75;
 
 type CallBudgets = Readonly<Record<"uploads" | "answers" | "peerAnswers", MemoryBudget>>;

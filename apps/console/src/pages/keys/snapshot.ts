@@ -1,7 +1,7 @@
 import type { RequestOf, ResponseOf } from "../../model/api.js";
 import { call } from "../../state/http.js";
 
-/** A key as the user saw it. Every write is conditional on one. */
+/** A key's state as the user saw it. Every write is conditional on that state. */
 export type Snapshot = ResponseOf<"get"> & { readonly readAtMs: number };
 
 export async function readKey(request: RequestOf<"get">, signal?: AbortSignal): Promise<Snapshot> {

@@ -145,7 +145,10 @@ function lockoutIn(state: AccessState, authorizer: Authorizer, caller: CheckedCa
   return lockoutReason(state, { ...state, mode: "on" }, nowMs, caller.certificateNames) ?? "";
 }
 
-/** Whoever switches access control on must be able to get in afterwards. */
+/**
+ * Refuses to enable access control unless the caller would still have administrator access
+ * afterwards.
+ */
 async function requireAdmin(
   authorizer: Authorizer,
   caller: CheckedCaller,
@@ -173,7 +176,10 @@ export function decodeRules(rules: Uint8Array): AccessState {
   }
 }
 
-/** Names the users and roles that `after` does not define as they were given. */
+/**
+ * Lists the users and roles in `given` whose definition in `after` differs, because the cluster
+ * kept its own.
+ */
 export function keptDefinitions(given: AccessState, after: AccessState): string[] {
   return (["user", "role"] as const).flatMap((what) => {
     const byName = new Map(after[`${what}s`].map((one) => [one.name, one]));

@@ -12,7 +12,10 @@ import type { Logger } from "../../model/logger.js";
 import { tokenIdOf } from "../../model/map/access-state.js";
 import type { FailureStatus } from "../rpc/rpc-error.js";
 
-/** Anybody can cause denials. Those beyond this are only counted, so they cannot fill the disk. */
+/**
+ * The most denials logged per second. Anybody can cause denials, so further ones are only counted,
+ * to protect the disk.
+ */
 const DENIALS_PER_SECOND = 100;
 const MAX_TEXT_LENGTH = 256;
 const MAX_ITEMS = 32;
@@ -29,7 +32,10 @@ export interface AuditEntry {
 export class AuditLog {
   readonly #logger: Logger;
   readonly #clock: Pick<Clock, "schedule">;
-  /** The keys that unfinished bulk deletes have removed, by the step that continues them. */
+  /**
+   * The number of keys that each unfinished bulk delete has removed, keyed by a hash of its next
+   * request.
+   */
   readonly #totals = new Map<string, number>();
   #denials = 0;
   #cancel: (() => void) | undefined;

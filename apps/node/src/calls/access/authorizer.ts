@@ -45,7 +45,10 @@ export class Authorizer {
   readonly #clock: Pick<Clock, "schedule">;
   readonly #rootTokenHash: string | undefined;
   readonly #maxStalenessMs: number;
-  /** The limits on scans and watches bound this set. */
+  /**
+   * The callbacks that recheck the running streams. The limits on scans and watches bound their
+   * number.
+   */
   readonly #streams = new Set<() => void>();
   #policy: Policy;
   #cluster: ClusterParts | undefined;
@@ -124,7 +127,10 @@ export class Authorizer {
     return expiresAtMs !== undefined && expiresAtMs <= this.cluster.clusterClock.nowMs();
   }
 
-  /** Whether a keyspace accepts unconfirmed rules. Expiry cannot be checked by a guessed clock. */
+  /**
+   * Whether a call on this keyspace may use access rules that a majority has not confirmed
+   * recently. A token with an expiry is refused while the cluster's time is unknown.
+   */
   acceptsSavedRules(keyspace: string, { expiresAtMs }: Identity): boolean {
     if (!this.#savedRuleKeyspaces.has(keyspace)) return false;
     return expiresAtMs === undefined || !this.cluster.clusterClock.isGuess;

@@ -72,7 +72,10 @@ export class CheckedCaller implements Caller {
     return this.authenticate()?.rights().isAdmin === true && this.#trustsRules(ADMIN, undefined);
   }
 
-  /** Whom the credentials stand for, if they are valid. Works in every mode. */
+  /**
+   * Returns the identity that the caller's credentials belong to, if they are valid. It works in
+   * every access mode.
+   */
   authenticate(policy: Policy = this.#authorizer.policy): Identity | undefined {
     if (policy !== this.#policy) {
       this.#policy = policy;
@@ -154,7 +157,10 @@ export class CheckedCaller implements Caller {
     return this.#authorizer.acceptsSavedRules(keyspaceOf(request), this.#identity);
   }
 
-  /** This node's rules may be too old to be trusted, or lack a token that was just made. */
+  /**
+   * Confirms the rules with the meta group and decides again. This node's rules may be too old to
+   * trust, or lack a token that was just created.
+   */
   async #reconsider(
     method: MethodName,
     rule: UserRule<unknown>,
@@ -215,7 +221,8 @@ export class CheckedCaller implements Caller {
 
   async #mayJoin({ joinToken, adminToken }: JoinRequest): Promise<boolean> {
     const authorizer = this.#authorizer;
-    // A member's new address must be accepted without a majority, which may need that member.
+    // Accept an existing member without confirming the rules. That would need a majority, which may
+    // depend on this member's new address.
     const { nodes } = authorizer.cluster.map.current;
     if (nodes.some((node) => node.joinToken === joinToken && node.state !== "left")) return true;
     if (adminToken === undefined) return false;

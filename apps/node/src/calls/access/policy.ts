@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { type AccessState, allRoles, ROOT_USER, tokenIdOf } from "../../model/map/access-state.js";
 import { Rights } from "../rpc/rights.js";
 
-/** Whom a token or certificate stands for. */
+/** The user that a token or certificate belongs to. */
 export interface Identity {
   readonly user: string;
   /** Names the token or certificate in the audit log. */

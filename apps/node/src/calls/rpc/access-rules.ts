@@ -16,11 +16,17 @@ export interface UserRule<Request> extends Audited {
   readonly allows: (rights: Rights, request: Request) => boolean;
   /** Whether a partitioned node may use the last rules that it knows, so that it can be diagnosed. */
   readonly worksCutOff?: boolean;
-  /** Set for calls on keys, which a keyspace may allow by saved rules. */
+  /**
+   * Returns the request's keyspace. It is set for calls on keys, because a keyspace may allow them
+   * under the node's saved rules when those cannot be confirmed.
+   */
   readonly keyspaceOf?: (request: Request) => string;
 }
 
-/** Where nodes have no certificates, anybody counts as `nodes`, but `joiningNodes` need a token. */
+/**
+ * Who may make a call. If nodes have no certificates, any caller counts as `nodes`, but
+ * `joiningNodes` still need a token.
+ */
 export type AccessRule<Request> =
   | UserRule<Request>
   | (Audited & { readonly callers: "anybody" | "nodes" | "joiningNodes" });
@@ -92,5 +98,8 @@ export const UPDATE_RANGE = onKeys<OfRange>(
   "read and write on the whole range",
   ({ read, write }, { range }) => covers(read, range) && covers(write, range),
 );
-/** A session or snapshot ID has 128 random bits, and only the caller that opened it knows it. */
+/**
+ * The rule for calls on sessions and snapshots. It need not check ownership: an ID has 128 random
+ * bits, and only the caller that opened it knows it.
+ */
 export const SESSION = users<unknown>("a permission on some keys", (rights) => rights.hasGrants);

@@ -40,7 +40,10 @@ interface AnswerLimits extends Pick<KvLimits, "valueBytes" | "responseBytes"> {
 
 const DEFAULT_WATCHES = 4096;
 const MAX_BEGUN_SCANS = 256;
-/** `maxBytes` stays well below what one Raft group or one peer accepts at once. */
+/**
+ * The thresholds above which the node counts as busy. `maxBytes` stays well below what one Raft
+ * group or one peer accepts at once.
+ */
 const BUSY = { requestShare: 0.5, byteShare: 0.25, maxBytes: 12 * 1024 * 1024 };
 /** Unary requests queue for memory at this share of the bytes, so mainly pipelines exceed it. */
 const NEARLY_FULL_SHARE = 0.75;
@@ -126,8 +129,10 @@ export class Admission {
   }
 
   /**
-   * As {@link Admission.enter}. A scan counts as a request, too; a watch does not.
-   * @param kind "page" is the first page of a scan in a pipeline, and leaves as a scan
+   * Like {@link Admission.enter}, for a stream. A scan also counts as a request, but a watch does
+   * not.
+   * @param kind "page" is the first page of a scan in a pipeline; release it with
+   *   `leaveStream("scan")`
    */
   enterStream(kind: "scan" | "page" | "watch", client: string, request: unknown): void {
     this.check();
@@ -145,7 +150,10 @@ export class Admission {
     this.#watches.add(client, 1);
   }
 
-  /** A page and the stream that continues it count as one call toward the rates. */
+  /**
+   * Remembers a scan whose first page was read in a pipeline, so that the stream which continues it
+   * does not count against the rate limits again.
+   */
   expectRest(client: string, request: unknown, page: unknown): void {
     const { limit } = request as ScanRequest;
     const { cursor, entries, count } = (page ?? {}) as Partial<ScanResponse>;

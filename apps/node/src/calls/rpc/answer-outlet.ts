@@ -12,7 +12,10 @@ import type { StreamOutlet } from "./calls.js";
  * connection makes no progress, and the other limits apply even if it does.
  */
 const MAX_UNREAD_CHECKS = { silent: 8, stream: 16, unary: 80 };
-/** A connection that sends less between two checks carries only pings and small answers. */
+/**
+ * A connection counts as making progress if it sends this many bytes. Less may be only pings and
+ * small responses.
+ */
 export const MOVING_BYTES = 16 * 1024;
 
 interface Closable {

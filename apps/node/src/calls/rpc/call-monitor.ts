@@ -21,8 +21,9 @@ import { collectionCandidates } from "./request-collections.js";
 import type { OpenSpan, Spans } from "./spans.js";
 
 /**
- * The client sets the pace of a scan, watch or long poll, so only the time that shards work on it
- * can make it slow. A call from a peer is already counted in the metrics of that peer.
+ * The client sets the pace of a scan, watch or long poll, so only the time that shards spend on it
+ * counts as its duration. A `peer` call is left out of the metrics, because the node that forwarded
+ * it counts it.
  */
 type CallKind = "unary" | "scan" | "watch" | "poll" | "peer";
 
@@ -34,7 +35,7 @@ interface CallMonitorDeps {
   readonly spans: Spans | undefined;
 }
 
-/** No keyspace has a longer name, but a request that is refused may. */
+/** Keyspace names are truncated to this length. Only an invalid request can have a longer one. */
 const MAX_NAME_LENGTH = 64;
 
 export class CallMonitor {
@@ -44,7 +45,7 @@ export class CallMonitor {
   readonly open: Record<CallKind, number> = { unary: 0, scan: 0, watch: 0, poll: 0, peer: 0 };
   /** Milliseconds that this node has spent writing its log. */
   logWriteMs = 0;
-  /** By group, how long the store took for the latest batch of commands. */
+  /** How long the store took to apply the latest batch of commands, by Raft group. */
   readonly applyMs = new Map<number, number>();
 
   constructor(deps: CallMonitorDeps) {
@@ -117,7 +118,8 @@ class MonitoredCall implements CallTrace {
     this.#method = method;
     this.#kind = kind;
     this.#startMs = clock.monotonicMs();
-    // The node that the client called has decided about sampling.
+    // A peer call without a trace context was not sampled by the node that the client called, so
+    // skip it too.
     const isLeftOut = kind === "peer" && traceparent === undefined;
     this.#span = isLeftOut ? undefined : spans?.serve(method, traceparent, this.#startMs);
   }
@@ -208,7 +210,10 @@ class MonitoredCall implements CallTrace {
   }
 }
 
-/** A phase is negative if a wait was subtracted from a read that outlasts its call. */
+/**
+ * Rounds to tenths of a millisecond, and clamps at zero. A phase can be negative if a wait was
+ * subtracted from a read that outlasts its call.
+ */
 function toTenths(ms: number): number {
   return Math.max(0, Math.round(ms * 10) / 10);
 }

@@ -117,7 +117,10 @@ type Streaming<Request, Response, Context = StreamContext> = (
 /** A response in which fields with default values may be left out. */
 type Answer<Name extends MethodName> = Parameters<Methods[Name]["responseType"]["fromPartial"]>[0];
 
-/** {@link Calls} marks each handler with the rules that it enforces, which a bare function lacks. */
+/**
+ * The rules that {@link Calls} attaches to each handler. Requiring them keeps a plain function from
+ * being used as a handler.
+ */
 type Enforcing = { readonly rules: AnyRules };
 
 /** A handler for each method of the contract. All must be made by {@link Calls}. */
@@ -134,7 +137,7 @@ export type ServiceHandlers<Service extends keyof typeof SERVICES> = Pick<
   keyof (typeof SERVICES)[Service]["methods"] & MethodName
 >;
 
-/** What a stream is served with. It must reserve its data in `memory`. */
+/** The context of a stream's handler. The handler must reserve its data in `memory`. */
 interface StreamScope extends Pick<RequestScope, "trace"> {
   readonly signal: AbortSignal;
   readonly memory: Reservation | undefined;
@@ -151,7 +154,7 @@ export function checkForm(request: unknown): void {
 }
 
 export interface CallScope extends RequestScope {
-  /** A larger read does not wait for memory, but answers {@link TOO_LARGE}. */
+  /** A read larger than this returns {@link TOO_LARGE} instead of waiting for memory. */
   readonly largestReadBytes?: number;
   readonly client?: Pick<UnaryContext, "isGone">;
   readonly caller?: Caller;
@@ -165,7 +168,10 @@ export interface PipelineOutput {
   readonly outlet: StreamOutlet | undefined;
 }
 
-/** A call that is served with `Given`. Without `requestBytes` it does not count as work in flight. */
+/**
+ * A call whose `serve` takes a context of type `Given`. Without `requestBytes`, it does not count
+ * as work in flight.
+ */
 interface Work<Request, Response, Given>
   extends Omit<UnaryCall<Request, Response>, "requestBytes" | "serve"> {
   requestBytes?(request: Request): number;
@@ -196,7 +202,10 @@ export class Calls {
     this.puts = new PutRuns({ admission, errors, monitor, recent: recent?.write });
   }
 
-  /** The memory of a new call on keys. Connections share it, since each may stall by itself. */
+  /**
+   * Creates the memory reservation of a new call on keys. The budget is shared per connection
+   * rather than per user, because each connection can stall separately.
+   */
   reserve(address: string): Reservation | undefined {
     const { answers } = this.#admission;
     return answers && new Reservation(answers.budget, address);
@@ -365,7 +374,7 @@ export class Calls {
       const outlet = bytes > UNCOUNTED_BYTES ? context.outlet : undefined;
       if (memory === undefined || outlet === undefined) memory?.release();
       else {
-        // Front ends keep the request for as long as the call.
+        // Count the request too, because front ends keep it until the call ends.
         memory.resize(bytes + (work.requestBytes?.(request) ?? 0));
         outlet.keepUntilClosed(memory);
       }
@@ -399,7 +408,8 @@ export class Calls {
       else this.#admission.enter(bytes, client, request);
       if (bytes !== undefined && isPoll) this.#admission.leave(bytes, client);
       try {
-        // Administrative writes have no size, and may be the remedy for memory pressure.
+        // Administrative writes have size zero and are never throttled, because they may be needed
+        // to relieve memory pressure.
         const delay =
           work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;

@@ -93,7 +93,7 @@ export function createClusterService(
     dropKeyspace: calls.write({ access: DROP, onStandby: "refuse" }, async ({ name }) => {
       const count = await countKeys(cluster(), name);
       await change({ type: "drop-keyspace", name });
-      // Only the audit log sees the count.
+      // The count is returned only for the audit log. The client's response does not include it.
       return count;
     }),
     getClusterMap: calls.write(MAP_POLL, async ({ knownEpoch, waitMs, probe, site }) => {

@@ -146,8 +146,9 @@ export function toWriteId(
 }
 
 /**
- * Covers what the client asked for, and nothing that a node adds, such as a default time to live.
- * Sessions store it, so every release must compute the same for a request.
+ * Hashes a request, so that a retry can be told from another request with the same write ID. The
+ * hash covers only what the client sent, not additions such as a default TTL. Sessions store it, so
+ * every release must compute the same hash.
  */
 function fingerprintOf(method: keyof typeof METHODS, request: object): Uint8Array {
   const codec: Pick<MessageType<object, object>, "encode"> = METHODS[method].requestType;

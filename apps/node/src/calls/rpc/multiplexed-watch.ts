@@ -110,7 +110,10 @@ export class MultiplexedWatch implements Stallable {
     return (this.#memory?.bytes ?? 0) > 0;
   }
 
-  /** Nothing is lost, since the client resumes from the shards' histories. */
+  /**
+   * Ends the watch to free its memory. Nothing is lost, because the client resumes it from the
+   * shards' change histories.
+   */
   evict(): void {
     this.end(undefined);
   }

@@ -20,7 +20,10 @@ import type { FailureStatus, RpcErrors } from "./rpc-error.js";
 
 /** Fewer puts seldom share a shard, so a run would save nothing. */
 export const MIN_RUN_PUTS = 8;
-/** Bounds the buffer in which commands are encoded. The cost of a larger put lies in its bytes. */
+/**
+ * Larger puts do not join a run. That bounds the buffer for encoding, and they would gain little,
+ * because their cost lies in their bytes.
+ */
 const MAX_PUT_BYTES = 64 * 1024;
 
 interface PutRunsDeps {
@@ -56,7 +59,7 @@ export class PutRuns {
     const requests = messages.map(({ call }) => call?.value as PutRequest);
     const keyspace = raftKeyspaceOf(router, requests[0] as PutRequest);
     if (keyspace === undefined || admission.memory?.isPacing === true) return false;
-    // A standby checks its calls as it adapts them.
+    // A standby applies its checks through `adapt`, so its calls must take the normal path.
     if (caller.adapt !== undefined) return false;
     if (!requests.every((request) => caller.allowsAtOnce?.(rules, request))) return false;
     const client = clientOf(caller);
@@ -124,7 +127,7 @@ function raftKeyspaceOf(router: RunSource["router"], request: PutRequest): MapKe
     const keyspace = router.keyspace(request.keyspace);
     return keyspace.quorum ? undefined : keyspace;
   } catch {
-    // Each put reports that the keyspace is unknown.
+    // On the normal path, each put reports that the keyspace is unknown.
     return undefined;
   }
 }

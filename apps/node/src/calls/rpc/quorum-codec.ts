@@ -80,7 +80,10 @@ export function fromQuorumRead(
   return withVersions(response, versions, options);
 }
 
-/** Completes an answer that has the newest value. Siblings, if they were asked for, replace it. */
+/**
+ * Adds the number of siblings to a response that has the newest value. If the client asked for the
+ * siblings, they replace that value.
+ */
 export function withVersions<Answer extends Pick<GetResponse, "value" | "versions">>(
   answer: Answer,
   versions: Versions,
@@ -100,8 +103,9 @@ export function withVersions<Answer extends Pick<GetResponse, "value" | "version
 }
 
 /**
- * The answer to a write has no values, since the caller may lack the read permission. So it must
- * not have a context that covers any but the caller's own.
+ * Builds the response to a quorum write. It has no values, because the caller may lack the read
+ * permission. It has a context only if there are no other writers' values, which the caller could
+ * otherwise replace unseen.
  */
 export function fromQuorumWrite(
   versions: Versions & { readonly hasOthers: boolean },

@@ -38,6 +38,6 @@ async function changeQuota(cluster: ClusterParts, request: SetQuotaRequest): Pro
     );
   }
   await requireOperationsLevel(cluster, "quotas need");
-  // A node that has not heard of the quota would admit a whole burst.
+  // Wait for all nodes, because one that does not know the quota yet would admit a whole burst.
   await changeEverywhere(cluster, command.data);
 }

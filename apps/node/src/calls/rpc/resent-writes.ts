@@ -1,12 +1,12 @@
 /**
- * Some runtimes silently resend a request whose connection breaks. If it has a `Titan-Request-Id`,
- * the copy gets the result of the original instead of running again. This is for the writes that
- * cannot have a write ID.
+ * Deduplicates writes that cannot have a write ID. Some runtimes silently resend a request whose
+ * connection breaks. If it has a `Titan-Request-Id`, the copy gets the result of the original
+ * instead of running again.
  *
- * The copy may reach another node. So before a node runs a request, it claims it at two witnesses,
- * which the request's hash selects. One of them outlives the crash of the original's node. If either
- * knows an earlier claim, the request is not run. Silent witnesses are ignored, because quorum writes
- * must stay available during a partition.
+ * The copy may reach another node. So before a node runs a request, it *claims* the request at two
+ * *witness* nodes, which the request's hash selects. At least one witness survives a crash of the
+ * node that ran the original. If either knows an earlier claim, the request is not run. Witnesses
+ * that do not respond are ignored, because quorum writes must stay available during a partition.
  */
 
 import { createHash } from "node:crypto";
@@ -29,7 +29,7 @@ const WITNESSES = 2;
 /** A write waits this long for its witnesses, or for a quarter of its time if that is less. */
 const CLAIM_MS = 500;
 
-/** It answers with the node that has claimed the request before, if one has. */
+/** Claims a request at a witness. The response is the node that claimed it earlier, if any. */
 const CLAIM_WRITE = peerCall(23, "claimWrite", "plain", text, optional(varint));
 const RESULT = struct({ answer: optional(sizedBytes), trailer: text });
 const WRITE_RESULT = peerCall(24, "writeResult", "waiting", text, RESULT);
@@ -69,7 +69,11 @@ export class ResentWrites {
     });
   }
 
-  /** @param fields the ID, and all else beside `message` that a copy shares with its original */
+  /**
+   * Runs a request unless it is a copy, and returns its reply.
+   * @param fields the request ID, and anything else besides `message` that a copy shares with its
+   *   original
+   */
   async once(
     fields: readonly unknown[],
     message: Uint8Array,
@@ -82,7 +86,7 @@ export class ResentWrites {
       .digest("base64");
     const known = this.#entries.get(key);
     if (known !== undefined) return known.reply;
-    // An encoded answer may be a view of a much larger buffer.
+    // Copy the encoded response, because it may be a view of a much larger buffer.
     const reply = this.#runIfFirst(key, timeoutMs, run).then(
       ([answer, trailer]): Reply => [answer && new Uint8Array(answer), trailer],
     );
@@ -104,7 +108,8 @@ export class ResentWrites {
     );
     const first = (await Promise.all(claims)).find((node) => node !== undefined);
     if (first === undefined) return run(deadline.leftMs);
-    // This node has restarted since, or has dropped the result.
+    // This node made the earlier claim but has no result, so it has restarted or evicted the result
+    // since.
     if (first === calls.self) throw resultLost();
     const result = await calls.call(first, WRITE_RESULT, key, deadline.scope()).catch(() => {
       throw resultLost();

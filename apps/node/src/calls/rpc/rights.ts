@@ -8,7 +8,7 @@ import { toKeySpan } from "../../routing/scan-range.js";
 /** The keys of one keyspace on which a user has each permission. */
 export type KeyRights = Readonly<Record<Grant["permission"], KeySet>>;
 
-/** What the roles of a user add up to. */
+/** The combined permissions of a user's roles. */
 export class Rights {
   readonly roles: readonly Role[];
   readonly isAdmin: boolean;
@@ -101,7 +101,7 @@ export class KeySet {
   }
 }
 
-/** An empty end is greater than every key. */
+/** Whether a span extends at least to `end`. An empty end is greater than every key. */
 function reaches({ to }: KeySpan, end: Uint8Array): boolean {
   return to.length === 0 || (end.length > 0 && compare(end, to) <= 0);
 }

@@ -20,7 +20,10 @@ import { VERSION } from "../../model/version.js";
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header; later versions may append fields. */
 const TRACEPARENT = /^(?!ff)[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(?:$|-)/;
-/** A larger change between the two clocks is a step of the wall clock, and not its rounding. */
+/**
+ * If the offset between the wall clock and the monotonic clock changes by more than this, the wall
+ * clock has jumped. Less is rounding.
+ */
 const CLOCK_STEP_MS = 5;
 const FLUSH_MS = 3_000;
 

@@ -18,11 +18,14 @@ import { toBounds, toPositions } from "./kv-codec.js";
 
 type Changes = Extract<WatchEvent, { readonly type: "changes" }>;
 
-/** Changes stay as the feed has read them, so that the frames of two watches can be compared. */
+/**
+ * A frame of changes. It keeps the feed's own change objects, so that two watches' frames can be
+ * compared by identity.
+ */
 interface ChangesFrame {
   readonly shard: number;
   readonly changes: readonly ShardChange[];
-  /** Only the last frame of an event has it, since before that some changes are still unsent. */
+  /** The revision up to which all changes are sent. Only the last frame of an event has it. */
   readonly progress: number | undefined;
   readonly keysOnly: boolean;
 }
@@ -48,14 +51,14 @@ export class WatchFrames implements Polled<WatchFrame> {
   readonly #request: WatchRequest;
   readonly #frameBytes: number;
   readonly #keyspaceNumber: number;
-  /** Undefined while this node learns of shards that the position names. */
+  /** Undefined while this node waits for a map that has all shards in the resume position. */
   #watch: Watch | undefined;
   #failure: { readonly error: unknown } | undefined;
   #isStopped = false;
   /** Holds the memory of an event until the poll after its last frame. */
   readonly #taken: Reservation | undefined;
   #reported: ReadonlyMap<number, number> = new Map();
-  /** An event that takes several frames, and the first change that is left of it. */
+  /** An event that needs several frames, and the index of its first unsent change. */
   #rest: { readonly event: Changes; readonly from: number } | undefined;
 
   /** @throws KvError `FIELD_INVALID`, `KEYSPACE_UNKNOWN`; `poll` may throw the latter too */
@@ -160,10 +163,13 @@ export async function* watchResponses(
   }
 }
 
-/** Remembers encoded frames for one event loop iteration, in which a feed's members send them. */
+/**
+ * Caches encoded frames for one event loop iteration, during which the watches that share a feed
+ * send them.
+ */
 export class FrameEncoder {
   readonly #nowMs: () => number;
-  /** By their first change. */
+  /** The cached frames and their encodings, keyed by each frame's first change. */
   readonly #known = new Map<ShardChange, (readonly [ChangesFrame, Uint8Array])[]>();
 
   /** @param nowMs the cluster's time */

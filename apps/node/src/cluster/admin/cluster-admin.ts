@@ -67,8 +67,8 @@ export async function leave(
     ? (["active", "draining"] as const)
     : (["draining", "active"] as const);
   await meta.change({ type: "set-node-state", node: number, state, ifState }, ADMIN_CHANGE);
-  // A map without a quorum fence has never had quorum data, and older nodes may not know the
-  // command.
+  // Skip this if the cluster has never had quorum data (no `quorumFence`). There is nothing to hand
+  // over, and older nodes may not know the command.
   if (isForced && map.current.quorumFence !== undefined) {
     await meta.change({ type: "force-leave", node: number }, ADMIN_CHANGE);
   }
@@ -157,7 +157,10 @@ export async function admitNode(
   return { clusterId: own, number: added.number, map: encodeMap(current) };
 }
 
-/** A node that others cannot reach would be given replicas that never answer. */
+/**
+ * Checks that a joining node responds at its addresses. Otherwise it would be given replicas that
+ * no other node can reach.
+ */
 async function assertReachable(
   dialer: ClusterDialer,
   { id, grpcAddr, raftAddr }: Self,
