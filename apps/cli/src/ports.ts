@@ -92,8 +92,11 @@ export interface CliPorts {
   ) => RunningProcess;
   /** Rejects with the code `ENOTFOUND` if the name does not exist. */
   readonly lookupHost: (name: string) => Promise<unknown>;
-  /** The client connects on its first call. @throws UsageError for a malformed endpoint */
-  /** @param waitsForServer whether calls are retried until their timeout, and not just a few times */
+  /**
+   * Creates a client, which connects on its first call.
+   * @param waitsForServer whether calls are retried until their timeout, and not just a few times
+   * @throws UsageError for a malformed endpoint
+   */
   readonly openClient: (settings: ClientSettings, waitsForServer?: boolean) => Promise<ByteClient>;
   /** Calls `listener` on each Ctrl-C. @returns a function that removes it */
   readonly onInterrupt: (listener: () => void) => () => void;

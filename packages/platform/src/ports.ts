@@ -1,6 +1,7 @@
 /**
  * The interfaces through which the libraries reach disk, clock, randomness and other processes, so
- * that tests can replace them. `system/` implements them for this machine, `testing/` in memory.
+ * that tests can replace them. `system/` and `node/` have the real implementations, and `testing/`
+ * has ones that run in memory.
  *
  * The Raft library asks only for the `Basic…` forms, and publishes them without that prefix.
  *

@@ -2,7 +2,7 @@
  * Runs the *restorer*, the loop that keeps a *standby* (a read-only cluster) up to date with the
  * continuous backup of a *primary* cluster, until it is stopped or the standby is promoted.
  *
- * The backup, or *feed*, is written by a *follower* process. It consists of full *base* backups and of
+ * The backup, or *feed*, is written by a *follower* process. It consists of *base* backups and of
  * *deltas* with the changes since. The standby's *moment* is the primary's time up to which it has
  * applied everything. To write to the standby, a restorer claims a numbered *term*, which fences off
  * earlier writers.

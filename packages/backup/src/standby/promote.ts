@@ -6,7 +6,7 @@
  *
  * The *follower* process writes the backup, or *feed*, and the *restorer* process applies it. A *cut*
  * is a consistent point in time of the primary, a *delta* holds the changes between two cuts, and a
- * *base* is a full backup. The standby's *moment* is the time up to which it has applied everything.
+ * *base* is an ordinary backup. The standby's *moment* is the time up to which it has applied everything.
  */
 
 import { checkOptions, onTimeoutOrAbort, reasonOf, unlessAborted } from "@titan/platform";

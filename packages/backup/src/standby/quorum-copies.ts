@@ -3,7 +3,7 @@
  * concurrently with the update of the Raft keyspaces, but never gets ahead of it.
  *
  * A *cut* is a numbered point in time of the backup, a *delta* holds the changes between two cuts, and
- * a *base* is a full backup. Normally only deltas are applied. A base is loaded if the deltas are
+ * a *base* is an ordinary backup. Normally only deltas are applied. A base is loaded if the deltas are
  * damaged or omit changes of quorum keyspaces, as those written by an older release do.
  */
 

@@ -3,7 +3,7 @@
  * batches.
  *
  * A *cut* is a numbered, consistent point in time of the primary. A *delta* holds the changes between
- * two cuts, a *base* is a full backup, and a *catalog* lists the keyspaces and settings. The standby's
+ * two cuts, a *base* is an ordinary backup, and a *catalog* lists the keyspaces and settings. The standby's
  * *moment* is the time of its last consistent state. A *term* is one process's exclusive right to write
  * to it.
  *

@@ -1,4 +1,4 @@
-/** Finds the value of a default that is the same for every record, such as `.default("free")`. */
+/** Checks whether a default is the same for every record, such as `.default("free")`. */
 import { attempt, contentOf, defaultReaders, type StandardSchema } from "@titan/kv-common";
 import { stepsOf } from "./defaults.js";
 
