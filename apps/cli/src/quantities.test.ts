@@ -14,7 +14,7 @@ test.each([
 });
 
 test.each(["", "5", "s", "-5s", "5 s", "5S", "1e3s", "0ms", "0.1ms", "999999999999999d"])(
-  "%j is refused",
+  "the invalid duration %j is refused",
   (text) => {
     expect(() => parseDuration(text, "--ttl")).toThrow("--ttl");
   },

@@ -45,7 +45,7 @@ test.each([
   ["role grant r read --prefix ", "--prefix is empty"],
   ["user delete u --role r", "--role cannot be used with user delete"],
   ["user revoke u", "give --role or --cert-name"],
-])("%s is refused", async (line, message) => {
+])("the invalid access command %s is refused", async (line, message) => {
   const { code, stderr } = await titan(line.split(" "));
   expect([code, stderr]).toEqual([2, expect.stringContaining(message)]);
 });

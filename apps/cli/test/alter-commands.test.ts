@@ -50,13 +50,13 @@ test.each([
   ["replication 0", "the replication factor"],
   ["replication 10", "the replication factor"],
   ["replication 3", "needs 3 active nodes"],
-])("%s is refused", async (line, message) => {
+])("the invalid command %s is refused", async (line, message) => {
   const { code, stderr } = await (await start()).run(line);
   expect(code).not.toBe(0);
   expect(stderr).toContain(message);
 });
 
-test("replication and status show the progress of a change", async () => {
+test("the commands replication and status show the progress of a new replication factor", async () => {
   const { client, run } = await start();
   const [first, ...rest] = THREE.shards;
   const shards = [{ ...first!, replicas: first!.replicas.slice(1) }, ...rest];
@@ -78,7 +78,7 @@ test("replication --wait ends when all shards have their replicas", async () => 
   expect(JSON.parse(stdout)).toEqual({ replicationFactor: 3, shards: 6, pendingShards: 0 });
 });
 
-test("replication warns of the R and W that clients pass, if there are quorum keyspaces", async () => {
+test("the replication command warns about clients' own R and W values if there are quorum keyspaces", async () => {
   const { client, run } = await start();
   vi.spyOn(client.alter, "replicationFactor").mockResolvedValue();
   client.cluster = THREE;

@@ -78,7 +78,7 @@ test("a backup and a restore continue after a full disk and after kill -9", asyn
   await expectRestored();
 });
 
-test("encrypted streams are restored with a key file that Windows saved again", async () => {
+test("an encrypted backup stream is restored with a key file that a Windows editor has saved", async () => {
   writeFileSync(join(directory, "key"), "a secret of enough length\n");
   writeFileSync(join(directory, "copy"), "\uFEFFa secret of enough length\r\n", "utf16le");
   const take = "titan backup - --encryption-key-file key";
@@ -110,11 +110,11 @@ test("--keep does not delete a base backup that is specified through a copy of i
   expect(await shell("titan backup weekly --keep 1")).toMatch(/^0: .*daily builds on it/s);
 });
 
-test("a backup fails if its reader goes away", async () => {
+test("a backup fails if the reader of its output exits", async () => {
   expect(await shell("titan backup - | head -c 100 >/dev/null")).toMatch(/^1: .*cannot write/);
 });
 
-test("a restore warns of open access, and no token replaces the administrator's", async () => {
+test("a restore warns if access control is off, and never replaces the administrator's token", async () => {
   const admin = "titan --token-file admin.token";
   const setUp = `titan user create app && titan access enable -o admin.token && ${admin} backup closed`;
   expect(await shell(`${setUp} && ${admin} token create app -o admin.token`)).toContain(

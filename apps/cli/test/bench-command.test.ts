@@ -114,7 +114,7 @@ describe("bench", () => {
     expect(stdout).toContain("4 calls were still unanswered at the end\n");
   });
 
-  test("Ctrl-C prints what was measured till then, and exits with 130", async () => {
+  test("prints the measurements so far on Ctrl-C, and exits with 130", async () => {
     const client = testClient();
     const clock = new VirtualClock();
     const onInterrupt = (listener: () => void) => clock.schedule(550, listener);
@@ -157,7 +157,7 @@ describe("the keys that bench writes", () => {
     expect(client.methods.filter((method) => method === "batch")).toHaveLength(1);
   });
 
-  test("stay with --keep, and when nothing was put", async () => {
+  test("are kept with --keep, and are not deleted if nothing was written", async () => {
     const client = await shared();
     const words = [...OPEN, "--keys", "2", "--value-size", "1KiB"];
     await bench([...words, "--mix", "put=1", "--keep"], { client });
@@ -169,7 +169,7 @@ describe("the keys that bench writes", () => {
     expect(await keysOf(client)).toEqual([...kept, ...OTHERS]);
   });
 
-  test("begin with the bytes of --prefix, in the keyspace that was named", async () => {
+  test("start with --prefix, and are in the given keyspace", async () => {
     const client = testClient();
     await client.other.admin.createKeyspace("jobs");
     const words = ["--prefix", "ff", "--hex", "--keys", "1", "--keep", "--keyspace", "jobs"];
@@ -178,7 +178,7 @@ describe("the keys that bench writes", () => {
     expect(await client.storedValue(key, "jobs")).toBeDefined();
   });
 
-  test("stay where they are when Ctrl-C comes while they are removed", async () => {
+  test("are left behind if Ctrl-C interrupts the clean-up", async () => {
     const client = testClient();
     const clock = new VirtualClock();
     client.batch = (_operations, options) =>
@@ -195,7 +195,7 @@ describe("the keys that bench writes", () => {
     expect(stderr).toContain("Not all keys of the benchmark under 'titan-bench/' were removed");
   });
 
-  test("that could not be removed are reported, with exit code 1", async () => {
+  test("are reported with exit code 1 if they cannot be removed", async () => {
     const failing = async (json: readonly string[]) => {
       const client = testClient();
       client.batch = () => Promise.reject(new Error("refused"));

@@ -23,7 +23,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => rmSync(dir, { recursive: true }));
 
-test("a node's certificate is marked and names its hosts, and a client's cannot serve", () => {
+test("a node certificate is marked as such and lists its hosts, and a client certificate cannot be used by a server", () => {
   const [ca, node, client] = [read("ca"), read("node-n1"), read("client-alice")];
   expect(node.checkIssued(ca) && node.verify(ca.publicKey)).toBe(true);
   expect(node.subject).toBe("CN=titan-node");
@@ -64,7 +64,7 @@ test("a rotation keeps the old CA trusted until it is retired", async () => {
   expect(read("node-n1").verify(read("ca").publicKey)).toBe(true);
 });
 
-test("an IPv6 address with a dotted end is certified as that address", async () => {
+test("an IPv6 address that ends in dotted IPv4 notation is written correctly into a certificate", async () => {
   await certs("node mapped ::ffff:10.0.0.1");
   expect(read("node-mapped").subjectAltName).toBe("IP Address:0:0:0:0:0:FFFF:A00:1");
 });

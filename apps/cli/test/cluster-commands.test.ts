@@ -127,7 +127,7 @@ describe("commands that inspect the cluster", () => {
   });
 });
 
-test("keyspaces are listed, with how long their values live", async () => {
+test("the list of keyspaces shows their default TTLs", async () => {
   const client = clientOf();
   await client.other.admin.createKeyspace("sessions", { defaultTtlMs: 60_000 });
   const { stdout } = await titan(["keyspaces"], { client });
@@ -173,7 +173,7 @@ describe("join", () => {
 });
 
 describe("commands that change the cluster", () => {
-  test("leave allows for a node that has already left", async () => {
+  test("leave succeeds for a node that has already left", async () => {
     const client = clientOf();
     vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });
     const { stdout } = await titan(["leave", "n2"], { client });

@@ -29,7 +29,7 @@ describe("put", () => {
     expect(await client.storedValue("k")).toEqual(Buffer.of());
   });
 
-  test("reads - from standard input, byte for byte", async () => {
+  test("reads the value from standard input, byte for byte, if it is given as -", async () => {
     const { client } = await titan(["put", "k", "-"], { stdin: ALL_BYTES });
     expect(await client.storedValue("k")).toEqual(ALL_BYTES);
   });
@@ -105,7 +105,7 @@ describe("get", async () => {
     expect((await titan(["get", "multi"], { client, isTerminal })).stdout).toBe("a\nb\n");
   });
 
-  test("never sends control characters to a terminal, unless --raw says so", async () => {
+  test("never sends control characters to a terminal without --raw", async () => {
     const evil = await storeOf({ k: "\u001b]0;owned\u0007\u202e" });
     const shown = await titan(["get", "k"], { client: evil, isTerminal: true });
     expect(shown.stdout).toBe("\\x1b]0;owned\\x07\\xe2\\x80\\xae\n");
@@ -283,7 +283,7 @@ describe("increment", () => {
 });
 
 describe("status", () => {
-  test("is a small table", async () => {
+  test("prints a small table", async () => {
     const { code, stdout } = await titan(["status"]);
     expect(code).toBe(0);
     expect(stdout).toBe(

@@ -121,7 +121,7 @@ describe("without --compat", () => {
     ["-server=h:1 get k", "is --server. It is accepted before the command with --compat distkv"],
     ["--compat kvstore --address h:1", "--compat titan-kv"],
     ["--compat redis get k", "titan-kv, kvstore or distkv, not 'redis'"],
-  ])("%s is explained", async (line, message) => {
+  ])("the command line %s of another product gets an explanatory error", async (line, message) => {
     expect(await titan(line.split(" "))).toMatchObject({
       code: 2,
       stderr: expect.stringContaining(message),

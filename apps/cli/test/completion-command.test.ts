@@ -124,7 +124,7 @@ function isThere(shell: string): boolean {
   return spawnSync(shell, ["--version"]).status === 0;
 }
 
-test.skipIf(!isThere("zsh"))("zsh takes the script (skipped without zsh)", async () => {
+test.skipIf(!isThere("zsh"))("zsh accepts the completion script (skipped without zsh)", async () => {
   expect(run("zsh", ["-f", "-n"], await script("zsh"))).toBe("");
 });
 

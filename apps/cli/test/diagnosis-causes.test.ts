@@ -49,7 +49,7 @@ test("diverged Raft logs are reported as one cause, with advice to save the data
   expect(cause.effects).toEqual([]);
 });
 
-test("a node that is down is one cause, and its removal takes quorum keyspaces into account", () => {
+test("a node that is down is reported as one cause, and the advice to remove it considers quorum keyspaces", () => {
   const cluster = without(["n3"], withNodes({ n1: { quorum: HINTS }, n2: { quorum: HINTS } }));
   const cause = onlyCause([
     answerOf("n1", cluster),
@@ -83,7 +83,7 @@ test("a shard with no surviving replica needs a backup, although the metadata gr
   expect(JSON.stringify(cause)).not.toContain("titan leave");
 });
 
-test("a member that restarted empty is not told to restart", () => {
+test("doctor does not advise restarting a member that came back with an empty data directory", () => {
   const cause = onlyCause([answerOf("n1", without(["n3"])), empty("n3")]);
   expect(cause.advice).toMatch(/lacks the data of n3.*titan leave n3/);
 });

@@ -32,7 +32,7 @@ const ledBy = (leaders: readonly string[]): ClusterStatus => ({
   shards: THREE.shards.map((one, at) => ({ ...one, leader: leaders[at] })),
 });
 
-test("a healthy cluster has only good findings, one of each kind", () => {
+test("a healthy cluster passes every check, with one finding for each", () => {
   const { findings, counts } = diagnose(all(THREE));
   expect(counts).toEqual({ problem: 0, warning: 0, ok: findings.length });
   const checks = findings.map(({ check }) => check).filter((check) => check !== "endpoint");
@@ -90,7 +90,7 @@ describe("endpoints", () => {
     },
   );
 
-  test("nodes that were not asked are named, with how to ask them", () => {
+  test("doctor lists the nodes that it did not query, and says how to include them", () => {
     const { findings } = diagnose([answerOf("n1")]);
     expect(findings.find(({ check }) => check === "coverage")).toMatchObject({
       severity: "ok",
@@ -244,7 +244,7 @@ describe("nodes", () => {
     expect(troubles(all(withNodes({ n3: { raftAddr: "n1:7441" } }, shared)))).toEqual([]);
   });
 
-  test("leaders follow the nodes' weights", () => {
+  test("doctor expects leaders to be distributed according to the nodes' weights", () => {
     const heavy = withNodes({ n1: { weight: 4 } }, ledBy(["n1", "n1", "n1", "n1", "n2", "n3"]));
     expect(troubles(all(heavy))).toEqual([]);
   });

@@ -66,7 +66,7 @@ describe("export", () => {
     expect(lines.map((line) => (JSON.parse(line) as { key: unknown }).key)).toEqual(keys);
   });
 
-  test("writes the file of -o, and says how much is in it", async () => {
+  test("writes to the file given by -o, and reports how much it wrote", async () => {
     const path = join(folder(), "out.ndjson");
     const { code, stdout } = await titan(["export", "-o", path], { client: await store() });
     const size = Buffer.byteLength(LINES);

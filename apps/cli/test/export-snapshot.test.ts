@@ -22,7 +22,7 @@ async function changingStore(meanwhile: (client: ReturnType<typeof testClient>) 
   });
 }
 
-test("an export shows one instant, and releases its snapshot", async () => {
+test("an export reads a single point in time, and then releases its snapshot", async () => {
   const client = await changingStore((one) =>
     Promise.all([one.seed("c", "2"), one.seed("d", "2")]),
   );
@@ -75,7 +75,7 @@ test.each([
   ["CLIENT_TIMEOUT", undefined],
   ["CLIENT_UNAVAILABLE", "NO_LEADER"],
   ["CLIENT_PERMISSION_DENIED", undefined],
-] as const)("an export succeeds where only its snapshot fails with %s", async (code, reason) => {
+] as const)("an export succeeds without a snapshot if opening one fails with %s", async (code, reason) => {
   const client = await changingStore(() => {});
   client.failures.push({ code, reason, outcome: "not-applied", message: "no cut" });
   const result = await titan(["export"], { client });

@@ -76,7 +76,7 @@ describe("failed calls", () => {
     expect(stderr).toContain("report it");
   });
 
-  test("the connection is closed, whatever happened", async () => {
+  test("the connection is closed after both success and failure", async () => {
     const { client } = await titan(["get", "k"], { client: failing(DOWN) });
     expect(client.closeCount).toBe(1);
   });

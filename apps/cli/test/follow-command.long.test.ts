@@ -132,7 +132,7 @@ test.each([
   [[feed, "--follow", "--stale"], "--follow cannot be used with --stale"],
   [[feed, "--interval", "5s"], "--interval needs --follow"],
   [["list", feed, "--keep", "2"], "backup list does not take --keep"],
-])("misuse %# is refused", async (words, message) => {
+])("invalid use %# of backup --follow is refused", async (words, message) => {
   expect(await titan("backup", ...words)).toContain(`2: titan: ${message}`);
 });
 

@@ -66,7 +66,7 @@ function failure(outcome: "not-applied" | "unknown"): ClientError {
 }
 
 describe("import", () => {
-  test("stores what export wrote, byte for byte, with the time left to live", async () => {
+  test("stores the output of export byte for byte, with the remaining TTLs", async () => {
     const client = testClient();
     const all = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
     const odd = ["\ufeffbom", "\ufffd", "\u2028\u2029", '\0\n\r\t"\\', "é😀", "{}", " "];
@@ -123,7 +123,7 @@ describe("import", () => {
     expect([code, (await client.stored()).size, client.most]).toEqual([0, 2_000, 512]);
   });
 
-  test("has at most 8 MiB of values in progress, and a larger one by itself", async () => {
+  test("has at most 8 MiB of values in flight, and sends a larger value alone", async () => {
     const client = heldClient();
     const line = (key: string, mib: number): string =>
       `${JSON.stringify({ key, value: "x".repeat(mib * 1024 * 1024) })}\n`;
@@ -302,7 +302,7 @@ describe("the progress of an import", () => {
     expect(stderr).toContain("interrupted; 0 keys were written, 3 more may have been\n");
   });
 
-  test("shows a bar where the size of the input is known, else a count", async () => {
+  test("shows a progress bar if the input size is known, and otherwise a count", async () => {
     const path = join(scratch, "bar.ndjson");
     writeFileSync(path, linesOf(2));
     const stage = { isErrorTerminal: true };
@@ -321,7 +321,7 @@ describe("the progress of an import", () => {
 test.each([
   ["{shop}mails", "{shop}mails~queue"],
   ["mails", "mails~queue{mails}"],
-])("jobs for the queue %s give a warning if it exists, also in a dry run", async (name, root) => {
+])("importing jobs for the queue %s warns if that queue exists, also in a dry run", async (name, root) => {
   const keys = [`${root}#format`, `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`];
   const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
   const client = testClient();

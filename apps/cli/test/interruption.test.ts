@@ -19,7 +19,7 @@ function interruptible(words: readonly string[], stage: Stage) {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("Ctrl-C ends a call that is in progress with 130", async () => {
+test("Ctrl-C cancels a call in progress, with exit code 130", async () => {
   const client = testClient();
   client.gate = new Promise(() => {});
   const { ended, press } = interruptible(["get", "k"], { client });
@@ -28,7 +28,7 @@ test("Ctrl-C ends a call that is in progress with 130", async () => {
   expect(await ended).toMatchObject({ code: 130, stdout: "" });
 });
 
-test("Ctrl-C ends the wait for standard input, of a value and of a script", async () => {
+test("Ctrl-C stops waiting for a value or a script on standard input", async () => {
   for (const words of [["put", "k", "-"], ["batch"], []]) {
     const { ended, press } = interruptible(words, { ports: { stdin: new PassThrough() } });
     await turn();

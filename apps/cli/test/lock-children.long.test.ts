@@ -32,7 +32,7 @@ test.runIf(process.platform === "linux").each([
   // The watchdog sends no second SIGTERM, so the work lives until the deadline.
   { sent: 1, graceMs: 0, signal: "SIGKILL" },
 ])(
-  "the watchdog sends $signal at its deadline, though lines keep arriving",
+  "the lock watchdog sends $signal at its deadline, even while input keeps arriving",
   { timeout: 120_000 },
   async ({ sent, graceMs, signal }) => {
     const work = spawn("sleep", ["100"]);

@@ -98,7 +98,7 @@ describe("lock", () => {
     expect(release).toHaveBeenCalledOnce();
   });
 
-  test("gives the key as it was written, whatever bytes it stands for", async () => {
+  test("passes the key to the command as it was typed, regardless of its encoding", async () => {
     const { system, client, ended } = await locking(["--hex", "00ff", "--", "true"]);
     expect(system.started[0]?.env["TITAN_LOCK_KEY"]).toBe("00ff");
     expect([...(await client.stored()).keys()]).toEqual(["00ff"]);
@@ -377,7 +377,7 @@ describe("lock does not run the command", () => {
     expect(stderr).toContain(message);
   });
 
-  test("in the shell, which has no such command", async () => {
+  test("in the interactive shell, where lock is not available", async () => {
     const { code, stderr } = await titan([], { stdin: "LOCK k -- cmd\n" });
     expect(code).toBe(2);
     expect(stderr).toContain("unknown command 'lock'");

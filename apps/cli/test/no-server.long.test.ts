@@ -38,14 +38,14 @@ test("a script stops at a server that is down", async () => {
   expect(stderr).not.toContain("line 2: ");
 });
 
-test("help and wrong usage need no server", async () => {
+test("help and usage errors work without a server", async () => {
   expect((await runTitan(["help", "scan"])).code).toBe(0);
   expect((await runTitan(["--version"])).stdout.toString()).toMatch(/^\d+\.\d+\.\d+\n$/);
   expect((await runTitan(["frob"])).code).toBe(2);
   expect((await runTitan(["get", "k", "--endpoint", "a:b:c"])).code).toBe(2);
 });
 
-test("an argument that is not UTF-8 is refused before it is damaged", async () => {
+test("an argument that is not valid UTF-8 is refused instead of being stored with replacement characters", async () => {
   const { code, stderr } = await runBash("titan put $'\\xff' v");
   expect(code).toBe(2);
   expect(stderr).toContain("--hex");

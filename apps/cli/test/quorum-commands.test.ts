@@ -14,7 +14,7 @@ test("keyspaces shows the kind and its settings", async () => {
   expect(stdout).toMatch(/carts .* quorum, R=majority, W=1, sloppy\ndefault .* raft\n/);
 });
 
-test("concurrent puts are siblings until a write has their context", async () => {
+test("concurrent puts remain siblings until a write passes their causal context", async () => {
   const { carts } = await start();
   const missing = await carts("get k --siblings --json");
   expect(missing.code).toBe(3);
@@ -41,7 +41,7 @@ test("concurrent puts are siblings until a write has their context", async () =>
   expect((await carts("delete k --consistency one")).code).toBe(0);
 });
 
-test("a named Raft keyspace still takes one, quorum and all for reads", async () => {
+test("reads of a named Raft keyspace still accept the consistency levels one, quorum and all", async () => {
   const { run } = await start();
   await run("put k v");
   expect((await run("scan --keyspace default --consistency one")).stdout).toBe("k\tv\n");
@@ -59,7 +59,7 @@ test.each([
   ["put k v --keyspace carts --w 4", 1, "replication factor"],
   ["put k v --keyspace carts --context -x", 1, "get --siblings"],
   ["increment k --keyspace carts", 1, "needs consensus"],
-])("%s is refused", async (line, code, text) => {
+])("the invalid quorum command %s is refused", async (line, code, text) => {
   const result = await (await start()).run(line);
   expect([result.code, result.stderr]).toEqual([code, expect.stringContaining(text)]);
 });

@@ -90,7 +90,7 @@ test("cas, increment and TTL reach the server", async () => {
   expect(entry.ttlMs).toBeLessThanOrEqual(3_600_000);
 });
 
-test("pairs span shards, locate names a key's node, and status shows the load", async () => {
+test("batch writes pairs across shards, locate names a key's node, and status shows the load", async () => {
   expect((await titan(["batch", "p1", "1", "p2", "2", "p3", "3"])).code).toBe(0);
   expect((await titan(["locate", "p1"])).stdout.toString()).toContain(
     `${server.endpoint}  -     leader`,
@@ -158,7 +158,7 @@ test("status and doctor distinguish foreign and unjoined nodes from those that a
   }
 });
 
-test("bench measures at its rate, and leaves nothing behind", async () => {
+test("bench runs at the given rate, and deletes its keys afterwards", async () => {
   await titan(["put", "titan-bench/mine", "stays"]);
   const words = ["--rate", "200", "--duration", "500ms", "--mix", "get=1,put=1", "--json"];
   const { code, stdout, stderr } = await titan(["bench", ...words]);
@@ -202,7 +202,7 @@ test("an export that is imported into another keyspace is the same, byte for byt
   expect(withoutTtl(exported).split("\n").length).toBeGreaterThan(3_001);
 });
 
-test("an import that meets a value too large names its line", async () => {
+test("an import reports the line of a value that is too large", async () => {
   const big = JSON.stringify({ key: "big", value: "x".repeat(5 * 1024 * 1024) });
   const stdin = `{"key":"small","value":"1"}\n${big}\n`;
   const { code, stderr } = await titan(["import"], stdin);

@@ -5,7 +5,7 @@ import { TestCluster } from "@titan/node/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { runBash } from "./process.js";
 
-test("a rescue names the keys in doubt, and restoring it needs consent", async () => {
+test("a rescue backup lists the keys that may be outdated, and restoring it needs confirmation", async () => {
   const directory = mkdtempSync(join(tmpdir(), "titan-cli-rescue-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   await using cluster = await TestCluster.start({ shards: 6, replicationFactor: 1 });

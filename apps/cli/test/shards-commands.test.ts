@@ -37,13 +37,13 @@ test.each([
   ["shards auto maybe", "on or off"],
   ["shards stop 3", "takes no value"],
   ["shards --wait 1s", "only to shards grow"],
-])("%s is refused", async (line, message) => {
+])("the invalid shards command %s is refused", async (line, message) => {
   const { grow, run } = start();
   expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
   expect(grow).not.toHaveBeenCalled();
 });
 
-test("grow shows what it waits for, and ends when the shards are there", async () => {
+test("shards grow shows what it waits for, and ends when the cluster has the requested shards", async () => {
   const { grow, run } = start(GROWING, saying("waiting: cannot split: no room"), GROWN);
   const { code, stdout, stderr } = await run("shards grow 7");
   expect(grow).toHaveBeenCalledWith(7, expect.anything());

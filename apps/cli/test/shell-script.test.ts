@@ -81,7 +81,7 @@ describe("the shell's commands", () => {
     );
   });
 
-  test("CAS, INCREMENT, BATCH and STATUS are there too", async () => {
+  test("CAS, INCREMENT, BATCH and STATUS are available", async () => {
     const directory = mkdtempSync(join(tmpdir(), "titan-cli-"));
     const path = join(directory, "batch.ndjson");
     writeFileSync(path, '{"type":"put","key":"k","value":"v"}\n');

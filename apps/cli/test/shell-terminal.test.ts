@@ -26,7 +26,7 @@ describe("the shell at a terminal", () => {
     expect(terminal.client.closeCount).toBe(1);
   });
 
-  test("an error shows and the shell continues", async () => {
+  test("prints an error and continues", async () => {
     const terminal = await openTerminal();
     expect(await terminal.enter("PUT k 'open")).toContain(
       "Error: the ' in column 7 is never closed",
@@ -118,7 +118,7 @@ describe("the shell at a terminal", () => {
 
 // Windows has no file modes.
 describe.skipIf(process.platform === "win32")("history", () => {
-  test("survives the shell, in a file that only its owner can read", async () => {
+  test("is saved for the next session, in a file that only its owner can read", async () => {
     const env = { TITAN_HISTORY: undefined, XDG_STATE_HOME: join(scratch, "state") };
     const first = await openTerminal({ env });
     await first.enter("PUT k v");
@@ -149,7 +149,7 @@ describe.skipIf(process.platform === "win32")("history", () => {
     expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
-  test("that cannot be kept does not hinder the shell", async () => {
+  test("does not stop the shell from working if it cannot be saved", async () => {
     const terminal = await openTerminal({ env: { TITAN_HISTORY: "/dev/null/history" } });
     expect(await terminal.enter("PUT k v")).toContain("OK:");
     terminal.type(CTRL_D);

@@ -52,7 +52,7 @@ describe("txn", () => {
     ]);
   });
 
-  test("says so with code 6 when a condition does not hold", async () => {
+  test("reports a failed condition, and exits with 6", async () => {
     const client = testClient();
     await client.seed("a", "1");
     const { code, stdout } = await titan(["txn", "--json"], { client, stdin: FILE });

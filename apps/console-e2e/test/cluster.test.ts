@@ -25,7 +25,7 @@ test("shows the load, the shards and slow calls, and moves a leader", async ({ t
   await tab.submit("Resume");
 });
 
-test("reports a killed node, answers without a majority, and recovers", async ({
+test("the console reports a killed node, still responds without a majority, and recovers", async ({
   tab,
   cluster,
 }) => {

@@ -71,7 +71,7 @@ test("shows markup and URL syntax as text, and links to every key", async ({ tab
   expect(await client.getMany(["odd/again", "odds"])).toEqual([undefined, "stays"]);
 });
 
-test("keeps 64-bit integers and the TTL, and stops at a conflicting edit", async ({
+test("editing a value preserves 64-bit integers and the TTL, and detects a conflicting edit", async ({
   tab,
   client,
 }) => {
@@ -136,7 +136,7 @@ test("saves and downloads binary, Windows and large values unchanged", async ({ 
   expect(values.large.equals(await buffer(await download.createReadStream()))).toBe(true);
 });
 
-test("creates a key, by the form or its command", async ({ tab, client }) => {
+test("a key can be created with the form or with the CLI command that the form shows", async ({ tab, client }) => {
   const [key, value] = ["-it's $HOME", '`echo a` \\n\n"b"'];
   await tab.signIn("keys?keyspace=sessions");
   await tab.button("New key").click();
@@ -158,7 +158,7 @@ test("creates a key, by the form or its command", async ({ tab, client }) => {
   expect((await client.keyspace("sessions").getEntry("second"))?.ttlMs).toBeLessThanOrEqual(90_000);
 });
 
-test("resolves siblings, and keeps one that the user has not seen", async ({ tab, client }) => {
+test("resolving siblings in the console keeps a sibling that the user has not seen", async ({ tab, client }) => {
   const carts = client.quorum("carts");
   const { context } = await carts.get("cart-18");
   await addSiblings(client, "cart-18", ['["tea"]', '["milk"]']);

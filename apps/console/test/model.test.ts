@@ -19,7 +19,7 @@ const anyBytes = fc.string({
   ),
 });
 
-test("any key survives being shown and typed again", () => {
+test("any key round-trips through its displayed form", () => {
   fc.assert(fc.property(anyBytes, (key) => parseEscaped(escapeKey(key).trim()) === key));
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createValues, KEY_BYTES, KeySpace, Random } from "./key-space.js";
 
-test("keys are 16 hexadecimal digits, distinct, in no order, and the same for the same seed", () => {
+test("generated keys are 16 hexadecimal digits, distinct, unsorted, and reproducible from the seed", () => {
   const keys = new KeySpace(7).keys(0, 100_000);
   expect(new Set(keys).size).toBe(keys.length);
   expect(keys.every((key) => /^[0-9a-f]{16}$/.test(key) && key.length === KEY_BYTES)).toBe(true);
@@ -30,7 +30,7 @@ test("random numbers are uniform, and the same for the same seed", () => {
   expect(draws.slice(0, 10)).toEqual(Array.from({ length: 10 }, () => again.nextInt(10)));
 });
 
-test("values have the size asked for and do not repeat one another", () => {
+test("generated values have the requested size and differ from each other", () => {
   const values = createValues(5, 100);
   expect(values.every((value) => value.length === 100)).toBe(true);
   const texts = new Set(values.slice(0, 100).map((value) => value.toString("hex")));

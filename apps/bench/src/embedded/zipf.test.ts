@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { coprimeTo, scatteredZipf } from "./zipf.js";
 
-test("the most popular number is drawn as often as Zipf's law says, and all lie in range", () => {
+test("the Zipf generator stays in range, and draws the most popular number with the expected frequency", () => {
   const count = 1000;
   const next = scatteredZipf(count, 11);
   const draws = new Map<number, number>();

@@ -32,7 +32,7 @@ const openLoop = (maxInFlight = 100): OpenLoop =>
   new OpenLoop({ ratePerSecond: 10, durationMs: 1_000, maxInFlight });
 
 describe("an open-loop load test", () => {
-  test("begins its calls on time and ends with the last answer", async () => {
+  test("starts its calls on schedule, and ends with the last response", async () => {
     const load = run(openLoop(), () => 150);
     const end = await passTime(load.clock, load.ended);
     expect(end).toEqual({ elapsedMs: 1_050, unanswered: 0, isInterrupted: false });
@@ -61,7 +61,7 @@ describe("an open-loop load test", () => {
     expect(load.latencies).toEqual([510, 410, 310, 210, 110, 10, 10, 10, 10, 10]);
   });
 
-  test("ends within its bound when no call settles", async () => {
+  test("ends after a bounded time even if no call ever settles", async () => {
     const arrivals = openLoop(3);
     const load = run(arrivals, () => undefined);
     const end = await passTime(load.clock, load.ended);
@@ -89,7 +89,7 @@ describe("an open-loop load test", () => {
     expect([load.latencies.length, load.begun.length]).toEqual([3, 5]);
   });
 
-  test("does not begin when Ctrl-C came before it", async () => {
+  test("does not start if Ctrl-C was already pressed", async () => {
     const clock = new VirtualClock();
     const call = (): Promise<never> => expect.unreachable();
     const port = {
@@ -112,7 +112,7 @@ describe("a closed-loop load test", () => {
     expect(load.latencies).toEqual(load.begun.map(() => 300));
   });
 
-  test("ends within its bound when no call settles", async () => {
+  test("ends after a bounded time even if no call ever settles", async () => {
     const load = run(new ClosedLoop({ callers: 2, durationMs: 1_000 }), () => undefined);
     const end = await passTime(load.clock, load.ended);
     expect(end).toEqual({ elapsedMs: 1_500, unanswered: 2, isInterrupted: false });

@@ -61,7 +61,7 @@ test("only the oldest backups of the same cluster and selection are removed", as
   expect(list()).toEqual(["lost+found", ...[1, 2, 3, 5, 6].map(nameOf)]);
 });
 
-test("a failed backup removes nothing, and a new one is kept after the clock went back", async () => {
+test("a failed backup prunes nothing, and a new backup is kept even if the clock was set back", async () => {
   const { add, list } = series(1);
   await add(5);
   await expect(add(6, new Error("disk full"))).rejects.toThrow("disk full");
@@ -70,7 +70,7 @@ test("a failed backup removes nothing, and a new one is kept after the clock wen
   expect(list()).toEqual([nameOf(4)]);
 });
 
-test("a backup that is dated in the future ages like any other", async () => {
+test("a backup that is dated in the future is eventually pruned like any other", async () => {
   const { add, list } = series(2);
   for (const day of [9, 1, 2]) await add(day);
   expect(list()).toEqual([1, 2].map(nameOf));

@@ -12,7 +12,7 @@ function named(frame: string): string {
     .replaceAll("\u001b[?7h", "<wrap>");
 }
 
-test("the first frame clears the screen, the next ones write over it", () => {
+test("the first frame clears the screen, and later frames overwrite it", () => {
   const bounds = { rows: 24 };
   expect(named(frameText("a\nb\n", { ...bounds, isFirst: true }))).toBe(
     "<clear><cut><home>a<rest>\nb<rest>\n<below><wrap>",

@@ -57,6 +57,6 @@ test.each([
   ...["", "10", "10y", "10M", "yesterday", "2026-05-01", "12:30", "1764590400", "+5m"].map(
     (text) => [text, "takes a date with a time"],
   ),
-])("%j is refused", (text, message) => {
+])("the invalid time %j is refused", (text, message) => {
   expect(() => parse(text)).toThrow(message);
 });

@@ -47,12 +47,12 @@ describe("splitting a shell line into words", () => {
     ]);
   });
 
-  test("\\xNN is a byte, also where it makes no text", () => {
+  test("the escape \\xNN gives one byte, even if the result is not valid UTF-8", () => {
     expect(bytesOf('"\\xff\\x00a\\xc3\\xa9"')).toEqual(Buffer.from("ff0061c3a9", "hex"));
   });
 });
 
-describe("any key, printed", () => {
+describe("any key that the shell prints", () => {
   const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
   const SPECIAL = Buffer.from(" \t\n\r\\\"'#-\u001b\u202e\ufffdé😀");
 

@@ -52,7 +52,7 @@ test("SIGTERM is intercepted only while it has a handler, and otherwise ends the
   expect(events.listenerCount("SIGTERM")).toBe(0);
 });
 
-test("a terminal has already delivered Ctrl-C to the child command", () => {
+test("Ctrl-C at a terminal is not forwarded, because the child command has already received it", () => {
   const { events, heard, pass } = play(true);
   pass();
   for (const signal of ["SIGINT", "SIGTERM"]) events.emit(signal);

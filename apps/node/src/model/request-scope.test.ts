@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { Deadline } from "./request-scope.js";
 
-test("a deadline asks for the signal only when it needs it, since peer calls make theirs lazily", () => {
+test("a deadline accesses the call's abort signal only when needed, since peer calls create it lazily", () => {
   const stop = new AbortController();
   const ask = vi.fn(() => stop.signal);
   const clock = { monotonicMs: () => 0, schedule: () => () => undefined };

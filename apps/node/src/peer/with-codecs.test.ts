@@ -4,7 +4,7 @@ import { z } from "zod";
 import { json, peerCall } from "./peer-call.js";
 import { withCodecs } from "./peer-network.js";
 
-test("a handler may return a promise of another realm", async () => {
+test("a peer call's handler may return a promise from another JavaScript realm", async () => {
   const call = peerCall(1, "count", "plain", json(z.number()), json(z.number()));
   const handler = withCodecs(call, () => runInNewContext("Promise.resolve(7)") as Promise<number>);
   const answer = await handler(1, Buffer.from("0"), { timeoutMs: 1_000 });

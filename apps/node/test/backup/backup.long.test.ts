@@ -256,7 +256,7 @@ describe("with three nodes", () => {
     await writer.compare(next, readBackup([at("crash"), at("next")]));
   });
 
-  test("the last surviving node allows only a stale backup, also after a restart", async () => {
+  test("a backup from the last surviving node must allow stale data, also after a restart", async () => {
     await cluster.caughtUp();
     for (const id of cluster.running) if (id !== "n3") await cluster.crash(id);
     await cluster.stop("n3");
@@ -274,7 +274,7 @@ describe("with three nodes", () => {
   });
 });
 
-test("a shard without a surviving replica is left out only on request", async () => {
+test("a backup omits a shard without a surviving replica only on request", async () => {
   await using cluster = await TestCluster.start({ nodes: 2, shards: 4, replicationFactor: 1 });
   const client = connect(cluster);
   const leaders = await Promise.all([0, 1, 2, 3].map((shard) => cluster.leaderOf(shard)));

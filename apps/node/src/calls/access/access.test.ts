@@ -32,7 +32,7 @@ test("every method in the proto files has a unique name, and so needs its own de
   expect(named.sort()).toEqual(declared.sort());
 });
 
-test("a union of prefixes holds exactly the keys and ranges that a plain search finds", () => {
+test("a union of prefixes contains exactly the keys and ranges that a brute-force search finds", () => {
   const grow = (words: number[][], bytes: number[]) => [
     [],
     ...words.flatMap((word) => bytes.map((byte) => [...word, byte])),
@@ -119,7 +119,7 @@ async function rig() {
   return { apply, change, addUser, caller, meta, infos, warnings };
 }
 
-test("a node that is behind catches up before it refuses a token", async () => {
+test("a node with outdated access rules updates them before it refuses a token", async () => {
   const { addUser, caller } = await rig();
   addUser("new", "app");
   await expect(caller("new").authorize("get", get, GET)).resolves.toBeUndefined();
@@ -212,7 +212,7 @@ test("a node warns only if it is exposed and unprotected", () => {
   expect(exposureWarning({ ...safe, verifiesPeers: false })).toContain("TLS");
 });
 
-test("a token file may come from any editor, but must hold one long token", async () => {
+test("a token file may be in any common text encoding, but must contain a single long token", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-token-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const path = join(directory, "token");

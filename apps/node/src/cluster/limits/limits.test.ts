@@ -8,7 +8,7 @@ import { encodeStoredRecord } from "../../shard/state/stored-record.js";
 import { FairShare } from "./fair-share.js";
 import { ClientRates, KeyspaceRate } from "./rates.js";
 
-test("clients get equal shares, even if the noisiest one always asks first", () => {
+test("clients get equal shares of a rate limit, even if the busiest one always asks first", () => {
   const share = new FairShare(96);
   const underWay: string[] = [];
   for (let step = 0; step < 1_000; step += 1) {
@@ -75,7 +75,7 @@ test.each([
   },
 );
 
-test("usage is exact though keys change while they are being counted", () => {
+test("quota usage is exact even if keys change while they are being counted", () => {
   const random = new SeededRandom(1);
   const records = new Map<string, Uint8Array>();
   const namesIn = (prefix: string) => [...records.keys()].filter((one) => one.startsWith(prefix));

@@ -25,7 +25,7 @@ function setUp() {
   return { ...deps, governor, runAt };
 }
 
-test("caches shrink before writers slow down, and both recover", () => {
+test("under memory pressure, caches shrink before writers are throttled, and both recover afterwards", () => {
   const { governor, runAt, resizeCaches } = setUp();
   runAt(740, 1_000);
   expect(governor).toMatchObject({ cacheShare: 1, writeRate: undefined });
@@ -66,7 +66,7 @@ test("a failed measurement keeps the last limit", () => {
   expect(governor.writeRate).toBeUndefined();
 });
 
-test("a peer's limit slows this node's writers, but is not reported back to it", () => {
+test("a peer's write rate limit throttles this node's writers, but is not reported back to that peer", () => {
   const { governor, runAt, peerWriteRate } = setUp();
   peerWriteRate.mockReturnValue(MIB);
   runAt(100, 1_000);

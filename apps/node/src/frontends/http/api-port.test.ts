@@ -96,7 +96,7 @@ test("a connection that never completes its request headers is closed", async ()
   }
 });
 
-test("an idle connection is kept for longer than proxies keep theirs", async () => {
+test("an idle connection stays open for longer than the idle timeouts of common proxies", async () => {
   const { open, passUntil } = await openPort();
   const client = open(`${put(1)}x`);
   await until(() => client.received.endsWith("length 1"));
@@ -113,7 +113,7 @@ test("memory for incomplete headers is limited across all connections, even afte
   expect(exchanges.filter(({ request }) => !request.socket.destroyed)).toHaveLength(8);
 });
 
-test("a client that has closed its sending side is answered, but not awaited for long", async () => {
+test("a client that has half-closed its connection gets a response, but is disconnected soon", async () => {
   const { open, exchanges, passUntil } = await openPort(async () => undefined);
   const client = open(put(0));
   client.socket.end();
@@ -135,7 +135,7 @@ test("oversized headers are refused with a reason", async () => {
   );
 });
 
-test("a body that trickles is refused, its memory is freed, and its connection closed", async () => {
+test("a body that arrives too slowly is refused, its memory is freed, and its connection is closed", async () => {
   const { open, passUntil, uploads } = await openPort();
   const client = open(put(100 * KiB));
   await until(() => uploads.heldBytes === 100 * KiB);
@@ -275,7 +275,7 @@ test("a refused body is drained while it keeps arriving, up to a limit", async (
   expect(waitedMs).toBe(MAX_LINGER_MS + CHECK_MS);
 });
 
-test("draining serves the requests that are on their way, and then closes idle connections", async () => {
+test("draining serves requests that are already in transit, and then closes idle connections", async () => {
   const { open, port, passUntil } = await openPort();
   const [kept, idle] = [open(put(0)), open(put(0))];
   await until(() => [kept, idle].every(({ received }) => received.endsWith("length 0")));
@@ -456,7 +456,7 @@ describe("HTTP/2", () => {
     expect(stream.rstCode).not.toBe(constants.NGHTTP2_NO_ERROR);
   });
 
-  test("closing sends GOAWAY, and serves the requests in flight and on their way", async () => {
+  test("closing sends GOAWAY, and serves the requests that are running or in transit", async () => {
     const { start, port, session, exchanges, clock } = await openSession();
     const call = start();
     await until(() => exchanges.length > 0);

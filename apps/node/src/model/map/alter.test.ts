@@ -61,7 +61,7 @@ test("while the replication factor changes, R and W must be valid for both the o
   expect(refusal(after(clusterOf(3), factor(5)), alter({ w: 4 }))).toMatch(/a shard has 3/);
 });
 
-test("altering changes only what is given, and can be repeated", () => {
+test("altering a keyspace changes only the given settings, and is idempotent", () => {
   const altered = after(clusterOf(3), alter({ w: 3 }));
   const quorum = { r: "quorum", w: 3, sloppy: true };
   expect(altered.keyspaces[1]).toEqual({ name: "carts", number: 2, defaultTtlMs: 7, quorum });
@@ -70,7 +70,7 @@ test("altering changes only what is given, and can be repeated", () => {
   expect(cleared.keyspaces[1]).toEqual({ name: "carts", number: 2, defaultTtlMs: 0, quorum });
 });
 
-test("an R that would miss earlier writes needs force, unless R + W > N is given up", () => {
+test("a read quorum that could miss earlier writes must be forced, unless R + W > N no longer applies", () => {
   expect(refusal(clusterOf(3), alter({ r: 1, w: 3 }))).toMatch(/raise W first/);
   const changes = [{ r: 1, w: 3, isForced: true }, { r: 1 }];
   for (const change of changes)

@@ -94,7 +94,7 @@ describe("nodes", () => {
     expect(result).toMatchObject({ message: expect.stringContaining("titan leave bob") });
   });
 
-  test("with an id or an address in use, or that left before, are refused", () => {
+  test("cannot join with an ID or address that is in use, or after they have left", () => {
     const map = after(mapOf("ada"), add("bob"));
     const other = { joinToken: "another-token-0123456789" };
     expect(refusal(map, { ...add("bob"), ...other })).toBe("NODE_ID_IN_USE");
@@ -120,7 +120,7 @@ describe("nodes", () => {
 });
 
 describe("keyspaces", () => {
-  test("are made and dropped by name; their numbers are never used again", () => {
+  test("are created and dropped by name, and their numbers are never reused", () => {
     const create: MapCommand = { type: "create-keyspace", name: "logs", defaultTtlMs: 5 };
     const map = after(mapOf("ada"), create);
     expect(map.keyspaces.at(-1)).toEqual({ name: "logs", number: 2, defaultTtlMs: 5 });
@@ -132,7 +132,7 @@ describe("keyspaces", () => {
     expect(finished.keyspaces.at(-1)?.number).toBe(3);
   });
 
-  test("with a bad name, an unknown one, and the default one are refused", () => {
+  test("cannot be created with an invalid name, or dropped if unknown or the default", () => {
     const map = mapOf("ada");
     for (const name of ["", "A", "9x", "a b", "x".repeat(65)]) {
       const create: MapCommand = { type: "create-keyspace", name, defaultTtlMs: 0 };

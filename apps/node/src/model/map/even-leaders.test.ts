@@ -8,7 +8,7 @@ const nodesOf = (...weights: number[]) => weights.map((weight, at) => ({ number:
 const CHAIN = ["12", "12", "12", "23", "23", "32"].map((nodes) => Array.from(nodes, Number));
 const leadersOf = (placement: ReturnType<typeof evenLeaders>) => placement.map(([node]) => node);
 
-test("leaders are balanced through a node that already has its share", () => {
+test("balancing can pass a leadership on through a node that already leads its share of shards", () => {
   expect(leadersOf(evenLeaders(CHAIN, nodesOf(1, 1, 1)))).toEqual([2, 1, 1, 3, 2, 3]);
 });
 

@@ -43,7 +43,7 @@ test("only one restorer can claim a standby's term, and late claims or updates o
     expect(applyMapCommand(second, late).result).toMatchObject(SUPERSEDED);
 });
 
-test("a delayed update does not undo a later one of its term", () => {
+test("a delayed update of a standby's state does not undo a later update of the same term", () => {
   const map = after(FOUNDED, claim(1, "a"), update(1, 2, { shop: 5 }), update(1, 1, {}));
   expect(map.keyspaces.map(({ name }) => name)).toEqual(["default", "shop"]);
 });

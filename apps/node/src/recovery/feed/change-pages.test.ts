@@ -109,7 +109,7 @@ test("committed but unapplied writes are listed, and override the change history
   ]);
 });
 
-test("pages are bounded, and none has a value that a later one replaces", async () => {
+test("change pages have a bounded size, and contain no value that a later page overwrites", async () => {
   const large = (letter: string): string => letter.repeat(PAGE_BYTES * 0.4);
   const writes = ["a", "b", "c", "d", "a", "b"].map((key, at) => ({ key, text: large(`${at}`) }));
   const overlay = { z: large("z"), y: large("y"), x: large("x"), c: large("c") };
@@ -119,7 +119,7 @@ test("pages are bounded, and none has a value that a later one replaces", async 
   expect(Math.max(...pages.map(({ bytes }) => bytes))).toBeLessThanOrEqual(PAGE_BYTES);
 });
 
-test("a history that does not reach back far enough is reported", async () => {
+test("reading changes reports when the history does not reach back far enough", async () => {
   const { pages } = await list(sourceOf([{ key: "a", text: "1" }], { floor: 1 }));
   expect(pages).toMatchObject([{ overflowed: true, count: 0 }]);
 });

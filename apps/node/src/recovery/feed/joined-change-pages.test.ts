@@ -27,7 +27,7 @@ function read(after: number, pages: number, lostFrom = Infinity) {
   return readChangePages(source, { position, keyspaces: [{ id: 1 }], prefix: NOTHING }, pages);
 }
 
-test("joined pages have the changes of single ones, and end with the cut", async () => {
+test("pages that are read together contain the same changes as pages read singly, and end at the snapshot", async () => {
   const [first, last] = [await read(0, 3), await read(3, 3)];
   const revisions = [first, last].map(({ changes }) =>
     ChangeSet.decode(changes).keyspaces.map(({ puts }) => puts.map(({ revision }) => revision)),
@@ -40,6 +40,6 @@ test("joined pages have the changes of single ones, and end with the cut", async
   expect(last.next).toBeUndefined();
 });
 
-test("joined pages have overflowed if a later one has", async () => {
+test("pages that are read together report an overflow if a later page has overflowed", async () => {
   expect(await read(0, 3, 2)).toMatchObject({ overflowed: true, count: 0 });
 });

@@ -44,7 +44,7 @@ test("a watch that is behind reads more pages from a distant replica, as memory 
   expect(await catchUp({ budgetBytes: 16 * MIB })).toEqual([1, 1, 1, 2, 2, 2, 2]);
 });
 
-test("it reads single pages from a near replica, and while older nodes may be present", async () => {
+test("a watch reads single pages from a nearby replica, and while the cluster may have older nodes", async () => {
   expect(await catchUp({ roundTripMs: 1 })).toEqual([1, 1, 1, 1, 1, 1, 1]);
   expect(await catchUp({ featureLevel: 9 })).toEqual([1, 1, 1, 1, 1, 1, 1]);
 });
