@@ -49,7 +49,7 @@ async function servingCommand() {
   return { ended, exits, send, pass };
 }
 
-test("a signal that is delivered twice at once is one request, and stops gracefully", async () => {
+test("two signals in immediate succession count as one request, and the node stops gracefully", async () => {
   const { ended, exits, send, pass } = await servingCommand();
   send("SIGTERM");
   pass(299);

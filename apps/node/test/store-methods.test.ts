@@ -9,7 +9,7 @@ import type { KvMethod } from "../src/calls/rpc/kv-calls.js";
 type Exempt = "openSession" | "closeSession" | "compareAndSet" | "commit";
 type Common = Exclude<KvMethod, Exempt>;
 
-test("the embedded stores offer every call on keys", () => {
+test("the embedded stores implement every key-value method", () => {
   expectTypeOf<Pick<TypedBitcask, Common>[Common]>().toBeFunction();
   expectTypeOf<Pick<SharedBitcask, Common>[Common]>().toBeFunction();
 });

@@ -31,14 +31,14 @@ function underSystemd(args: string[], body: (node: SpawnedNode) => Promise<void>
 }
 
 describe.skipIf(process.platform !== "linux")("under systemd", () => {
-  test("a node that serves reports its start", () =>
+  test("a node sends its readiness notification once it is serving", () =>
     underSystemd([], async ({ listening }) => {
       await listening;
       await vi.waitFor(() => expect(reports()).toBe("--ready\n"), WAIT);
     }));
 
   test.each(["peers", "join"])(
-    "a node that waits for its --%s reports once it listens",
+    "a node that waits for its --%s sends its readiness notification once it is listening",
     async (flag) => {
       const [own, ownRaft, other, otherRaft] = await Promise.all([
         freeAddress(),
@@ -63,13 +63,13 @@ describe.skipIf(process.platform !== "linux")("under systemd", () => {
     },
   );
 
-  test("a node that cannot read a configured file exits without a report", () =>
+  test("a node that cannot read a configured file exits without a readiness notification", () =>
     underSystemd(["--root-token-file", join(directory, "missing")], async ({ ended }) => {
       expect((await ended).code).toBe(2);
       expect(reports()).toBe("");
     }));
 
-  test("a report that cannot be sent is logged", async () => {
+  test("a failure to send the readiness notification is logged", async () => {
     rmSync(join(directory, "systemd-notify"));
     await underSystemd([], ({ output }) =>
       vi.waitFor(() => expect(output().stdout).toContain("could not tell systemd"), WAIT),

@@ -16,7 +16,7 @@ test.each([
   ["a read before an overlapping write", [append("a", 0, 5), read("", 1, 2), read("a", 3, 4)]],
   ["an unknown write that is late", [append("a", 0), append("b", 1, 2), read("ba", 3, 4)]],
   ["an unknown write that is lost", [append("a", 0), append("b", 0), read("b", 3, 4)]],
-])("accepts %s", (_, history) => {
+])("the serializability checker accepts %s", (_, history) => {
   expect(findContradiction("", history, String)).toBeUndefined();
 });
 
@@ -26,11 +26,11 @@ test.each([
   ["a read that goes back", [append("a", 0), read("a", 1, 2), read("", 3, 4)]],
   ["an unknown write before its call", [read("a", 0, 1), append("a", 2)]],
   ["an unknown write that is applied twice", [append("a", 0), read("aa", 1, 2)]],
-])("refuses %s", (_, history) => {
+])("the serializability checker rejects %s", (_, history) => {
   expect(findContradiction("", history, String)).toMatch(/^no order explains.*\n {2}read/);
 });
 
-test("abandons an order that overwrites a version before its reader", () => {
+test("the serializability checker abandons an order that overwrites a version before it is read", () => {
   let steps = 0;
   const overwrite = (version: string) => {
     steps++;

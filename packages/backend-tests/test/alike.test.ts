@@ -44,7 +44,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     ["zod", z.object({ age: z.number() })],
     ["valibot", v.object({ age: v.number() })],
     ["arktype", type({ age: "number" })],
-  ])("a schema of %s checks writes, and what an older program wrote", async (_, schema) => {
+  ])("a %s schema validates writes, and values that an older program wrote", async (_, schema) => {
     const view = await open();
     const [db, older] = [view(schema), view()];
     await db.put("a", { age: 36 });
@@ -61,7 +61,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect(Buffer.from(error.taken[1].value).toString()).toBe('{"born":1815}');
   });
 
-  test("what a schema could not read back is not written", async () => {
+  test("a value that the schema could not read back is not written", async () => {
     const view = await open();
     await expect(view(z.date()).put("k", new Date())).rejects.toThrow("read back");
     await expect(view(z.number().transform((n) => n * 2)).put("k", 1)).rejects.toThrow("again");
@@ -74,7 +74,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect(await view(z.coerce.date()).get("k")).toEqual(new Date(7));
   });
 
-  test("closing a view closes nothing", async () => {
+  test("closing a view leaves the underlying store open", async () => {
     const view = await open();
     await view().close();
     await view()[Symbol.asyncDispose]();
@@ -93,7 +93,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     [{ lt: "" }, ""],
     [{ limit: 0 }, ""],
     [{ gt: "", lt: undefined, limit: Infinity }, "a ab b c"],
-  ])("the range %o holds '%s'", async (range, expected) => {
+  ])("the range %o contains the keys '%s'", async (range, expected) => {
     const db = (await open())();
     await db.putMany(["a", "ab", "b", "c"].map((key) => ({ key, value: key })));
     for (const rows of [db.keys(range), db.values(range)]) {
@@ -104,7 +104,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect(await db.count(range)).toBe(expected.split(" ").filter(Boolean).length);
   });
 
-  test("a bound that is undefined, or empty, does not delete everything", async () => {
+  test("deleteRange with an undefined or empty bound does not delete everything", async () => {
     const db = (await open())();
     await db.put("k", 1);
     await expect(db.deleteRange({ prefix: undefined })).rejects.toThrow(TypeError);
@@ -114,7 +114,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     ]);
   });
 
-  test("a function that throws, hangs or changes its argument harms no other update", async () => {
+  test("an update function that throws, hangs or mutates its argument does not affect other updates", async () => {
     const db = (await open())();
     await db.put("k", [], { ttlMs: 600_000 });
     const results = await Promise.allSettled([
@@ -136,7 +136,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     ]);
   });
 
-  test("a waiting take ends on a new key, an expired hold, its waitMs or an abort", async () => {
+  test("a waiting take() returns on a new key, an expired reservation, its waitMs timeout or an abort", async () => {
     const db = (await open())();
     const waiting = db.take({ prefix: "q", holdMs: 10, waitMs: 600_000 });
     expect(await db.take({ prefix: "q", waitMs: 20 })).toEqual([]);

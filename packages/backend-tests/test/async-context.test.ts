@@ -149,7 +149,7 @@ describe.each(
     return backend.close;
   });
 
-  test.each(Object.entries(FUNCTIONS))("each caller's context reaches %s", async (title, use) => {
+  test.each(Object.entries(FUNCTIONS))("each caller's async context is propagated to %s", async (title, use) => {
     const name = `${title.replaceAll(/\W/g, "_")}.`;
     const contextsOf = async (id: number): Promise<unknown[]> => {
       const seen = new Set<unknown>();
@@ -164,7 +164,7 @@ describe.each(
   });
 });
 
-test("a write that waits for room is compressed in its caller's context", async () => {
+test("a write that waits for queue space is compressed in its caller's async context", async () => {
   const seen: unknown[] = [];
   const compress = (value: Uint8Array): Uint8Array => {
     seen.push(context.getStore());

@@ -40,7 +40,7 @@ function leaksOf(objects: Record<string, unknown>) {
   );
 }
 
-test("clients and their handles show no token, header or TLS key", async () => {
+test("inspecting a client or its handles reveals no token, header or TLS key", async () => {
   await using server = createTestServer();
   const client = server.client({ token, tls: { cert: "-----BEGIN", key: `-----BEGIN ${token}` } });
   const env = {
@@ -72,7 +72,7 @@ test("clients and their handles show no token, header or TLS key", async () => {
   expect(leaksOf(objects)).toEqual([]);
 });
 
-test("stores and their handles show no encryption key", async () => {
+test("inspecting a store or its handles reveals no encryption key", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-credentials-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const options = { encryption, sync: "never" } as const;
@@ -108,7 +108,7 @@ test.each<[string, () => unknown]>([
     "a key's ID",
     () => Bitcask.open(":memory:", { encryption: { ...encryption, keyId: token as never } }),
   ],
-])("the error about a secret in %s does not repeat it", async (_place, open) => {
+])("an error about a secret in %s does not include the secret", async (_place, open) => {
   const error = await Promise.resolve()
     .then(open)
     .catch((thrown: unknown) => thrown);
@@ -116,7 +116,7 @@ test.each<[string, () => unknown]>([
   expect(leaksOf({ error })).toEqual([]);
 });
 
-test("options can still be read, copied and passed on", () => {
+test("options that contain secrets can still be read, copied and passed on", () => {
   const options = optionsFromEnv({ TITAN_TOKEN: token });
   expect(inspect(options)).not.toMatch(SECRET);
   for (const copy of [

@@ -69,7 +69,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(warnings).toEqual([]);
   });
 
-  test("unprefixed keys that resemble namespaces stay apart", async () => {
+  test("unprefixed keys that look like namespaced keys do not collide with them", async () => {
     const [outer, inner] = [open("a", BARE), open("a:b", BARE)];
     await inner.set("k", "inner");
     const keys = ["k", "a:k", "b:k"];
@@ -79,7 +79,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await inner.get("k")).toBe("inner");
   });
 
-  test("bare keys of earlier releases are read and replaced, and other data is left alone", async () => {
+  test("unprefixed keys from earlier releases are read and replaced, and other data is unchanged", async () => {
     const [raw, keyv] = [adapter(), open("a", BARE)];
     for (const key of ["x", "y"]) await raw.set(key, '{"value":1}');
     await raw.set("foreign", "text");
@@ -96,7 +96,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(warnings).toEqual([expect.stringContaining("legacyKeys")]);
   });
 
-  test("clear and iterator cover the bare keys of earlier releases that were read", async () => {
+  test("clear and iterator include unprefixed keys from earlier releases once those have been read", async () => {
     const [raw, keyv] = [adapter(), open("a", BARE)];
     const keys = ["read", "set", "deleted", "reused"];
     for (const key of [...keys, "other"]) await raw.set(key, '{"value":1}');
@@ -116,7 +116,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await open("keyv", BARE).has("k:1")).toBe(false);
   });
 
-  test("another namespace's entry or another program's JSON is no legacy entry", async () => {
+  test("another namespace's entry or another program's JSON is not mistaken for a legacy entry", async () => {
     const [raw, users, cache] = [adapter(), open("users"), open("cache", BARE)];
     const price = '{"value":5,"unit":"EUR"}';
     await Promise.all([users.set("1", "Ada"), raw.set("price", price)]);
@@ -157,13 +157,13 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect((await entriesOf(open("shop:b"))).size).toBe(3);
   });
 
-  test("an adapter may be Keyv's first argument", async () => {
+  test("the adapter can be passed as the first argument of Keyv's constructor", async () => {
     const keyv = new Keyv(adapter(), { namespace: "a" });
     await keyv.set("k", 1);
     expect(await open("a").get("k")).toBe(1);
   });
 
-  test("with the default namespace, unprefixed keys stay bare and clear is refused", async () => {
+  test("with the default namespace, unprefixed keys are stored without a prefix and clear is refused", async () => {
     const keyv = open("keyv", BARE);
     await keyv.set("k", 1);
     expect(await adapter().get("k")).toBe('{"value":1}');
@@ -183,7 +183,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(onError).toHaveBeenCalledOnce();
   });
 
-  test("a second instance of the same namespace and a rename are not ambiguous", async () => {
+  test("a second Keyv instance with the same namespace, or a renamed namespace, is not treated as ambiguous", async () => {
     const store = adapter();
     const [first, second] = [open("a", { store }), open("a", { store })];
     await first.set("k", 1);

@@ -96,7 +96,7 @@ test("a watch accepts signal: null on every backend", async () => {
   expect(await agreed("watch", (view) => perform(view, call))).toEqual([]);
 });
 
-test("watches report the same changes", async () => {
+test("watches report the same changes on every backend", async () => {
   const events = await agreed("watch", async (view) => {
     const db = view("json");
     const seen = [];

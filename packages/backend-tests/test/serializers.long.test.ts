@@ -29,7 +29,7 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
     return close;
   });
 
-  test("a value that would not read back is refused, and the old one stays", async () => {
+  test("a value that the serializer cannot round-trip is refused, and the old value is kept", async () => {
     const db = json.view({ values: superjson });
     await expect(db.put("kept", Buffer.of(1))).rejects.toThrow("would not read back");
     await db.put("kept", 1);
@@ -60,7 +60,7 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
       await expect(forgetful).rejects.toThrow("did not return it");
     });
 
-    test("conditions compare values, not their text", async () => {
+    test("conditions compare deserialized values, not their serialized text", async () => {
       const db = json.view({ values });
       const holds = async (stored: unknown, is: "equal" | "less", value: unknown) => {
         await db.put("compared", stored);
@@ -88,7 +88,7 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
   });
 });
 
-test("a serializer's methods keep their this, and stringify must return a string", async () => {
+test("a serializer's methods are called with the right `this`, and stringify must return a string", async () => {
   class Prefixed {
     readonly #prefix = "n";
     stringify(value: number): string {
@@ -130,7 +130,7 @@ test("a serializer can call a schema, and leaves collections as they are", async
   expect(await users.get("ada")).toEqual({ id: "ada" });
 });
 
-test("the type of the values can be named", async () => {
+test("the value type can be specified explicitly in TypeScript", async () => {
   const values = superjson;
   const server = createTestServer();
   const client = server.client<Rich>({ values });
@@ -146,7 +146,7 @@ test("the type of the values can be named", async () => {
   expectTypeOf(compiled).toBeFunction();
 });
 
-test("plain JSON warns once of dates and of buffers, unless something converts them back", () => {
+test("plain JSON warns once about dates and once about buffers, unless they are converted back on read", () => {
   const program = `
     import { Bitcask, jsonValues } from "@titan/bitcask";
     import { z } from "zod";
@@ -168,7 +168,7 @@ test("plain JSON warns once of dates and of buffers, unless something converts t
   ]);
 });
 
-test("a collection without a schema warns once of dates, and update of an ambiguous item", () => {
+test("a collection without a schema warns once about dates, and update warns about an ambiguous item", () => {
   const program = `
     import { Bitcask } from "@titan/bitcask";
     import { openCollection, unchecked } from "@titan/collections";
@@ -189,7 +189,7 @@ test("a collection without a schema warns once of dates, and update of an ambigu
   ]);
 });
 
-test("a serializer that reads a part back empty, or cannot read at all, writes with one warning", () => {
+test("a write succeeds with one warning if the serializer reads part of the value back empty, or cannot read it", () => {
   const program = `
     import { Bitcask } from "@titan/bitcask";
     import superjson from "superjson";

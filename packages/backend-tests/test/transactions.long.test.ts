@@ -93,7 +93,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await total(bank)).toBe(600);
   });
 
-  test("reads see the transaction's own writes, and the last write of a key counts", async () => {
+  test("reads see the transaction's own writes, and the last write to a key wins", async () => {
     await seed({ a: 1, b: 2, d: 4 });
     const seen = await db.transaction(async (tx) => {
       for (const key of ["a", "a", "b"]) tx.delete(key);
@@ -130,7 +130,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await db.get("runs")).toBe(runs);
   });
 
-  test("an exception writes nothing, and is dropped if it came from outdated reads", async () => {
+  test("a callback that throws writes nothing, and its error is discarded if its reads were stale", async () => {
     await seed({ a: 1, b: 1 });
     const mine = new Error("mine");
     const call = db.transaction(async (tx) => {
@@ -143,7 +143,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await db.get("c")).toBeUndefined();
   });
 
-  test("a callback that never returns ends at the deadline or signal", async () => {
+  test("a transaction whose callback never returns ends on timeout or abort", async () => {
     const hang = (tx: Transaction<number>) => new Promise(() => tx.put("a", 1));
     await expect(db.transaction(hang, { timeoutMs: 10 })).rejects.toMatchObject(failure("TIMEOUT"));
     const signal = AbortSignal.timeout(5);
@@ -151,7 +151,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await db.get("a")).toBeUndefined();
   });
 
-  test("nesting, a missing await and a late use of tx are refused", async () => {
+  test("a nested transaction, a missing await and use of tx after the transaction has ended are refused", async () => {
     const misused = refusal("TRANSACTION_MISUSED");
     const nested = db.transaction(async (tx) => {
       tx.put("a", (await tx.get("a")) ?? 1);
@@ -168,7 +168,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await stored("a", "b")).toEqual([undefined, undefined]);
   });
 
-  test("a callback's timer may start an independent transaction, which outlasts its failure", async () => {
+  test("a timer set in a callback can start an independent transaction, which survives the outer one's failure", async () => {
     const flush = (independent: boolean) =>
       new Promise((resolve) => {
         setTimeout(() => resolve(db.transaction((tx) => tx.put("b", 2), { independent })));
@@ -242,7 +242,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await db.get("a")).toBeUndefined();
   });
 
-  test("hundreds of keys fit in a transaction, and one past the limits writes nothing", async () => {
+  test("a transaction can hold hundreds of keys, and a transaction that exceeds the limits writes nothing", async () => {
     const keys = range(200).map((at) => `k${at}`);
     await db.transaction(async (tx) =>
       (await tx.getMany(keys)).map((_, at) => tx.put(keys[at]!, at)),
@@ -254,7 +254,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await db.transaction((tx) => keysOf(tx.entries()))).toEqual(keys.toSorted());
   });
 
-  test("a transaction that keeps conflicting names the key", async () => {
+  test("a transaction that keeps conflicting fails with an error that names the contended key", async () => {
     const call = db.transaction(
       async (tx) => {
         await tx.getMany(["quiet", "busy"]);
@@ -266,7 +266,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     await expect(call).rejects.toThrow('conflicts on "busy".');
   });
 
-  test("100 callers on one key each commit once", async () => {
+  test("100 concurrent transactions on one key each commit exactly once", async () => {
     const next = async (tx: Transaction<number>) => {
       const count = (await tx.get("a")) ?? 0;
       tx.put("a", count + 1);

@@ -127,7 +127,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     { value: 1, revision: 1, is: "less" },
     { value: Number.NaN },
     { value: { n: 1 }, is: "greater" },
-  ])("the condition %o is refused", async (fields) => {
+  ])("the invalid condition %o is refused", async (fields) => {
     await store("1");
     const steps = [{ type: "delete", key }] as const;
     const txn = view("json").txn({
@@ -148,7 +148,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     { expected: "present", value: 2, remove: true },
     { expected: "present", value: 2, remove: "yes" },
     { expected: "present", remove: true, ttlMs: 5 },
-  ])("cas(%o) is refused", async (request) => {
+  ])("cas() refuses the invalid arguments %o", async (request) => {
     await store("1");
     await expect(view("json").cas(key, request as never)).rejects.toThrow(TypeError);
     expect(await stored()).toBe("1");
@@ -162,7 +162,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect((await Promise.all(writes)).filter(({ applied }) => applied)).toHaveLength(1);
   });
 
-  test("a value that reads differently each time is an error, not an endless mismatch", async () => {
+  test("a value that decodes differently on each read causes an error instead of endless mismatches", async () => {
     let id = 0;
     const db = view(z.object({ id: z.number().default(() => id++) }));
     await store("{}");
@@ -214,7 +214,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await db.get(key)).toEqual(output(4));
   });
 
-  test("update keeps the fields that its schema does not know, or refuses", async () => {
+  test("update preserves fields that are not in its schema, or else fails", async () => {
     const item = z.object({ n: z.number() });
     const db = view(z.object({ one: item, list: z.array(item), note: z.string().optional() }));
     await store('{"one":{"n":1,"x":1},"list":[{"n":1,"x":2},{"n":2,"x":3}],"note":"a","x":4}');
@@ -233,14 +233,14 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   test.each([
     ["gains an id", { id: 1, name: "ada", role: "admin" }],
     ["shares a string with its replacement", { name: "bob", role: "admin" }],
-  ])("update does not guess the hidden fields of an item that %s", async (_, next) => {
+  ])("update does not guess which unknown fields belong to an array item that %s", async (_, next) => {
     const item = z.object({ id: z.number().optional(), name: z.string(), role: z.string() });
     await store('[{"name":"ada","role":"admin","phone":1}]');
     const update = view(z.array(item)).update(key, () => [next], LONG_TIMEOUT);
     await expect(update).rejects.toThrow("[0]: update() would drop");
   });
 
-  test.each(["id", "sku"])("update finds changed and moved items by their %s", async (name) => {
+  test.each(["id", "sku"])("update matches changed and moved array items by their %s", async (name) => {
     const line = (label: string, n: number, x?: number) => ({ [name]: label, n, x });
     const db = view(z.array(z.object({ [name]: z.string(), n: z.number() })));
     await store(JSON.stringify([line("a", 1, 1), line("b", 1, 2), line("c", 1, 3)]));
@@ -260,7 +260,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     );
   });
 
-  test("hidden fields stay with their items under a schema that sorts", async () => {
+  test("fields that are not in the schema stay with their array items when the schema sorts the array", async () => {
     const items = z.array(z.object({ n: z.number(), o: z.object({}) }));
     const db = view(items.transform((list) => list.toSorted((a, b) => a.n - b.n)));
     await store('[{"o":{"x":2},"n":2},{"o":{"x":1},"n":1}]');
@@ -294,7 +294,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await stored()).toBeUndefined();
   });
 
-  test("concurrent increments stay within the schema", async () => {
+  test("concurrent increments never produce a value that violates the schema", async () => {
     const db = view(z.number().min(0));
     await expect(db.increment(key, -1)).rejects.toThrow(TypeError);
     await db.increment(key, 3, { initialTtlMs: 600_000 });

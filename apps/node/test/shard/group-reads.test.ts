@@ -52,7 +52,7 @@ test("a bounded stale read contacts no peer while the last confirmation is recen
   expect((await failure(world, read(follower, "a", young, 200))).code).toBe("TOO_STALE");
 });
 
-test("a read that has to include a revision waits for it, and is refused when it does not come", async () => {
+test("a read with a minimum revision waits for that revision, and is refused if it is not reached", async () => {
   const world = newWorld();
   await world.found(3);
   const leader = await world.leader();
@@ -97,7 +97,7 @@ test("a watch waits for changes, and resumes on another replica without gaps or 
   expect(keys).toEqual(["b", "c"]);
 });
 
-test("a long poll without a change ends with progress when its time is up, or when it is cancelled", async () => {
+test("a long poll with no changes returns a progress update when it times out or is cancelled", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   if (replica === undefined) throw new Error("one was founded");
@@ -168,7 +168,7 @@ test("a write without a majority fails before its caller's deadline", async () =
   expect(reported).toEqual(["TIMED_OUT", "TIMED_OUT", "TIMED_OUT"]);
 });
 
-test("a cancelled call ends at once, and one past its deadline does not start", async () => {
+test("a cancelled call ends at once, and a call past its deadline does not start", async () => {
   const world = newWorld();
   await world.found(3);
   const leader = await world.leader();

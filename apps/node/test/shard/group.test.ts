@@ -42,7 +42,7 @@ test("the leader overwrites a command's timestamp with its own", async () => {
   expect(found?.entry?.expiresAtMs).toBe((found?.nowMs ?? 0) + 1000);
 });
 
-test("when the leader is lost another one leads, and the old one catches up when it is back", async () => {
+test("a new leader is elected when the leader fails, and the old leader catches up when it returns", async () => {
   const world = newWorld();
   await world.found(3);
   const old = nodeOf(world, await world.leader());

@@ -61,7 +61,7 @@ test("a change carries its expiry and its keyspace", async () => {
   expect(read(0)).toMatchObject({ changes: [{ keyspace: 300, expiresAtMs: 57 }] });
 });
 
-test("a page never ends in the middle of a revision", async () => {
+test("a page of changes never ends in the middle of a revision", async () => {
   await fixture.put("a", "1");
   const operations = ["b", "c"].map((key) => ({
     type: "put" as const,
@@ -106,7 +106,7 @@ test("evicting many changes keeps the rest in order", async () => {
   expect(words(read(2994))).toEqual([...kept, "to 3000"]);
 });
 
-test("the history survives a clean stop, and a crash as far back as the log reaches", async () => {
+test("the watch history survives a clean stop, and after a crash is rebuilt from the start of the log", async () => {
   await fixture.put("a", "1");
   await fixture.put("b", "2");
   await fixture.machine.close();
@@ -134,7 +134,7 @@ test("a saved history is ignored if it is damaged or does not match the state", 
   expect(words(read(0))).toEqual(["compacted 1"]);
 });
 
-describe("after a crash", () => {
+describe("the watch history after a crash", () => {
   const ROOMY = { history: { changes: 1000, bytes: 1 << 20 } };
   const key = Buffer.from("n");
   const increment = { type: "increment", keyspace: 1, key, delta: 2, ttlMs: 0 } as const;
@@ -228,7 +228,7 @@ test("a snapshot includes the watch history", async () => {
   expect(words(read(1))).toEqual(["put b=2 @2", "put c=3 @3", "to 3"]);
 });
 
-describe("large values", () => {
+describe("large values in the watch history", () => {
   const LARGE = 100_000;
   const large = (text: string): string => text.padEnd(LARGE, ".");
   /** Room for two of them. */

@@ -52,7 +52,7 @@ test("scans and the count of keys are the same whether writes are buffered or st
   }
 });
 
-test("a scan keeps its state while the buffer changes and is written", async () => {
+test("a scan sees a consistent state while the write buffer changes and is flushed", async () => {
   const fixture = await MachineFixture.open();
   await fixture.put("b", "1");
   await fixture.machine.sync();

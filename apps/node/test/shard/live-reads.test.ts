@@ -30,7 +30,7 @@ test("a follower that is cut off stops serving keys when they expire", async () 
 });
 
 test.each(["get", "scan", "inspect"])(
-  "a linearizable %s just after an expiry waits for the log",
+  "a linearizable %s just after a key expires waits for the replicated log",
   async (call) => {
     const world = newWorld();
     await world.found(3);

@@ -31,7 +31,7 @@ test("the lock index finds exactly the owners of overlapping locks as locks are 
   }
 });
 
-test("a query does not look at the owners of other keys and ranges", () => {
+test("a lock index query does not examine the owners of locks on unrelated keys and ranges", () => {
   const index = new LockIndex<{ footprint: Footprint }>();
   let looks = 0;
   for (let at = 0; at < 4_000; at += 2) {

@@ -20,7 +20,7 @@ test("raising the revision to a lower value changes nothing, and a value near 2^
   expect(await fixture.put("k", "v")).toMatchObject({ revision: FLOOR + 4 });
 });
 
-test("a checksum is found by the revision in its answer", async () => {
+test("a checksum can be looked up by the revision that the checksum command returned", async () => {
   const fixture = await raised();
   expect(await fixture.run({ type: "checksum" })).toMatchObject({ revision: FLOOR + 2 });
   expect(await fixture.machine.checksum(FLOOR + 2)).toBeDefined();
@@ -48,7 +48,7 @@ test.each(["close", "sync", "snapshot"] as const)(
 );
 
 test.each(["running", "close", "sync"] as const)(
-  "a position among the skipped revisions is refused: %s",
+  "a watch position among the revisions skipped by raising the revision is refused: %s",
   async (step) => {
     let fixture = await raised();
     const page = { changes: 10, bytes: 1000 };

@@ -125,7 +125,7 @@ test("any failed sync during a restore stops the node, with the old state or the
   }
 });
 
-test("a removed directory opens as empty, even if the removal was interrupted", async () => {
+test("a removed replica directory opens as empty, even if the removal was interrupted", async () => {
   const fixture = await filled(4, "s");
   await fixture.machine.close();
   const half = fixture.fileSystem;

@@ -309,7 +309,7 @@ const SEEDS = Array.from(
   (_, at) => FIRST_SEED + at,
 );
 
-test.each(SEEDS)("crashes change no result, record or event (seed %i)", async (seed) => {
+test.each(SEEDS)("crashes do not change transaction results, stored records or watch events (seed %i)", async (seed) => {
   const random = new SeededRandom(seed);
   const hasTtls = seed % 2 === 0;
   const tickets: number[] = [];

@@ -124,7 +124,7 @@ describe("when each shard is on one of three nodes", () => {
     expect(await all(snapshot.entries({ prefix: "ttl" }))).toEqual([before]);
   });
 
-  test("views read other keyspaces at the same instant, but no quorum keyspace or newer one", async () => {
+  test("a snapshot's views read other keyspaces at the same instant, except quorum keyspaces and newer ones", async () => {
     await client.admin.createKeyspace("users");
     await client.admin.createKeyspace("carts", { quorum: {} });
     await client.keyspace("users").put("ada", '{"age":36}');
@@ -237,7 +237,7 @@ describe("when each shard is on one of three nodes", () => {
   });
 });
 
-test("a snapshot survives a split and the loss of replicas, until none has it", async () => {
+test("a snapshot stays readable after a split and the loss of replicas, as long as one replica has it", async () => {
   await using cluster = await TestCluster.start({ shards: 2 });
   await using client = connect(cluster);
   const keys = names("k/", 100);

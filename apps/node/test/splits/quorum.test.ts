@@ -43,8 +43,8 @@ function scan(world: QuorumNodes, node: number, prefix = "") {
   return world.node(node).plain.scan(request, { ...LINEARIZABLE, r: "all" }, SCOPE);
 }
 
-describe("after splits", () => {
-  it("placement and repair agree with the map on every key's shard", () => {
+describe("a quorum keyspace after shard splits", () => {
+  it("replica placement and repair assign every key to the same shard as the cluster map", () => {
     const rig = new Rig(3);
     splitRig(rig, 0, 0, 3, 1);
     const { placement } = rig.node(1).quorum;
@@ -83,7 +83,7 @@ describe("after splits", () => {
     },
   );
 
-  it("an earlier context still replaces the siblings that it has seen", async () => {
+  it("a write with a causal context from before the split still replaces the siblings that it has seen", async () => {
     const world = await QuorumNodes.start();
     const written = await Promise.all(NAMES.map((name) => world.node(4).put(name, "old")));
     splitWorld(world, 0, 1);
@@ -93,7 +93,7 @@ describe("after splits", () => {
     }
   });
 
-  it("quota usage is counted for each half", async () => {
+  it("quota usage is counted for each half of a split shard", async () => {
     const world = await QuorumNodes.start();
     const usage = new QuorumUsage(world.node(1).quorum);
     const count = (): (number | undefined)[] => {
@@ -117,7 +117,7 @@ describe("after splits", () => {
   });
 });
 
-describe("repair", () => {
+describe("quorum repair after a shard split", () => {
   it("rebuilds both hash trees, also if a split interrupts that, and compares them", async () => {
     const rig = new Rig();
     await rig.store(HOLDERS, manyKeys(300), VALUE);

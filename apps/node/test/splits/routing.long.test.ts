@@ -183,7 +183,7 @@ describe("a count", () => {
   });
 });
 
-describe("a repeated write id", () => {
+describe("a write retried with the same write ID after a split", () => {
   it("gets its original result from the shard that the split created", async () => {
     const rig = await RoutingRig.start();
     const key = rig.keyIn(7);
@@ -194,7 +194,7 @@ describe("a repeated write id", () => {
     expect(await rig.router.increment({ key, ...ADD }, sequel(call))).toMatchObject({ value: 2 });
   });
 
-  it("keeps an unknown outcome when the new owner refuses", async () => {
+  it("still reports an unknown outcome if the key's new shard refuses the retry", async () => {
     const rig = await RoutingRig.start();
     const [key, other] = [rig.keyIn(7), rig.keyIn(0)];
     const writes = [
@@ -215,7 +215,7 @@ describe("a repeated write id", () => {
     expect(await rig.values([key, other])).toEqual(["v", "v"]);
   });
 
-  it("does not apply a batch or transaction of one shard again across two", async () => {
+  it("is not applied again when its single-shard batch or transaction now spans two shards", async () => {
     const rig = await RoutingRig.start();
     const keys = await fill(rig, 4);
     const call = await rig.callWithId();
@@ -316,7 +316,7 @@ describe("a transaction", () => {
     },
   );
 
-  it("locks in token order, and reads one state across a split", async () => {
+  it("takes locks in token order, and reads a consistent state across a split", async () => {
     const rig = await RoutingRig.start();
     const keys = await fill(rig, 6);
     const reader = rig.before("validate", async () => {

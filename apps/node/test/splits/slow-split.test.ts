@@ -131,7 +131,7 @@ test("a shard that is sealed for a split refuses a write long before the write's
   expect(world.clock.monotonicMs() - startMs).toBeLessThan(1_100);
 });
 
-test("a write without an ID that outlasts a pause fails as not applied", async () => {
+test("a write without an ID that times out while a split pauses the shard fails as not applied", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   const answerMs = 150;
   vi.spyOn(cluster.replica(0, 1), "propose").mockImplementation(async (_command, { timeoutMs }) => {

@@ -157,7 +157,7 @@ testWith("9eb556e5")(
   },
 );
 
-test("the replicas of both halves have equal checksums", async () => {
+test("after a split, the replicas of each resulting shard have equal checksums", async () => {
   await using cluster = await start();
   await putAll(connect(cluster), "v");
   await grow(cluster, 2);

@@ -76,7 +76,7 @@ test.concurrent("a running restore reapplies the changes that the standby lost i
   expect(sites.warnings).toContainEqual(expect.stringContaining("gone back"));
 });
 
-test.concurrent("a backup of some keyspaces is reported, and a forgotten --follow is named", async () => {
+test.concurrent("a standby reports a backup that covers only some keyspaces, and points out a missing --follow", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { to, storage } = sites;
   sites.follow({ keyspaces: ["default"] });

@@ -34,7 +34,7 @@ test.concurrent("keys that the primary later puts under access control never rea
 });
 
 test.concurrent.for(["base", "delta"])(
-  "a %s with a value above the standby's limit is applied once that is raised",
+  "a %s with a value above the standby's size limit is applied once the limit is raised",
   async (where) => {
     await using sites = await Sites.start({ maxValueBytes: 1_000 });
     const { from, to, standby } = sites;

@@ -86,7 +86,7 @@ test("consistent reads on a standby see a constant total balance while restore p
 });
 
 // The others mostly wait, so they run side by side.
-test.concurrent("a standby refuses every write of a client, and can still be operated", async () => {
+test.concurrent("a standby refuses all client writes, but still accepts administrative operations", async () => {
   await using sites = await Sites.start({ apiAddr: "127.0.0.1:0", httpAddr: "127.0.0.1:0" });
   const { from, to } = sites;
   await from.admin.createKeyspace("carts", { quorum: {} });
@@ -351,7 +351,7 @@ test.concurrent("a standby replicates added and deleted users, but keeps its own
   expect(sites.warnings).toContainEqual(expect.stringMatching(/restorer's access as user shipper/));
 });
 
-test.concurrent("the backup of another cluster is refused, and changes nothing", async () => {
+test.concurrent("a standby refuses the backup of another cluster, and stays unchanged", async () => {
   await using sites = await Sites.start();
   await using other = await Sites.start();
   await sites.from.put("a", "1");

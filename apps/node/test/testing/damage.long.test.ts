@@ -80,7 +80,7 @@ async function troublesOf(cluster: TestCluster): Promise<readonly string[]> {
   return seen?.nodes.flatMap(({ troubles = [] }) => troubles) ?? [];
 }
 
-test("a replica that a damaged value has stopped is replaced from the others", async () => {
+test("a replica that stopped because of a damaged value is rebuilt from the other replicas", async () => {
   await using cluster = await filledCluster(3);
   const client = cluster.client();
   const leader = await cluster.leaderOf(0);
@@ -96,7 +96,7 @@ test("a replica that a damaged value has stopped is replaced from the others", a
   expect(await ownValue(cluster, victim, "after")).toBe("it");
 });
 
-test("a node whose damaged value was overwritten hands its shard to one that joins", async () => {
+test("a node whose damaged value was overwritten can transfer its shard to a joining node", async () => {
   await using cluster = await filledCluster(1);
   const [id = ""] = cluster.nodes;
   expect(await damage(join(cluster.dataDir(id), "shards"), valueOf("k7"))).toBe(1);

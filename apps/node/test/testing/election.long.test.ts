@@ -62,7 +62,7 @@ test("when a leader's process is gone another candidate leads, and its leased ke
   await expect.poll(() => cluster.client().get("workers/ada")).toBeUndefined();
 });
 
-test("a campaign ends on abort or timeout, and leaves nothing behind", async () => {
+test("an election campaign ends on abort or timeout, and leaves nothing behind", async () => {
   await using cluster = await TestCluster.start({ nodes: 1 });
   const election = cluster.client().election(KEY);
   const leadership = await election.campaign("ada");

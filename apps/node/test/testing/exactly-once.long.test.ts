@@ -7,7 +7,7 @@ const CALLERS = 8;
 const CRASHES = 3;
 const KEYS = keysOf(16);
 
-test("with exactlyOnce no increment fails or counts twice when leaders crash under it", async () => {
+test("with exactlyOnce, no increment fails or is applied twice when leaders crash during the calls", async () => {
   await using cluster = await TestCluster.start();
   await using client = new TitanClient({
     endpoints: cluster.nodes.map((id) => cluster.endpoint(id)),

@@ -52,7 +52,7 @@ test("five replicas tolerate two failures, and refuse calls after three", async 
   expect(await client.get("k")).toBe("4");
 });
 
-test("the map names the leader of each shard, and where clients reach it", async () => {
+test("the cluster map lists each shard's leader and its client address", async () => {
   await using cluster = await TestCluster.start({ leaderPlacement: "even" });
   const [asked = ""] = cluster.nodes;
   const { cluster: service, channel } = connect(cluster.endpoint(asked));

@@ -48,7 +48,7 @@ test(
   WAIT_MS,
 );
 
-test("a position from another cluster never skips changes silently", async () => {
+test("a watch resumed at a position from another cluster never skips changes silently", async () => {
   await using former = await TestCluster.start({ nodes: 1 });
   await using begun = former.client().watch({ prefix: "job" });
   await begun.next();

@@ -192,12 +192,12 @@ describe("a client", () => {
     await expect(put(`https://${plainNode.address}`)).rejects.toThrow(/server speaks plaintext/);
   });
 
-  test("skips verification only on request", async () => {
+  test("skips certificate verification only when configured to", async () => {
     await expect(put(`https://${node.address}`)).rejects.toThrow(/not trusted/);
     await put(node.address, { insecureSkipVerify: true });
   });
 
-  test("that was refused continues once its files are renewed", async () => {
+  test("that was refused can connect once its certificate files are renewed", async () => {
     const tls = await ca.client("alice", { days: [-2, -1] });
     const client = rig.client({ endpoints: [node.address], tls });
     await expect(client.put("k", "v")).rejects.toThrow(/expired/);
@@ -215,7 +215,7 @@ describe("a client", () => {
   });
 });
 
-describe("between nodes", () => {
+describe("TLS between nodes", () => {
   test.each([
     ["a client's", alice],
     ["another server's", asClient(wrong.unmarked)],
@@ -232,7 +232,7 @@ describe("between nodes", () => {
     await expect(client.join({})).rejects.toMatchObject({ code: Status.PERMISSION_DENIED });
   });
 
-  test("the dialer says what is wrong with the other end", async () => {
+  test("the connecting node reports why the TLS connection to its peer failed", async () => {
     const dialer = createDialer(await tlsOf(files));
     const [unmarked, elsewhere] = [
       await serverWith(wrong.unmarked),
@@ -246,7 +246,7 @@ describe("between nodes", () => {
     ]);
   });
 
-  test("the Raft port reports plaintext in place of TLS, and the reverse", async () => {
+  test("the Raft port reports a peer that uses plaintext where TLS is expected, and the reverse", async () => {
     expect(await dialRaft(await rig.node(files))).toBe("unauthorized");
     await rig.logged(/unauthorized.*connection is plaintext/);
     void dialRaft(plainNode, asClient(files));
@@ -254,7 +254,7 @@ describe("between nodes", () => {
   });
 });
 
-describe("handshakes", () => {
+describe("TLS handshakes", () => {
   const HALF_A_HELLO = Buffer.from([0x16, 3, 1, 2, 0, 1]);
   const kept = <Kind extends Socket>(socket: Kind): Kind => {
     onTestFinished(() => void socket.destroy());

@@ -38,7 +38,7 @@ test("an intermediate CA without its root is trusted by nodes and clients", asyn
   expect(await client.get("k")).toBe("v");
 });
 
-test("trusting an intermediate CA does not trust the others of its root", async () => {
+test("trusting an intermediate CA does not extend trust to other intermediates of the same root", async () => {
   const sibling = await root.intermediate();
   const { certFile, keyFile } = await sibling.client("mallory");
   const cert = read(certFile) + sibling.pem + root.pem;
@@ -56,12 +56,12 @@ test.each([
   await expect(status(await rig.node(own), { caFile: own.tlsCaFile })).rejects.toThrow(byClient);
 });
 
-test("a missing intermediate certificate is named as a cause", async () => {
+test("a TLS error names a missing intermediate certificate as a cause", async () => {
   const alone = await rig.node({ ...files, tlsCaFile: root.caFile });
   await expect(status(alone, { caFile: root.caFile })).rejects.toThrow(/lacks an intermediate/);
 });
 
-test("a chain may be in any order, in one file with its key", async () => {
+test("a certificate chain is accepted in any order, and in the same file as its private key", async () => {
   const all = file(root.pem + middle.pem + read(files.tlsKeyFile) + read(files.tlsCertFile));
   const own = await rig.node({ tlsCertFile: all, tlsKeyFile: all, tlsCaFile: root.caFile });
   const tls = { caFile: root.caFile, certFile: all, keyFile: all };
@@ -84,11 +84,11 @@ test.each([
   [/base64/, btoa(middle.pem)],
   [/found "BEGIN CERTIFICATE REQUEST"/, middle.pem.replaceAll("CATE-", "CATE REQUEST-")],
   [/found "BEGIN PRIVATE KEY"/, read(files.tlsKeyFile)],
-])("a wrong certificate file is described: %s", async (message, content) => {
+])("the error for a wrong certificate file describes the problem: %s", async (message, content) => {
   await expect(rig.node({ ...files, tlsCertFile: file(content) })).rejects.toThrow(message);
 });
 
-test("a probe may offer only HTTP/1.0", async () => {
+test("a TLS health probe that offers only HTTP/1.0 is accepted", async () => {
   const port = Number(node.httpAddress?.split(":")[1]);
   const socket = connect({
     host: "127.0.0.1",

@@ -29,7 +29,7 @@ beforeAll(async () => {
 test.each([
   ["quorum", { quorum: {} }, "quorum keyspaces"],
   ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
-])("a %s keyspace is refused and stays empty", async (keyspace, options, text) => {
+])("a collection refuses to use a %s keyspace, and writes nothing to it", async (keyspace, options, text) => {
   await client.admin.createKeyspace(keyspace, options);
   const db = client.view({ keyspace });
   await expect(openCollection(db, "users", { key: "id" })).rejects.toMatchObject(unsupported(text));
@@ -81,7 +81,7 @@ test("putMany splits records that exceed one transaction", async () => {
 const BY_ROLE = { key: "id", indexes: { role: { fields: ["role"] } } } as const;
 const INCONSISTENT = { code: "COLLECTION_INCONSISTENT" };
 
-test("an import warns only about a collection that exists, whose count is then checked", async () => {
+test("an import warns only if the target collection already exists, and its record count is then checked", async () => {
   const titan = async (input: string, ...args: string[]) => {
     const program = [join(ROOT, "apps/cli/bin/titan.js"), "--endpoint", endpoint];
     const run = promisify(execFile)(process.execPath, [...program, "--timeout", "2m", ...args]);
@@ -99,7 +99,7 @@ test("an import warns only about a collection that exists, whose count is then c
   expect([await staff.by.role.count(), await client.has("staff#unverified")]).toEqual([1, false]);
 });
 
-test("a restore warns about a collection that exists, whose count is then checked", async () => {
+test("a restore warns if the target collection already exists, and its record count is then checked", async () => {
   const scratch = mkdtempSync(join(tmpdir(), "titan-collection-restore-"));
   onTestFinished(() => rmSync(scratch, { recursive: true }));
   await client.admin.createKeyspace("restored");
@@ -133,7 +133,7 @@ test("a restore warns about a collection that exists, whose count is then checke
   expect(await staff.verify()).toMatchObject({ records: 1, problems: [] });
 });
 
-test("the address book moves to a cluster by export, import and one changed line", async () => {
+test("the address book example moves to a cluster with an export, an import and a one-line change", async () => {
   const scratch = mkdtempSync(join(tmpdir(), "titan-address-book-"));
   onTestFinished(() => rmSync(scratch, { recursive: true }));
   const source = readFileSync(join(ROOT, "examples/address-book.ts"), "utf8");

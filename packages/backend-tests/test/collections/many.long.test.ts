@@ -185,7 +185,7 @@ test("a date index refuses a string bound that is not in ISO format", async () =
 });
 
 test.each([undefined, z.string(), z.iso.datetime()])(
-  "a date in another form never matches by accident: %#",
+  "a date in a different format never matches a query by accident (case %#)",
   async (at) => {
     const schema = (at && z.object({ id: z.number(), at })) as never;
     const dated = await openCollection(await openStore(), "items", {
@@ -293,7 +293,7 @@ test("a page that would exhaust the heap is refused", async () => {
   await expect(things.list({ limit: 1e9 })).rejects.toThrow("exceeds 1 GiB after 64 records");
 });
 
-test("a generator is checked before the first write, and its records are not lost", async () => {
+test("records from a generator are validated before the first write, and none is lost", async () => {
   const things = await open(await openStore());
   function* source(invalid?: number) {
     for (const item of items(700)) yield item.id === invalid ? { ...item, at: Number.NaN } : item;
@@ -336,7 +336,7 @@ test("a cursor keeps the format of release 0.3.0, and is refused with different 
   await expect(moved).rejects.toMatchObject(code("WRONG_CURSOR"));
 });
 
-test("a deletion needs a condition, spares a record that has changed, and can be repeated", async () => {
+test("deleteMany requires a condition, skips a record that has changed, and can be repeated", async () => {
   const db = await openStore();
   const things = await open(db);
   await things.putMany(items(600));

@@ -93,7 +93,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     });
   });
 
-  test("a query has the options and the errors of a transaction", async () => {
+  test("a query accepts the same options and throws the same errors as a transaction", async () => {
     const things = await open(db, "options");
     await things.putMany(items(1));
     const { code } = things.by;

@@ -105,7 +105,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(seen.filter(({ id }) => id === 7).map(({ n }) => n)).toEqual(range(21));
   });
 
-  test("a write from a transaction's callback follows an earlier one", async () => {
+  test("a write started in a transaction's callback is applied after an earlier write", async () => {
     const rows = await open("independent");
     const outer = view().transaction(async () => {
       await Promise.resolve();
@@ -130,7 +130,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   const rowsOf = (length: number) => range(length).map((id) => ({ id, slug: `${id}`, n: id }));
 
   test.each([{}, { limit: 1 }])(
-    "a slow update holds up a deletion %o, but no other write",
+    "a slow update delays the deletion %o, but no other write",
     async (limit) => {
       const rows = await open(`slow${Object.keys(limit).length}`);
       await rows.putMany(rowsOf(5));
@@ -193,7 +193,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await rows.getMany([0, 1, 9])).toMatchObject([{ n: 11 }, { n: 11 }, { n: 0 }]);
   });
 
-  test("a burst that replaces the records of many groups keeps its order", async () => {
+  test("a burst of calls that replace the records of many groups is applied in call order", async () => {
     const rows = await open("replaced");
     await rows.putMany(rowsOf(20));
     const fresh = range(20).map((n) => ({ id: 100 + n, slug: `new ${n}`, n }));

@@ -71,7 +71,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await users.verify()).toMatchObject({ ...CLEAN, records: 2, entries: 0 });
   });
 
-  test("the stored keys are those of format 1", async () => {
+  test("a collection's stored keys match storage format version 1", async () => {
     const users = await openCollection(db, "u", {
       key: "id",
       indexes: { mail: { fields: ["mail"], unique: true }, tag: { fields: ["tags[]", "n"] } },
@@ -150,7 +150,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect((await users.by.email.get("a"))?.id).toBe(9);
   });
 
-  test("a large putMany says how much it has written", async () => {
+  test("a large putMany reports how many records it has written", async () => {
     const users = await open();
     const records = range(600).map((id) => ({ id, email: `${id % 550}` }));
     await expect(users.putMany(records)).rejects.toMatchObject({
@@ -174,7 +174,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     }
   });
 
-  test("a cursor continues its own query only", async () => {
+  test("a cursor is valid only for the query that returned it", async () => {
     const users = await open();
     await users.putMany(range(5).map((id) => ({ id, tags: ["é#{"], age: id })));
     const query = { prefix: ["é#{"], limit: 2 } as const;
@@ -213,7 +213,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     await writer;
   });
 
-  test("collections join a transaction, whose calls may overlap or fail", async () => {
+  test("collections can take part in a transaction, even if its calls overlap or fail", async () => {
     const [users, notes] = [await open(), await openCollection(db, "notes", { key: "id" })];
     const rolledBack = db.transaction(async (tx) => {
       await users.in(tx).put({ id: 1, email: "a" });
@@ -362,7 +362,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await users.verify()).toMatchObject({ ...CLEAN, records: 1100, entries: 1100 });
   });
 
-  test("a unique index over duplicates fails with examples, and leaves nothing behind", async () => {
+  test("building a unique index over duplicate values fails, lists examples and leaves nothing behind", async () => {
     const old = await bare();
     await old.putMany(["a", "b", "a"].map((email, id) => ({ id, email })));
     const options = { key: "id", indexes: { email: INDEXES.email } } as const;
@@ -381,7 +381,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await (await openCollection(db, "users", options)).by.email.count()).toBe(2);
   });
 
-  test("definitions change only by an explicit drop", async () => {
+  test("an index definition can be changed only by dropping the index explicitly", async () => {
     const users = await open();
     await users.put({ id: 1, email: "a" });
     const changed = { key: "id", indexes: { email: { fields: ["email"] } } } as const;

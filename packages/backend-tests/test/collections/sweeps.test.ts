@@ -83,7 +83,7 @@ test("deleteMany finishes although a non-matching record changes before each com
   expect((await live.list()).items).toMatchObject([{ id: 5 }]);
 });
 
-test("a build stores checkpoints at growing intervals, and resumes at the last", async () => {
+test("an index build stores checkpoints at growing intervals, and resumes from the last one", async () => {
   const { db } = await openStore();
   await (await openCollection(db, "c", PLAIN)).putMany(records(1501));
   const view = db.view({ values: "string" });

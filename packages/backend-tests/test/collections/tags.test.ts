@@ -28,7 +28,7 @@ async function start(backend: string) {
 }
 
 test.each(["{}a", "{a}", "a{b}", "{a}{b}c", "{a#}b", "{a b}c", "{a", `{${"a".repeat(129)}}b`])(
-  "the name %s is refused",
+  "the invalid collection name %s is refused",
   async (name) => {
     await expect(openCollection(await start("store"), name, OPTIONS)).rejects.toThrow("{shop}");
   },
@@ -97,7 +97,7 @@ describe.skipIf(IS_QUICK)("in a cluster", () => {
     expect(await users.rebuild()).toMatchObject({ records: 19, problems: [] });
   });
 
-  test("the tag selects keys for grants, exports, imports and restores", async () => {
+  test("a collection's hash tag selects its keys for grants, exports, imports and restores", async () => {
     const { cluster, connect } = await startCluster({ nodes: 1, shards: 2 });
     const cwd = mkdtempSync(join(tmpdir(), "titan-tags-"));
     onTestFinished(() => rmSync(cwd, { recursive: true }));

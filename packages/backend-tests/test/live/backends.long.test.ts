@@ -68,7 +68,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await nextIds(view)).toEqual([1]);
   });
 
-  test("return() and a signal end a waiting next(), and no other view", async () => {
+  test("return() or an abort ends a live query's pending next(), without affecting other live queries", async () => {
     const orders = await openOrders(db, "ends");
     const controller = new AbortController();
     const { signal } = controller;

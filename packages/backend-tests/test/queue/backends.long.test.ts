@@ -28,7 +28,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     return close;
   });
 
-  test("a job exists exactly if its transaction commits", async () => {
+  test("a job is enqueued if and only if its transaction commits", async () => {
     const queue = await openQueue(db, "atomic", { leaseMs });
     await db.transaction(async (tx) => {
       await tx.get("contested");
@@ -68,7 +68,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await all(db.keys({ prefix: "large" }))).toEqual(["large~queue{large}#format"]);
   });
 
-  test("closing ends an idle worker", async () => {
+  test("closing the database stops an idle worker", async () => {
     const calls: string[] = [];
     const counted = intercepted(db, (method, call) => calls.push(method) && call());
     const { ended } = startWorker(await openQueue(counted, "closed"));
@@ -98,7 +98,7 @@ describe("on a node", () => {
   test.each([
     ["quorum", { quorum: {} }, "quorum keyspaces"],
     ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
-  ])("the %s keyspace is refused and stays empty", async (keyspace, options, text) => {
+  ])("a queue refuses to use the %s keyspace, and writes nothing to it", async (keyspace, options, text) => {
     const db = await create(keyspace, options);
     await expect(openQueue(db, "q")).rejects.toMatchObject(unsupported(text));
     expect(await all(db.keys())).toEqual([]);

@@ -9,7 +9,7 @@ import { manualStore } from "../../../collections/test/queue/support.js";
 
 const require = createRequire(import.meta.url);
 
-test("both entry points have one error class, as ES modules and as CommonJS", async () => {
+test("the main and queue entry points share one error class, both as ES modules and as CommonJS", async () => {
   const { db } = await manualStore({ ordered: false });
   await expect(openQueue(db, "q")).rejects.toBeInstanceOf(CollectionError);
   await expect(require("@titan/collections/queue").openQueue(db, "q")).rejects.toBeInstanceOf(

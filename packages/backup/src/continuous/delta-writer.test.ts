@@ -40,14 +40,14 @@ async function copy(roundTripMs: number, shards: number) {
   return asked;
 }
 
-test("a distant follower reads several pages of changes at once, and saves them singly", async () => {
+test("a continuous backup with high latency reads several pages of changes at once, and saves them one by one", async () => {
   expect(await copy(30, 1)).toEqual([1, 1, 1, 2, 4, 8, 8, 8]);
 });
 
-test("a near follower reads single pages", async () => {
+test("a continuous backup with low latency reads one page of changes at a time", async () => {
   expect(await copy(1, 1)).toHaveLength(PAGES);
 });
 
-test("the shards that are read at once share 16 pages", async () => {
+test("shards that are read concurrently share a budget of 16 pages of changes", async () => {
   expect(Math.max(...(await copy(8, 4)))).toBe(16);
 });

@@ -66,7 +66,7 @@ test("truncation or a flipped bit is detected in each part of each frame", async
   }
 });
 
-test("frames cannot be dropped, added or taken from another backup", async () => {
+test("a backup with a frame that was dropped, added or copied from another backup is rejected", async () => {
   const [parts, other] = [await write(), await write()];
   await refused([...parts.slice(0, 2), ...parts.slice(4)], "BACKUP_CORRUPT");
   await refused([...parts.slice(0, 2), ...other.slice(2)], "BACKUP_CORRUPT");
@@ -102,7 +102,7 @@ test("verification fails if an incremental backup needs a value that no backup i
   await expect(verifyBackup(chain)).rejects.toThrow("in none of these backups");
 });
 
-test("a manifest may be saved in another encoding, but not edited", async () => {
+test("a manifest is accepted after a change of text encoding, but not after an edit", async () => {
   const manifest = await verifyBackup(stream(await write()));
   const text = `\uFEFF${JSON.stringify(manifest, undefined, 4).replaceAll("\n", "\r\n")}`;
   for (const encoding of ["utf8", "utf16le"] as const) {
@@ -112,7 +112,7 @@ test("a manifest may be saved in another encoding, but not edited", async () => 
   expect(() => parseManifest(edited, "it")).toThrow("altered");
 });
 
-test("a backup that was written in version 2 keeps its siblings", async () => {
+test("a backup in format version 2 is read with its sibling values", async () => {
   const found = [];
   for await (const { value, siblings = [] } of readBackup(
     `${import.meta.dirname}/../../test/golden/backup-v2.titan`,

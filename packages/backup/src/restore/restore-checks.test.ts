@@ -33,7 +33,7 @@ test("a restore checks that each node has disk space for its share of the remain
   expect(await check(1032, 1)).toEqual([]);
 });
 
-test("compression counts towards disk space, and the check can be turned off", async () => {
+test("a restore's disk space check accounts for compression, and can be turned off", async () => {
   const store = { diskFreeBytes: 5_000, keyMemoryBytes: 0, maxKeyMemoryBytes: 1024 };
   const cluster = { nodeNumber: 1, shards: [{ replicas: [{ nodeNumber: 1 }] }] };
   const status = { nodeId: "n1", store, cluster } as unknown as GetStatusResponse;
@@ -56,7 +56,7 @@ test("compression counts towards disk space, and the check can be turned off", a
   expect(await check(noise, false, false)).toEqual(warning);
 });
 
-test("the limits of every node count, and a node that did not answer is named", async () => {
+test("a restore checks the limits of every node, and names a node that did not answer", async () => {
   async function* batches(): AsyncGenerator<RestoreEntriesRequest> {
     const entry = { key: Buffer.alloc(1), value: Buffer.alloc(99), revision: 0, ttlMs: undefined };
     yield { keyspace: "a", entries: [entry] };

@@ -40,7 +40,7 @@ describe.each([
     expect(await listNames(storage, { shallow: true })).not.toContain("a/");
   });
 
-  test("reads from any offset, replaces and deletes", async () => {
+  test("reads an object from any offset, and replaces and deletes objects", async () => {
     const storage = await open();
     await storage.write("k", bytes(""));
     expect(text(await readObject(storage, "k"))).toBe("");
@@ -70,7 +70,7 @@ describe.each([
     await reader?.close();
   });
 
-  test("lets one of several callers create an object", async () => {
+  test("lets exactly one of several concurrent callers create an object", async () => {
     const storage = await open();
     const won = await Promise.all("012".split("").map((one) => storage.create("d/k", bytes(one))));
     expect(won.filter(Boolean)).toHaveLength(1);
@@ -124,7 +124,7 @@ test("a file is found through the parent of a linked directory", async () => {
   await source.close();
 });
 
-test("an empty path is not the working directory", () => {
+test("an empty storage path is not treated as the working directory", () => {
   expect(() => openStorage("")).toThrow("is empty");
 });
 

@@ -40,7 +40,7 @@ test.each([
   [1, "second"],
   [2, "second"],
   [3, "first"],
-])("a crash at rename %i leaves no object, and blocks nobody", async (atRename, winner) => {
+])("without hard links, a crash at rename %i leaves no object and does not block other writers", async (atRename, winner) => {
   const { storage, read } = newStorage();
   await new Promise<void>((onCrash) => {
     Object.assign(crash, { atRename, onCrash });
@@ -51,7 +51,7 @@ test.each([
   expect(await read()).toBe(winner);
 });
 
-test("one of several writers creates the object", async () => {
+test("without hard links, exactly one of several concurrent writers creates the object", async () => {
   const { directory, storage, read } = newStorage();
   const texts = "a b c d e f g h".split(" ");
   const results = await Promise.all(texts.map((one) => storage.create("k", Buffer.from(one))));

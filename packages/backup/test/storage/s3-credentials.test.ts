@@ -112,7 +112,7 @@ test("a profile supplies keys or a role, and is read again after a refusal", asy
   expect(await writer({ ...env, AWS_PROFILE: "b" })()).toBe("for-backups");
 });
 
-test("a container's agent is asked with the pod's token", async () => {
+test("credentials are requested from the container credentials agent with the pod's token", async () => {
   const { mock, file, writer } = await setUp();
   const write = writer({
     AWS_CONTAINER_CREDENTIALS_FULL_URI: mock.endpoint,
@@ -121,7 +121,7 @@ test("a container's agent is asked with the pod's token", async () => {
   expect(await write()).toBe("for-pod");
 });
 
-test("instance metadata is asked only when it is turned on", async () => {
+test("the instance metadata service is queried only when that is enabled", async () => {
   const { mock, issuer, file, writer } = await setUp();
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", undefined);
   const unset = { AWS_EC2_METADATA_DISABLED: "", AWS_CONFIG_FILE: file("config", "") };

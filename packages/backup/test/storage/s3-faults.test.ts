@@ -12,7 +12,7 @@ const any = (): boolean => true;
 const isPut = ({ method }: Call): boolean => method === "PUT";
 const loseAnswer = (_: Call, serve: () => Reply): "drop" => (serve(), "drop");
 
-describe("settings", () => {
+describe("S3 settings", () => {
   // Opening a storage sends nothing.
   test.each([
     ["s3://bucket/a", {}, "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"],
@@ -33,7 +33,7 @@ describe("settings", () => {
     [`s3://bucket/${"é".repeat(500)}`, KEYS, "at most 850 bytes"],
     ["s3:/bucket", KEYS, "specify a directory or s3://bucket/path"],
     ["gs://bucket", KEYS, "cannot use this gs: URL"],
-  ])("%s with %j is refused", (url, env, message) => {
+  ])("the location %s with the settings %j is refused", (url, env, message) => {
     expect(() => openStorage(url, { env })).toThrow(message);
     expect(() => openStorage(url, { env })).not.toThrow("hunter2");
   });
@@ -47,20 +47,20 @@ describe("settings", () => {
       "http://b/c/abc",
     ],
     ["abc", { AWS_ENDPOINT_URL: "https://a", AWS_S3_FORCE_PATH_STYLE: "false" }, "https://abc.a"],
-  ])("bucket %s with %j is at %s", (bucket, env, url) => {
+  ])("bucket %s with the settings %j resolves to the URL %s", (bucket, env, url) => {
     const settings = readS3Settings({ ...KEYS, ...env }, bucket);
     expect(bucketUrl(settings, bucket, settings.region)).toBe(url);
   });
 
-  test("parts are within S3's limits, and 10,000 of them hold 2 TiB", () => {
+  test("multipart upload part sizes are within S3's limits, and 10,000 parts hold 2 TiB", () => {
     const sizes = Array.from({ length: 10_000 }, (_, index) => partBytes(index));
     expect([Math.min(...sizes), Math.max(...sizes)]).toEqual([16 * 2 ** 20, 2 ** 30]);
     expect(sizes.reduce((a, b) => a + b) / 2 ** 40).toBeCloseTo(2, 1);
   });
 });
 
-describe("a request", () => {
-  test("is repeated with growing delays, and waits as long as the store asks", async () => {
+describe("an S3 request", () => {
+  test("is retried with backoff, and waits as long as the server asks", async () => {
     const mock = await MockS3.start();
     const asks = { ...failure(429, ""), headers: { "retry-after": 7 } };
     const replies = [
@@ -86,7 +86,7 @@ describe("a request", () => {
     [{ status: 404, body: "<html>" }, 1, "BACKUP_IO", "check AWS_ENDPOINT_URL"],
     [failure(507, "XMinioStorageFull"), 1, "BACKUP_DISK_FULL", "s3://bucket/top/k"],
     [{ status: 307, headers: { location: "/elsewhere" } }, 1, "BACKUP_IO", "set AWS_REGION"],
-  ] as const)("that always gets %j is sent %i times", async (reply, attempts, code, message) => {
+  ] as const)("that always gets the response %j is sent %i times", async (reply, attempts, code, message) => {
     const mock = await MockS3.start();
     mock.fault = () => reply;
     const error = { code, message: expect.stringContaining(message) };
@@ -127,7 +127,7 @@ describe("a request", () => {
     ["ERR_SSL_SSLV3_ALERT_BAD_RECORD_MAC", true],
     ["ERR_TLS_CERT_ALTNAME_INVALID", false],
     ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", false],
-  ])("that fails with %s is repeated: %s", (code, isTransient) => {
+  ])("that fails with %s is retried: %s", (code, isTransient) => {
     expect(new RequestFailure("", code).isTransient).toBe(isTransient);
   });
 
@@ -146,7 +146,7 @@ describe("a request", () => {
     ]);
   });
 
-  test("ends with its signal", async () => {
+  test("is cancelled by its abort signal", async () => {
     const mock = await MockS3.start();
     const stop = new AbortController();
     mock.fault = () => (stop.abort(new Error("stopped")), failure(503, "SlowDown"));
@@ -154,7 +154,7 @@ describe("a request", () => {
     expect(mock.calls).toHaveLength(1);
   });
 
-  test("never shows a secret, even if the store repeats it", async () => {
+  test("never reveals a secret in an error, even if the server echoes it", async () => {
     const mock = await MockS3.start();
     mock.fault = ({ headers }) =>
       failure(400, "InvalidToken", `${String(headers["x-amz-security-token"])} test-secret`);
@@ -165,11 +165,11 @@ describe("a request", () => {
   });
 });
 
-describe("a listing", () => {
+describe("an S3 listing", () => {
   const page = (...content: string[]) =>
     ok(tag("ListBucketResult", tag("IsTruncated", true), ...content));
 
-  test("continues after an empty page, a cut one, and one without a token", async () => {
+  test("continues after an empty page, a truncated page and a page without a continuation token", async () => {
     const mock = await MockS3.start();
     const storage = mock.storage();
     for (const name of ["", "a", "b", "b/", "c"]) await storage.write(name, A);
@@ -193,15 +193,15 @@ describe("a listing", () => {
   test.each([
     [page(), "repeats a page"],
     [ok("<html>Sign in</html>"), "not from S3"],
-  ])("fails on %j", async (reply, message) => {
+  ])("fails on the invalid response %j", async (reply, message) => {
     const mock = await MockS3.start();
     mock.fault = () => reply;
     await expect(listNames(mock.storage())).rejects.toThrow(message);
   });
 });
 
-describe("create", () => {
-  test("recognizes its own object after a lost answer, but not a rival's equal one", async () => {
+describe("creating an S3 object", () => {
+  test("recognizes its own object after a lost response, but not an identical object from another writer", async () => {
     const mock = await MockS3.start();
     const storage = mock.storage();
     mock.failNext(isPut, () => failure(409, "ConditionalRequestConflict"), loseAnswer);
@@ -234,14 +234,14 @@ describe("create", () => {
   );
 });
 
-describe("a download", () => {
+describe("an S3 download", () => {
   const content = Buffer.from(Array.from({ length: 40 }, (_, at) => at));
   const cut =
     (next: "break" | "stall") =>
     (_: Call, serve: () => Reply): Reply => ({ ...serve(), upTo: { bytes: 10, next } });
 
   test.each([true, false])(
-    "continues where it broke (the store has ranges: %s)",
+    "resumes at the offset where it was interrupted (server supports ranges: %s)",
     async (hasRanges) => {
       const mock = await MockS3.start();
       await mock.storage().write("k", content);
@@ -264,7 +264,7 @@ describe("a download", () => {
     expect(await readObject(storage, "k")).toEqual(content);
   });
 
-  test("never joins two versions of an object", async () => {
+  test("never mixes bytes from two versions of an object", async () => {
     const mock = await MockS3.start();
     await mock.storage().write("k", content);
     mock.failNext(any, cut("break"), (_, serve) => {

@@ -2,7 +2,7 @@ import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
 import { MockS3 } from "./mock-s3.js";
 
-test("concurrent requests share one listener of the signal", async () => {
+test("concurrent S3 requests share one listener on their abort signal", async () => {
   const mock = await MockS3.start();
   const { signal } = new AbortController();
   const counts = new Set<number>();

@@ -27,7 +27,7 @@ async function resume(mock: MockS3): Promise<number> {
   return earlier.size;
 }
 
-test("an upload survives lost answers and an error within a 200, and leaves no parts", async () => {
+test("a multipart upload survives lost responses and an error in a 200 response, and leaves no parts behind", async () => {
   const mock = await MockS3.start();
   const lose = (_: Call, serve: () => unknown) => (serve(), "drop" as const);
   const serve: MockS3["fault"] = (_, next) => next();
@@ -56,7 +56,7 @@ test("an interrupted upload keeps its whole parts for the next writer", async ()
   expect(await resume(mock)).toBe(PART);
 });
 
-test("the parts of a killed writer are found and continued", async () => {
+test("the next writer finds and resumes the multipart upload of a killed writer", async () => {
   const mock = await MockS3.start();
   const parts = [DATA.subarray(0, PART), DATA.subarray(PART, 2 * PART)];
   mock.uploads.set("longer", { key: "top/k", writer: "", parts });

@@ -10,7 +10,7 @@ const key = fc
   .array(fc.oneof(fc.constant(0), fc.constant(0), fc.constant(1), fc.nat(255)), { maxLength: 6 })
   .map((bytes) => Uint8Array.from(bytes));
 
-test("keys of zeros only are stored one zero longer, all others as they are", () => {
+test("a key of only zero bytes is stored with one extra zero byte, and other keys are stored unchanged", () => {
   const table = [
     ["", "00"],
     ["00", "0000"],

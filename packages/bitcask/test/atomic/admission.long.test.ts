@@ -84,7 +84,7 @@ test.each([false, true])(
   },
 );
 
-test("callbacks that hang do not delay the others for long", async () => {
+test("hung transaction callbacks do not delay other transactions for long", async () => {
   const { db, clock, finish } = await open();
   const hung = times(300, () => db.transaction(never).catch(({ code }) => code));
   const startMs = clock.monotonicMs();
@@ -100,7 +100,7 @@ test("400 transactions that share one slow resource complete without timing out"
   await finish(times(400, () => db.transaction(use)));
 });
 
-test("callbacks can await independent transactions, with no timer", async () => {
+test("a transaction callback can await independent transactions without relying on a timer", async () => {
   const { db } = await open();
   const add = (index: number) =>
     db.transaction((tx) => tx.put(`k${index}`, 1), { independent: true });
@@ -108,7 +108,7 @@ test("callbacks can await independent transactions, with no timer", async () => 
   expect(db.stats().keys).toBe(500);
 });
 
-test("slow callbacks on a hot key all commit", async () => {
+test("slow transactions on a hot key all commit", async () => {
   const { db, sleep, finish } = await open();
   const burst = times(200, () =>
     db.transaction(async (tx) => {
@@ -247,7 +247,7 @@ test("a call beyond the queue's limit is refused at once", async () => {
   await burst;
 });
 
-test("a waiting callback keeps its caller's context, and close() waits for it", async () => {
+test("a queued transaction callback keeps its caller's async context, and close() waits for it", async () => {
   const { raw, db } = await open();
   const context = new AsyncLocalStorage<number>();
   const burst = times(300, (index) =>
@@ -257,7 +257,7 @@ test("a waiting callback keeps its caller's context, and close() waits for it", 
   expect(await burst).toEqual(Array.from({ length: 300 }, (_, index) => index));
 });
 
-test("a callback cannot wait for close(), and the store stays open", async () => {
+test("a transaction callback cannot await close(), and the store stays open", async () => {
   const { raw, db, finish } = await open();
   await expect(finish(db.transaction(async () => await raw.close()))).rejects.toMatchObject({
     code: "BITCASK_TRANSACTION_MISUSED",
@@ -266,7 +266,7 @@ test("a callback cannot wait for close(), and the store stays open", async () =>
   await db.put("k", 1);
 });
 
-test("a callback can begin close(), which then follows its commit", async () => {
+test("close() started in a transaction callback takes effect after that transaction commits", async () => {
   const { raw, db, sleep, finish } = await open();
   let closing: Promise<void> | undefined;
   await finish(

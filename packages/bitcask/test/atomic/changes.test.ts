@@ -53,7 +53,7 @@ test("deleteRange continues over many batches, and close waits for it", async ()
   expect([...(await fixture.open()).view().keysSync()]).toEqual(["other"]);
 });
 
-test("entries held by take stay held after a merge and a cleanup, but not after a restart", async () => {
+test("entries reserved by take() stay reserved after a merge and a cleanup, but not after a restart", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   const hold = { prefix: "job:", limit: 1000, holdMs: 10 };
@@ -67,7 +67,7 @@ test("entries held by take stay held after a merge and a cleanup, but not after 
   expect(await (await fixture.open()).take(hold)).toHaveLength(1000);
 });
 
-test("a take that would exceed maxHolds is refused until another hold ends", async () => {
+test("a take() that would exceed maxHolds is refused until another reservation ends", async () => {
   await using db = await new StoreFixture().open({ maxHolds: 10 });
   await db.putMany(jobs(11));
   const hold = { prefix: "job:", limit: 1000, holdMs: 10 };
@@ -77,14 +77,14 @@ test("a take that would exceed maxHolds is refused until another hold ends", asy
   expect(await db.take(hold)).toHaveLength(1);
 });
 
-test("a take stays within maxBatchBytes, and leaves the rest to the next", async () => {
+test("take() stays within maxBatchBytes, and leaves the remaining entries for the next call", async () => {
   await using db = await new StoreFixture().open({ maxBatchBytes: 300 });
   for (const key of "abc") await db.put(key, "x".repeat(100));
   const takes = await Promise.all([1, 2].map(() => db.take({ prefix: "", limit: 3 })));
   expect(takes.map(({ length }) => length)).toEqual([2, 1]);
 });
 
-test("ttlMs renews a counter, and a counter never leaves the safe integers", async () => {
+test("ttlMs renews a counter's TTL, and a counter never exceeds the safe integer range", async () => {
   await using db = await new StoreFixture().open();
   await db.increment("n", Number.MAX_SAFE_INTEGER, { ttlMs: 5 });
   await db.increment("n", 0, { ttlMs: 9 });

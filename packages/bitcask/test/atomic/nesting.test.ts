@@ -49,7 +49,7 @@ test("a callback that has timed out still cannot start a transaction", async () 
   await expect(late).rejects.toMatchObject(MISUSED);
 });
 
-test("work that began outside or in a finished callback is independent, even if awaited", async () => {
+test("a transaction started outside a callback or from a finished one is not nested, even if awaited", async () => {
   const { db, count } = await open();
   const events = new EventEmitter();
   const outside = once(events, "go").then(count);

@@ -47,7 +47,7 @@ test.each(
   expect((await waiting)[0]).toBe(KEYS.length);
 });
 
-test("a write continues once the deletion has passed its key", async () => {
+test("a write that waits for a deleteRange proceeds once the deletion has passed its key", async () => {
   await using db = await filled();
   const waiting = Promise.all([db.deleteRange(DELETION), db.put("k9", "1")]);
   await db.put("k02", "1");
@@ -68,7 +68,7 @@ test("a transaction's scan sees an earlier write that waits for a deletion", asy
   expect(await db.get("found")).toBe("x1");
 });
 
-test("a full disk refuses the waiting writes, and frees their keys", async () => {
+test("on a full disk, writes that wait for a deleteRange are refused and no longer block their keys", async () => {
   const fixture = new StoreFixture();
   await using db = await filled(fixture);
   const fault = { type: "error", code: "ENOSPC" } as const;
@@ -106,7 +106,7 @@ test("calls that wait in a shared store's owner delay no other call of the same 
   expect((await waiting).slice(0, 2)).toEqual([KEYS.length, { value: 1 }]);
 });
 
-test("sync() and a read-only transaction follow a waiting write, and hold back no other", async () => {
+test("sync() and a read-only transaction wait for an earlier blocked write, and delay no other write", async () => {
   await using db = await filled();
   const waiting = Promise.all([db.deleteRange(DELETION), db.put("k9", "1")]);
   const synced = db.sync().then(() => db.getSync("k9"));

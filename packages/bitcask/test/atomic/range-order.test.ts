@@ -29,7 +29,7 @@ test.each(
   expect([count, db.stats().keys, text(await db.get("k99"))]).toEqual([500, 1, "1"]);
 });
 
-test("writes outside the range do not wait, and an abort releases the others", async () => {
+test("writes outside a deleteRange's range do not wait, and aborting it unblocks the writes inside", async () => {
   await using db = await filled();
   const stop = new AbortController();
   const deletion = db.deleteRange({ prefix: "k", signal: stop.signal });

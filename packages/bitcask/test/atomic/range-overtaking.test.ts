@@ -36,7 +36,7 @@ describe.each(Object.entries({ embedded, shared }))("in a view of the %s store",
     expect([order, await db.get("k9")]).toEqual([expected, "new"]);
   });
 
-  test("unstorage's clear() allows overtaking", async () => {
+  test("unstorage's clear() lets later writes overtake it", async () => {
     const db = await open();
     const driver = bitcaskDriver({ store: db });
     const cleared = driver.clear("k");

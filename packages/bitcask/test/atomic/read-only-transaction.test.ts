@@ -148,7 +148,7 @@ test("a read-only transaction fills and uses the cache, but never sees a later w
   }, READ_ONLY);
 });
 
-test("overlapping calls of an iterator are answered in order, across pages", async () => {
+test("concurrent next() calls on an iterator resolve in order, even across pages", async () => {
   const { db } = await open();
   const values = range(40).map((at) => String(100 + at));
   await db.putMany(values.map((value) => [value, value] as const));

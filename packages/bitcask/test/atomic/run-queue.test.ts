@@ -19,7 +19,7 @@ async function contended() {
   return db;
 }
 
-test("transfers in any order of keys run once each, first come first served", async () => {
+test("transfer transactions each run once, in FIFO order, whatever order they access keys in", async () => {
   const db = await contended();
   const syncs = db.stats().writes.syncs;
   const order = await times(200, (index) =>
@@ -37,7 +37,7 @@ test("transfers in any order of keys run once each, first come first served", as
   expect(db.stats().writes.syncs - syncs).toBeLessThan(5);
 });
 
-test("a transaction that waits for a later one does not hold it up", async () => {
+test("a transaction that awaits a later transaction does not block it", async () => {
   const db = await contended();
   let later: Promise<number> | undefined;
   const earlier = db.transaction(async (tx) => {
@@ -49,7 +49,7 @@ test("a transaction that waits for a later one does not hold it up", async () =>
   expect(await Promise.all([earlier, later])).toEqual([2, 1]);
 });
 
-test("callbacks that wait for I/O still overlap", async () => {
+test("transaction callbacks that wait for I/O still run concurrently", async () => {
   const db = await contended();
   let started = 0;
   const seen = await times(50, (index) =>

@@ -29,7 +29,7 @@ describe.each<[string, InternalOptions]>([
   ["encryption", { encryption: { keyId: 1, key: Buffer.alloc(32, 1) } }],
 ])("with %s", (_, options) => {
   test.each(["k", "ü"])(
-    "every kind of read returns the text at the keys %s0 and on",
+    "every read method returns the text values of the keys starting at %s0",
     async (prefix) => {
       const { db } = await open(options);
       const keys = TEXTS.map((_, at) => prefix + at);
@@ -45,7 +45,7 @@ describe.each<[string, InternalOptions]>([
     },
   );
 
-  test("invalid UTF-8 fails as text, and keeps its bytes while other values are read", async () => {
+  test("reading invalid UTF-8 as text fails, and its bytes stay intact while other values are read", async () => {
     const { db, raw } = await open(options);
     const invalid = Uint8Array.of(0x61, 0xff, 0x62);
     await raw.putMany([
@@ -91,7 +91,7 @@ describe.each<[string, InternalOptions]>([
   );
 });
 
-test("a compression codec may keep its input", async () => {
+test("a compression codec can safely retain its input buffer", async () => {
   const inputs: Uint8Array[] = [];
   const codec: Codec = {
     id: 77,
@@ -148,7 +148,7 @@ test("TTLs are reported, kept and removed, and an expiry is a conflict", async (
   expect(await collect(db.values())).toEqual(["removed", "still removed"]);
 });
 
-test("limits count bytes, and a bad string is refused by the put", async () => {
+test("size limits are measured in bytes, and put refuses an invalid string", async () => {
   const { db } = await open({ maxKeyBytes: 8, maxValueBytes: 400, maxBatchBytes: 1000 });
   const refusal = (code: string) => expect.objectContaining({ code: `BITCASK_${code}` });
   await db.transaction((tx) => {

@@ -41,7 +41,7 @@ describe.each<[string, InternalOptions]>([
     { encryption: { keyId: 1, key: Buffer.alloc(32, 1) }, compression: { codec: deflateCodec() } },
   ],
 ])("with %s", (_, options) => {
-  test("transfers keep the total in every read, and after a power cut", async () => {
+  test("concurrent transfers preserve the total balance in every read, and after a power cut", async () => {
     const { fixture, db } = await open(options);
     const random = new SeededRandom(1);
     const total = async (tx: Tx): Promise<void> =>
@@ -69,7 +69,7 @@ describe.each<[string, InternalOptions]>([
     );
   });
 
-  test("concurrent inserts cannot exceed a limit on a range", async () => {
+  test("concurrent transactions that check a range's size before inserting never exceed their limit", async () => {
     const { fixture, db } = await open(options);
     const book = (index: number): Promise<void> =>
       db.transaction(async (tx) => {
@@ -119,7 +119,7 @@ describe.each<[string, InternalOptions]>([
   });
 });
 
-test("100 callers on one key need two attempts each, and share syncs", async () => {
+test("100 concurrent transactions on one key need two attempts each, and share fsyncs", async () => {
   const { db } = await open();
   const before = db.stats().writes.syncs;
   const answers = await times(100, () => db.transaction((tx) => add(tx), { maxAttempts: 2 }));
@@ -139,7 +139,7 @@ test.each<[TransactionRange, string, number]>([
   [{ prefix: "x" }, "x1", 2],
   [{ prefix: "x" }, "y", 1],
   [{ limit: 0 }, "a", 1],
-])("after the first entry of %j, a write of %s gives %i attempts", async (range, key, attempts) => {
+])("a transaction that reads the first entry of %j while %s is written takes %i attempts", async (range, key, attempts) => {
   const { db } = await open();
   await Promise.all([db.put("b", 0), db.put("d", 0)]);
   const result = db.transaction(async (tx) => {
@@ -161,7 +161,7 @@ test("an exception discards the writes, and is rethrown only if the reads are st
   expect(db.getSync("n")).toBe(5);
 });
 
-test("expiry is a conflict, and a TTL starts at the commit", async () => {
+test("the expiry of a key that a transaction read is a conflict, and a TTL starts at commit time", async () => {
   const { fixture, db } = await open();
   await db.put("n", 1, { ttlMs: 10 });
   await db.transaction(async (tx) => {
@@ -253,7 +253,7 @@ test("reads that begin after the deadline cause no unhandled rejection", async (
   await tick();
 });
 
-test("buffers and values are copied", async () => {
+test("a transaction copies buffers and values instead of sharing them with the caller", async () => {
   const { raw } = await open();
   await raw.put("stored", "old");
   await raw.transaction(async (tx) => {
@@ -283,13 +283,13 @@ test.each<[string, (tx: Tx) => Promise<unknown> | undefined]>([
   expect([db.getSync("n"), await other.db.transaction(add)]).toEqual([undefined, 2]);
 });
 
-test("a returned inner transaction is refused too", async () => {
+test("a nested transaction is refused even if the callback returns it", async () => {
   const { db } = await open();
   const outer = db.transaction((tx) => tx.get("a").then(() => db.transaction(add)));
   await expect(outer).rejects.toMatchObject(refusal("TRANSACTION_MISUSED"));
 });
 
-test("tx cannot be used afterwards, and an unawaited read commits nothing", async () => {
+test("tx cannot be used after its transaction ends, and a transaction with an unawaited read commits nothing", async () => {
   const { db } = await open();
   const [kept, rows] = await db.transaction((tx) => [tx, tx.entries()] as const);
   expect(() => kept.put("n", 1)).toThrow("has ended");
@@ -325,7 +325,7 @@ test("writing through db instead of tx ends with an error that names the key", a
   );
 });
 
-test("a signal ends a callback, or a commit that waits for the queue", async () => {
+test("an abort signal ends a transaction during its callback, or while its commit waits for the write queue", async () => {
   const { db } = await open({ maxQueuedBytes: 10 });
   await expect(db.transaction(never, { signal: AbortSignal.abort() })).rejects.toMatchObject(
     refusal("ABORTED"),
@@ -341,7 +341,7 @@ test("a signal ends a callback, or a commit that waits for the queue", async () 
   expect(db.getSync("n")).toBeUndefined();
 });
 
-test("an exceeded limit fails the transaction even if it is caught", async () => {
+test("exceeding a limit fails the transaction even if the callback catches the error", async () => {
   const { raw } = await open({ maxBatchBytes: 1000 });
   const large = raw.transaction((tx) => {
     tx.put("a", "1");
@@ -354,7 +354,7 @@ test("an exceeded limit fails the transaction even if it is caught", async () =>
   expect(raw.stats().keys).toBe(0);
 });
 
-test("after a failed sync nothing is rerun, and no result rests on the lost write", async () => {
+test("after a failed fsync no transaction is retried, and no result depends on the lost write", async () => {
   const { fixture, db } = await open({ blockingSyncs: false });
   fixture.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
   let runs = 0;
@@ -367,7 +367,7 @@ test("after a failed sync nothing is rerun, and no result rests on the lost writ
   expect(runs).toBe(1);
 });
 
-test("a value that the full disk refuses is not returned", async () => {
+test("a transaction does not return a value whose write was refused by a full disk", async () => {
   const { fixture, db } = await open();
   fixture.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
   const put = expect(db.put("n", 1)).rejects.toMatchObject(refusal("DISK_FULL"));
@@ -379,7 +379,7 @@ test("a value that the full disk refuses is not returned", async () => {
   expect(seen).toEqual([1, undefined]);
 });
 
-test("close waits for transactions, and a read-only store allows those that read", async () => {
+test("close() waits for running transactions, and a read-only store allows transactions that only read", async () => {
   const { fixture, raw, db } = await open();
   await Promise.all([
     times(5, () => db.transaction((tx) => tick().then(() => add(tx)))),
@@ -439,7 +439,7 @@ test("a value that expires at any step of the commit is never kept without its e
   }
 });
 
-test("a key that expires is a conflict for a range, although nothing was written", async () => {
+test("a key's expiry conflicts with a transaction's range read, although nothing was written", async () => {
   const { fixture, db } = await open();
   await db.put("a", 1, { ttlMs: 100 });
   const counts: number[] = [];

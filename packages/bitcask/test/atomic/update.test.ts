@@ -38,7 +38,7 @@ describe.each([undefined, 100])("with maxQueuedBytes %s", (maxQueuedBytes) => {
   });
 });
 
-test("a plain put while the function runs makes it run again", async () => {
+test("a put during an update function causes the function to run again", async () => {
   const { db } = await open();
   const [value] = await Promise.all([db.update("n", async (old = 0) => old + 1), db.put("n", 5)]);
   expect(value).toBe(6);
@@ -56,14 +56,14 @@ test("returning undefined from update keeps the value, and is refused if the arg
   expect(raw.has("k")).toBe(false);
 });
 
-test("what the function throws is rethrown, with nothing written", async () => {
+test("an error thrown by the update function is rethrown, and nothing is written", async () => {
   const { db } = await open();
   const error = new Error("no");
   await expect(db.update("n", () => Promise.reject(error))).rejects.toBe(error);
   expect(db.stats().writes.records).toBe(0);
 });
 
-test("no result depends on a queued value that the disk refuses", async () => {
+test("no update result depends on a queued value whose disk write fails", async () => {
   const { fixture, db } = await open();
   await db.put("n", 1);
   fixture.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
@@ -77,7 +77,7 @@ test("no result depends on a queued value that the disk refuses", async () => {
   expect(answers).toMatchObject([refused, refused, { value: 2 }]);
 });
 
-test("a function that never returns times out, and holds nobody up", async () => {
+test("an update function that never returns times out, and blocks no other call", async () => {
   const { fixture, db } = await open();
   const stuck = db.update("n", never);
   expect(await db.update("n", async () => 1)).toBe(1);
@@ -100,7 +100,7 @@ test("an update that hangs on a retry stops blocking later updates, and can be a
   await expect(stuck).rejects.toMatchObject({ code: "BITCASK_ABORTED", outcome: "not-applied" });
 });
 
-test("a signal that fires after the write is queued changes nothing", async () => {
+test("aborting an update after its write is queued has no effect", async () => {
   const { db } = await open();
   const controller = new AbortController();
   const update = db.update("n", () => 1, { signal: controller.signal });

@@ -4,7 +4,7 @@ import { StoreFixture } from "../behaviour/store-fixture.js";
 
 const WAIT = { prefix: "q", waitMs: 1000 };
 
-test("waiting takes are served in order, and the rest get nothing when time is up", async () => {
+test("waiting take() calls are served in order, and the remaining ones return nothing on timeout", async () => {
   const fixture = new StoreFixture();
   await using raw = await fixture.open();
   const db = raw.view();
@@ -22,7 +22,7 @@ test("a waiting take gets a put that was committed together with its first, empt
   expect(taken).toHaveLength(1);
 });
 
-test("a waiting take gets an entry whose hold expires, even if an earlier take was aborted", async () => {
+test("a waiting take() gets an entry whose reservation expires, even if an earlier take() was aborted", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open();
   await db.put("q", "");

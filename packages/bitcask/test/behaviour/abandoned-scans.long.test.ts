@@ -32,7 +32,7 @@ test("repeatedly reading one entry from a limited scan leaks nothing", async () 
   await db.close();
 });
 
-test("scans that were forgotten half-way never keep others from starting", async () => {
+test("scans that were abandoned midway never prevent new scans from starting", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   await db.batch(["a", "b", "c"].map((key) => ({ type: "put", key, value: key })));
@@ -52,7 +52,7 @@ test("scans that were forgotten half-way never keep others from starting", async
   await db.close();
 });
 
-test("a burst of more scans than may be open finishes, and leaves nothing open", async () => {
+test("a burst of scans beyond the limit of open scans completes, and leaves none open", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   await db.batch(["a", "b", "c"].map((key) => ({ type: "put", key, value: key })));
@@ -92,7 +92,7 @@ test.each([
   await db.close();
 });
 
-test("iterators of Level that are never closed do not keep others from starting", async () => {
+test("Level iterators that are never closed do not prevent new ones from starting", async () => {
   const fixture = new StoreFixture();
   const { fileSystem, clock } = fixture;
   const db = new BitcaskLevel(DIRECTORY, { sync: "never", ports: { fileSystem, clock } });

@@ -12,7 +12,7 @@ async function withStore(work: (db: Bitcask) => Promise<void>, options = {}): Pr
   }
 }
 
-test("bad keys and values are refused with a code each, and nothing is written", async () => {
+test("invalid keys and values are each refused with an error code, and nothing is written", async () => {
   await withStore(
     async (db) => {
       const refused = (code: string) => ({ code, outcome: "not-applied" });
@@ -52,7 +52,7 @@ test("keys of 65,535 bytes and empty values are fine", async () => {
   });
 });
 
-test("invalid options are refused by name", async () => {
+test("an invalid option is refused with an error that names it", async () => {
   const fixture = new StoreFixture();
   await expect(fixture.open({ colour: 1 } as never)).rejects.toThrow(/has no option "colour"/);
   await expect(fixture.open({ dataFileMaxBytes: 1.5 })).rejects.toThrow(/dataFileMaxBytes/);
@@ -121,7 +121,7 @@ test("every call on a closed store says that it is closed", async () => {
   }
 });
 
-test("without createIfMissing a missing store is not made", async () => {
+test("without createIfMissing, opening a missing store does not create it", async () => {
   const fixture = new StoreFixture();
   const refused = fixture.open({ createIfMissing: false });
   await expect(refused).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });

@@ -100,7 +100,7 @@ test.each(Object.entries(WRITES))(
   },
 );
 
-test("a scan ends at its signal, and does not count the consumer's time", async () => {
+test("a scan stops when its signal aborts, and its timeout excludes time spent in the consumer", async () => {
   const { db, clock } = await open();
   await db.put("l", "2");
   const stop = new AbortController();
@@ -145,7 +145,7 @@ test.each(LENIENT)(
   },
 );
 
-test("calls that were released without options still compile as callbacks", async () => {
+test("methods that were released without an options parameter still type-check as callbacks", async () => {
   const { db } = await open();
   const { raw } = db;
   using snapshot = db.snapshot();

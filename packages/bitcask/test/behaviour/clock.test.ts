@@ -149,7 +149,7 @@ test("copies of a store whose time was stuck have all its keys, before and after
   }
 });
 
-test("copies made under a clock that is ahead have all keys once it is right", async () => {
+test("copies of a store made while the clock was ahead have all keys once the clock is corrected", async () => {
   const fixture = new StoreFixture();
   const { fileSystem, clock } = fixture;
   const db = await fixture.open();
@@ -240,7 +240,7 @@ test("a clock correction shortly after startup loses no key, whether or not the 
   await again.close();
 });
 
-test("an overwritten value does not return when its successor expires and is merged", async () => {
+test("an overwritten value does not reappear when the newer value expires and is removed by a merge", async () => {
   const fixture = new StoreFixture();
   fixture.clock.uptime = () => undefined;
   const options = { dataFileMaxBytes: 64 * 1024 };
@@ -341,7 +341,7 @@ async function turns(): Promise<void> {
 }
 
 test.each(["memory", "disk"] as const)(
-  "an expired key stays away after 100 more corrections of the clock (%s index)",
+  "an expired key does not reappear after 100 more clock corrections (%s index)",
   async (index) => {
     const fixture = new StoreFixture();
     const writeWhileAhead = async (key: string): Promise<void> => {

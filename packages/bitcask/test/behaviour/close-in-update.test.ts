@@ -6,7 +6,7 @@ import { Bitcask } from "../../src/index.js";
 import { openShared } from "../../src/shared/index.js";
 
 test.each(Object.entries({ embedded: (path: string) => Bitcask.open(path), shared: openShared }))(
-  "an update that awaits close() gets an explanation at its timeout (%s)",
+  "an update function that awaits close() times out with an error that explains the cause (%s)",
   async (_, open) => {
     const folder = mkdtempSync(join(tmpdir(), "bitcask-close-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -82,7 +82,7 @@ test("the index has no readers while it is sorted for its image", async () => {
   await again.close();
 });
 
-test("files that a reader held past the close are removed at the next open", async () => {
+test("files that a reader still held when the store closed are removed at the next open", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 600, autoMerge: false });
   await fill(db);

@@ -25,7 +25,7 @@ test("no merge is due while every file is mostly live", () => {
   expect(filesToMerge([sealed(200, 0.4), sealed(100, 0.49)], THRESHOLDS)).toEqual([]);
 });
 
-test("a half-dead file triggers a merge, which includes a quarter-dead one", () => {
+test("a file with 50% dead bytes triggers a merge, which also includes a file with 25% dead bytes", () => {
   const files = [sealed(100, 0.5), sealed(100, 0.25), sealed(100, 0.2)];
   expect(filesToMerge(files, THRESHOLDS)).toEqual(files.slice(0, 2));
 });

@@ -70,7 +70,7 @@ test("the cache's ghost table remembers a key's hash until it is taken out", () 
   expect(ghosts.takeOut(0x1234_5678)).toBe(false);
 });
 
-test("an empty table contains no hash", () => {
+test("an empty ghost table contains no hash", () => {
   const ghosts = new GhostTable(1000);
   expect(ghosts.takeOut(0)).toBe(false);
   ghosts.add(0x1234_5678);

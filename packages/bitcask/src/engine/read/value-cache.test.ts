@@ -91,7 +91,7 @@ test("a newer value replaces the cached one, unless its size differs and a read 
   expect(get(cache, 5)).toBeUndefined();
 });
 
-test("an entry knows when its key expires", () => {
+test("a cache entry stores its key's expiry time", () => {
   const cache = cacheOf(100 * EACH);
   const expiryOf = (number: number) => cache.expiresAt(cache.find(keyOf(number)));
   const latest = Number.MAX_SAFE_INTEGER;
@@ -135,7 +135,7 @@ test("an insertion examines few entries, even when nearly all are in use", () =>
   expect(most).toBeLessThanOrEqual(5 * entriesPerSegment);
 });
 
-test.each([320, 321, 2049, 16_384, 16_385])("a value of %i bytes comes back as a copy", (size) => {
+test.each([320, 321, 2049, 16_384, 16_385])("a cached value of %i bytes is returned as a copy", (size) => {
   const cache = cacheOf(4 * 1024 * 1024);
   const value = Uint8Array.from({ length: size }, (_, at) => 1 + (at % 251));
   add(cache, 1, VALUE);
@@ -196,7 +196,7 @@ test.each([20_000, 200_000])("a cache of %i bytes never returns an outdated valu
   expect(cache.hits).toBeGreaterThan(10_000);
 });
 
-test("a cache that holds nothing builds no index when it is asked", () => {
+test("a lookup in an empty cache does not build its index", () => {
   const allocations = vi.spyOn(MemoryBudget.prototype, "take");
   const cache = cacheOf(1024 * 1024);
   expect(cache.isEmpty).toBe(true);

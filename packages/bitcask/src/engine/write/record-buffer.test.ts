@@ -9,7 +9,7 @@ import { RecordBuffer } from "./record-buffer.js";
 const PLAIN_RECORDS = { packer: undefined, isEncrypted: false };
 const TEXTS = ["a", "sixteen bytes ok", "schlüssel", "鍵🔑", "x".repeat(49), "ü".repeat(49), ""];
 
-test("records are, byte for byte, those of the plain encoder, whatever keys and values are made of", () => {
+test("the record buffer produces the same bytes as the plain encoder for all kinds of keys and values", () => {
   const random = new SeededRandom(3);
   const file = { salt: 0xdeadbeef, size: 5000, durableSize: 400, cipher: undefined };
   const buffer = new RecordBuffer(16, 256, PLAIN_RECORDS);
@@ -56,7 +56,7 @@ test("encrypted records that were sealed one by one survive the growth of the bu
   expect(buffer.sealed(0, buffer.length).equals(Buffer.concat(records))).toBe(true);
 });
 
-test("a string that UTF-8 cannot express leaves the records before it as they were", () => {
+test("a string that cannot be encoded as UTF-8 leaves earlier records in the buffer unchanged", () => {
   const buffer = new RecordBuffer(16, 256, PLAIN_RECORDS);
   buffer.append("a", "1", 0, 0);
   const { length } = buffer;

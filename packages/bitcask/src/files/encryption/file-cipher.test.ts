@@ -47,7 +47,7 @@ test("a record that was changed anywhere after its checksum does not decrypt", (
   }
 });
 
-test("the same record, written again in the same place, gets another nonce and other bytes", () => {
+test("encrypting the same record again at the same offset uses a new nonce and gives different ciphertext", () => {
   const cipher = cipherOf();
   const nonces = new Set<string>();
   for (let round = 0; round < 100; round += 1) {

@@ -4,7 +4,7 @@ import { SeededRandom } from "../../testing/index.js";
 import { FileCipher } from "./file-cipher.js";
 import { openContents, type ReadableFile, WHOLE_STORE, writeSealed } from "./sealed-file.js";
 
-test("concurrent reads each take their own event loop iteration", async () => {
+test("concurrent reads of an encrypted file each run in a separate event loop iteration", async () => {
   const identity = { keyId: 7, fileId: 0, storeId: "00".repeat(16), salt: 0 };
   const cipher = new FileCipher(createSecretKey(Buffer.alloc(32)), identity, new SeededRandom(1));
   const disk = Buffer.alloc(100);

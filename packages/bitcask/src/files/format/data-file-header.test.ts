@@ -14,7 +14,7 @@ const header = {
   createdAtMs: 2 ** 41 + 5,
 };
 
-test("a header reads back as it was written, in 64 bytes", () => {
+test("a data file header round-trips in 64 bytes", () => {
   const bytes = encodeDataFileHeader(header, undefined);
   expect(bytes.length).toBe(DATA_HEADER_BYTES);
   const keyCheck = Buffer.alloc(8);
@@ -27,7 +27,7 @@ test("an encrypted file's header has its key ID and a check value for the key", 
   expect(decodeDataFileHeader(bytes, "f")).toEqual({ ...header, ...cipher });
 });
 
-test("every flipped bit is detected", () => {
+test("any flipped bit in a data file header is detected", () => {
   const bytes = encodeDataFileHeader(header, undefined);
   for (let bit = 0; bit < DATA_HEADER_BYTES * 8; bit++) {
     const flipped = Buffer.from(bytes);
@@ -38,7 +38,7 @@ test("every flipped bit is detected", () => {
   }
 });
 
-test("a later version and unknown features are distinguished from damage", () => {
+test("a header with a newer version or unknown features is distinguished from a corrupt one", () => {
   for (const [offset, value] of [
     [8, 2],
     [10, 2],

@@ -31,7 +31,7 @@ test("a header round-trips, and damage is returned as a message rather than thro
   }
 });
 
-test("entries read back, and know the size of their record", () => {
+test("hint entries round-trip, and give the size of their record", () => {
   const key = Buffer.from("some key");
   const bytes = Buffer.alloc(200);
   const live = {

@@ -15,7 +15,7 @@ test("a manifest reads back as it was written", () => {
   expect(decodeManifest(encodeManifest(manifest), "m")).toEqual(manifest);
 });
 
-test("every flipped bit and lost byte is detected", () => {
+test("any flipped bit or missing byte in a manifest is detected", () => {
   const bytes = encodeManifest(manifest);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const flipped = Buffer.from(bytes);
@@ -27,7 +27,7 @@ test("every flipped bit and lost byte is detected", () => {
   }
 });
 
-test("a later version is distinguished from damage", () => {
+test("a manifest with a newer version is distinguished from a corrupt one", () => {
   const later = Buffer.from(
     encodeManifest(manifest)
       .toString()
@@ -38,7 +38,7 @@ test("a later version is distinguished from damage", () => {
   );
 });
 
-test("a field of the wrong kind is refused even with a sound checksum", () => {
+test("a manifest field of the wrong type is refused even if the checksum is valid", () => {
   for (const change of [
     { storeId: "short" },
     { nextFileId: -1 },

@@ -66,7 +66,7 @@ test("any flipped bit, or another file's salt, invalidates the checksum", () => 
   }
 });
 
-test("impossible record headers are reported", () => {
+test("record headers with invalid field values are reported", () => {
   const fault = (change: Partial<ReturnType<typeof createRecordHeader>>, available = 1000) => {
     const bytes = encode({ key, value, expiresAt: 0 });
     const header = createRecordHeader();
@@ -93,7 +93,7 @@ test("64-bit numbers keep all bits of a safe integer", () => {
   }
 });
 
-test("a record whose unsyncedBytes is at its maximum proves no earlier bytes synced", () => {
+test("a record with the maximum unsyncedBytes is not taken as proof that earlier bytes were synced", () => {
   const header = createRecordHeader();
   header.unsyncedBytes = 100;
   expect(syncedBefore(header, 2 ** 33)).toBe(2 ** 33 - 100);

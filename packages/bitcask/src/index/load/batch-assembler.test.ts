@@ -36,7 +36,7 @@ test("an unterminated batch is not delivered, and its start offset is reported",
   expect(open).toEqual({ delivered: [1], fault: undefined, openSince: 100 });
 });
 
-test("an interrupted batch, a gap in it, and an end without a beginning are faults", () => {
+test("a batch that is interrupted, has a gap or lacks its first record is reported as a fault", () => {
   expect(
     assembled([
       [BATCH_PART, 1],
@@ -57,7 +57,7 @@ test("an interrupted batch, a gap in it, and an end without a beginning are faul
   ).toMatchObject({ delivered: [], fault: expect.stringMatching(/no beginning/) });
 });
 
-test("keys of any length are delivered as they were, though their buffer is reused", () => {
+test("keys of any length are delivered intact although their buffer is reused", () => {
   const lengths = [1, 7, 8, 64, 65, 20_000, 65_535, 3];
   const keys = lengths.map((length) => Uint8Array.from({ length }, (_, at) => length + at));
   const delivered: Uint8Array[] = [];

@@ -27,7 +27,7 @@ function loaderOf(count: number) {
   return { files, keydir, loader };
 }
 
-test("the newest record of a key wins, in whatever order the files come", () => {
+test("the newest record of a key wins, regardless of the order in which files are loaded", () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
     const { files, keydir, loader } = loaderOf(3);

@@ -216,12 +216,12 @@ class Run {
   }
 }
 
-describe("the keydir behaves like a sorted map with copies for snapshots", () => {
+describe("the keydir matches a sorted map that is copied for each snapshot", () => {
   /** `TITAN_SEED` or a fresh one, printed so that a failure can be replayed. */
   const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
   process.stdout.write(`TITAN_SEED=${seed}\n`);
 
-  test.each([20, 300, 5000])("with keys from %i numbers", (spread) => {
+  test.each([20, 300, 5000])("with keys drawn from %i distinct numbers", (spread) => {
     for (let round = 0; round < 6; round++) {
       const run = new Run(seed + round, { ordered: true, spread });
       for (let step = 0; step < 4000; step++) run.step();
@@ -229,7 +229,7 @@ describe("the keydir behaves like a sorted map with copies for snapshots", () =>
     }
   });
 
-  test("and gives all old versions back once snapshots are released", () => {
+  test("and frees all old versions once snapshots are released", () => {
     const run = new Run(seed, { ordered: true, spread: 500 });
     for (let step = 0; step < 10_000; step++) run.step();
     while (run.views.length > 0) run.closeView();
@@ -239,7 +239,7 @@ describe("the keydir behaves like a sorted map with copies for snapshots", () =>
     run.scan();
   });
 
-  test("and gives up the oldest snapshots when too many versions are kept", () => {
+  test("and drops the oldest snapshots when too many versions are retained", () => {
     const maxVersions = 50;
     const run = new Run(seed, { ordered: true, spread: 500, maxVersions });
     for (let step = 0; step < 500; step++) run.set();

@@ -89,7 +89,7 @@ describe("a keydir of many leaves", () => {
     expect(keydir.stats().bytes).toBeLessThanOrEqual(first * 1.3);
   });
 
-  test("reuses the room of long keys, whatever their lengths", () => {
+  test("reuses the memory of deleted long keys, whatever their lengths", () => {
     const keydir = new Keydir({ random: new SeededRandom(seed) });
     const random = new SeededRandom(seed);
     const live = new Map<string, number>();
@@ -122,7 +122,7 @@ describe("a keydir of many leaves", () => {
     expect(keydir.stats().bytes / count).toBeLessThan(75);
   });
 
-  test("a cursor keeps its view while its leaves are divided, swept and joined", () => {
+  test("keeps a cursor's view stable while leaves are split, cleaned up and merged", () => {
     const keydir = new Keydir({ random: new SeededRandom(seed) });
     const keys = shuffledKeys(20_000, "");
     let sequence = 0;
@@ -160,7 +160,7 @@ describe("a bulk load", () => {
   }
 
   test.each([true, false])(
-    "keeps the newest of each key, and its order; sorted files: %s",
+    "keeps the newest record of each key, and keeps keys in order (sorted files: %s)",
     (sorted) => {
       const keydir = new Keydir({ random: new SeededRandom(seed) });
       let dead = 0;

@@ -45,7 +45,7 @@ describe("keys", () => {
     expect(keydir.size).toBe(0);
   });
 
-  test("keys that differ in trailing zero bytes only are different keys, shorter first", () => {
+  test("keys that differ only in trailing zero bytes are distinct, and the shorter one sorts first", () => {
     const keydir = createKeydir();
     const keys = ["", "\0", "\0\0", "a", "a\0", "a\0\0\0\0", "b".repeat(16), `${"b".repeat(16)}\0`];
     for (const [i, key] of [...keys].reverse().entries()) keydir.set(key, at(i + 1));
@@ -56,7 +56,7 @@ describe("keys", () => {
   });
 });
 
-describe("locations", () => {
+describe("record locations in the keydir", () => {
   test("round-trip with the minimum and maximum value of every field", () => {
     const keydir = createKeydir();
     const out = createLocation();
@@ -88,7 +88,7 @@ describe("locations", () => {
     expect(keydir.size).toBe(0);
   });
 
-  test("lose their expiry when a write without one follows", () => {
+  test("lose their expiry time when the key is overwritten without one", () => {
     const keydir = createKeydir();
     const out = createLocation();
     keydir.set("a", at(1, { expiresAt: 5000 }));
@@ -111,7 +111,7 @@ describe("sequence numbers", () => {
     expect(keydir.size).toBe(2);
   });
 
-  test("must be above what an open snapshot has seen", () => {
+  test("must be higher than any that an open snapshot has seen", () => {
     const keydir = createKeydir();
     keydir.set("a", at(5));
     const snapshot = keydir.snapshot();
@@ -164,7 +164,7 @@ describe("limits", () => {
     expect(keydir.stats().openSnapshots).toBe(0);
   });
 
-  test("a snapshot that its owner has dropped is released by the collector", async () => {
+  test("an unreferenced snapshot is released by the garbage collector", async () => {
     const keydir = createKeydir();
     keydir.set("a", at(1));
     (() => void keydir.snapshot())();

@@ -10,7 +10,7 @@ test.each([
   ["of chance", 8, ""],
   ["whose first 52 bits say nothing", 3, "user:0000:"],
   ["longer than a record", 4, "0123456789abcdefghij"],
-])("keys %s go to the part that covers them, and stay sorted if they were", (_, bytes, prefix) => {
+])("when a leaf splits, keys %s go to the leaf that covers them, and sorted keys stay sorted", (_, bytes, prefix) => {
   const random = new SeededRandom(3);
   const budget = new MemoryBudget(Number.POSITIVE_INFINITY);
   const records = new RecordTable(budget);

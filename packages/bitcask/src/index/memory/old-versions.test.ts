@@ -19,7 +19,7 @@ test("a write does not walk the versions that many snapshots keep of a hot key",
   expect(keydir.stats().keptVersions).toBe(0);
 });
 
-test("an old snapshot outlasts any number of short ones, whose versions are freed", () => {
+test("a long-lived snapshot stays valid through any number of short-lived ones, whose versions are freed", () => {
   const keys = 20;
   const keydir = new Keydir({ random: new SeededRandom(1) }, { maxVersions: 10 * keys });
   let sequence = 0;

@@ -21,7 +21,7 @@ test("operating system errors map to store codes, and keep the original as their
   expect(toBitcaskError(own, context)).toBe(own);
 });
 
-test("only temporary conditions count as shortages", () => {
+test("only temporary I/O errors are classified as resource shortages", () => {
   expect(["ENOSPC", "EDQUOT", "EMFILE", "ENFILE"].every((code) => isShortage(failing(code)))).toBe(
     true,
   );

@@ -49,7 +49,7 @@ describe("while the store is open", () => {
   });
 });
 
-describe("between two openings", () => {
+describe("between closing and reopening the store", () => {
   test.each([-10 * YEAR, 10 * YEAR])(
     "without a reboot, the downtime is known although the clock changed by %i ms",
     (jump) => {
@@ -93,7 +93,7 @@ describe("between two openings", () => {
     expect(time.floor).toBe(soon);
   });
 
-  test("a clock that was years ahead at the opening hides keys until it is corrected", () => {
+  test("a clock that is years ahead when the store opens hides keys only until the clock is corrected", () => {
     const clock = new LoneClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });
     const old = before.now() + HOUR;
