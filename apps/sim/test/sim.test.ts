@@ -30,6 +30,6 @@ test.each([
   ["--seed 1 --workloads lock", /locks/],
   ["--seed 1 --plant nothing", /log-is-not-synced/],
   ["--sed 1", /--sed/],
-])("%s is refused", (words, message) => {
+])("the invalid simulator command line %s is refused", (words, message) => {
   expect(() => parseArguments(words.split(" "))).toThrow(message);
 });

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { startNode } from "./fakes/harness.js";
 
 test.each(["esm", "cjs"] as const)(
-  "the built SDK works in one %s file, and leaves no global",
+  "the built SDK works when bundled into one %s file, and defines no global variable",
   async (format) => {
     const { endpoint } = await startNode();
     const outDir = await mkdtemp(join(tmpdir(), "titan-bundle-"));

@@ -49,7 +49,7 @@ const create =
     return true;
   };
 
-test("a burst on a hot key commits in full, with about one request each", async () => {
+test("a burst of transactions on a hot key all commit, with about one request each", async () => {
   const { client, sent } = counting();
   server.delay(20);
   const burst = times(300, (index) =>
@@ -145,7 +145,7 @@ test("queued transactions time out when the server is down, naming both overload
   });
 });
 
-test("scans beyond maxConcurrentScans wait, also those within another's loop", async () => {
+test("scans beyond maxConcurrentScans wait, even those nested in another scan's loop", async () => {
   const client = server.client({ maxConcurrentScans: 2 });
   await client.put("k", "v");
   server.delay(100);

@@ -49,7 +49,7 @@ describe("values and keys", () => {
     expect([...((await bytes.get(Uint8Array.of(0xff, 0))) ?? [])]).toEqual([0x80, 0, 0xff]);
   });
 
-  test("bytes that are not text are refused when text was asked for", async () => {
+  test("reading a value as text fails if it is not valid UTF-8", async () => {
     await client.withValues("bytes").put("key", Uint8Array.of(0xff));
     const failed = client.get("key");
     await expect(failed).rejects.toMatchObject({
@@ -78,7 +78,7 @@ describe("values and keys", () => {
     expect(await client.get("key")).toBe("1970-01-01T00:00:00.000Z");
   });
 
-  test("types follow from the options", () => {
+  test("the TypeScript types are inferred from the client options", () => {
     const endpoints = [node.endpoint];
     expectTypeOf(client).toEqualTypeOf<TitanClient>();
     expectTypeOf(new TitanClient({ endpoints, values: "bytes", keys: "bytes" })).toEqualTypeOf<
@@ -116,7 +116,7 @@ describe("batches", () => {
     expect(node.calls).toEqual([]);
   });
 
-  test("a mistake in a batch names the operation", async () => {
+  test("the error for an invalid batch names the invalid operation", async () => {
     const failed = client.batch([
       { type: "put", key: "a", value: "1" },
       { type: "delete", key: "" },

@@ -18,7 +18,7 @@ afterEach(async () => {
 });
 
 describe("status", () => {
-  test("has no cluster before the node belongs to one", async () => {
+  test("reports no cluster before the node has joined one", async () => {
     expect((await client.status()).cluster).toBeUndefined();
   });
 
@@ -117,7 +117,7 @@ describe("status", () => {
 });
 
 describe("admin commands", () => {
-  test("reach the cluster", async () => {
+  test("are sent to the cluster", async () => {
     expect(await client.admin.leave("n2")).toEqual({ replicas: 5 });
     await client.admin.stay("n2");
     await client.admin.pauseBalancer();

@@ -20,7 +20,7 @@ const asRecord = (key: string): object => ({
   [RECORD_WRITE]: { group: "rows", keys: [key], bytes: 0, isOneStep: true },
 });
 
-test("concurrent writes of a collection have a revision each", async () => {
+test("concurrent writes to a collection each get their own revision", async () => {
   const client = server.client();
   await Promise.all(KEYS.map((key) => client.transaction((tx) => tx.put(key, "v"), asRecord(key))));
   const entries = await Promise.all(KEYS.map((key) => client.getEntry(key)));
@@ -62,7 +62,7 @@ test("one slow commit does not stop the client from sending another close to its
   expect(await client.get("late")).toBe("v");
 });
 
-test("writes that wait for one keyspace's quota leave a session for other keyspaces", async () => {
+test("writes that wait for one keyspace's quota leave a session free for other keyspaces", async () => {
   let opened = 0;
   const pool = new SessionPool(async () => ({ sessionId: Uint8Array.of(++opened) }) as never);
   const scope = new CallScope(server.ports.clock, 1_000, undefined, new ChurnSet());

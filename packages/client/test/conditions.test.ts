@@ -121,7 +121,7 @@ test("a condition with a revision and a value compares the value for every type,
   }
 });
 
-test("a rounded number does not match, but the entry that was read does", async () => {
+test("a condition with a rounded number does not match, but the entry that was read does", async () => {
   const { client } = start();
   for (const values of ["json", coerced] as const) {
     const db = client.view({ values }) as TitanClient<unknown>;
@@ -182,7 +182,7 @@ test("fractions that read as the same double are equal, except as JSON text", as
   }
 });
 
-test("an entry of text as a condition requires both its revision and its value", async () => {
+test("a text entry used as a condition must match both in revision and in value", async () => {
   const { client } = start();
   const { revision } = await client.put(key, "a");
   const entry = { key, value: "a", revision, ttlMs: 5 };
@@ -205,7 +205,7 @@ test("an increment under a schema reports the revision of its write", async () =
   expect(await db.getEntry(key)).toEqual({ key, ...result });
 });
 
-test("a result of the client stands for its revision when it is written back", async () => {
+test("a client result used as a condition is compared by its revision", async () => {
   const { client } = start();
   const db = client.view<{ n: number }>({ values: "json" });
   await db.put(key, { n: 0 });
@@ -309,7 +309,7 @@ test("a new counter under a schema keeps a TTL that another call gives it at onc
   expect((await db.getEntry(key))?.ttlMs).toBeDefined();
 });
 
-test("under a schema for records, each increment is one write of its own", async () => {
+test("with a schema that describes records, each increment is a separate write", async () => {
   const validate = () => ({ issues: [{ message: "expected an object" }] });
   const values: StandardSchema = { "~standard": { version: 1, vendor: "test", validate } };
   const db = start().client.view({ values });

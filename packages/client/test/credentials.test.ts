@@ -14,18 +14,18 @@ test.each([
   [{ token: "two secrets" }, /^the token must be one word/],
   [{ token: "a", tokenFile: "b" }, /not both/],
   [{ tokenFile: "secret" }, /^cannot read the token file \(ENOENT: no such file or directory\)/],
-])("%j is refused at once", (options, message) => {
+])("the invalid credential options %j are refused immediately", (options, message) => {
   expect(() => new TitanClient(options as ClientOptions)).toThrow(message);
 });
 
-test("the environment turns TLS on by any of its variables, and empty ones do not count", () => {
+test("any of the TLS environment variables enables TLS, and empty ones are ignored", () => {
   expect(optionsFromEnv({ TITAN_TOKEN: "", TITAN_TLS_INSECURE_SKIP_VERIFY: "0" })).toEqual({});
   const env = { TITAN_ENDPOINTS: "a, b", TITAN_TLS_CA_FILE: "ca", TITAN_TOKEN: "t" };
   expect(optionsFromEnv(env)).toEqual({ endpoints: ["a", "b"], tls: { caFile: "ca" }, token: "t" });
   expect(() => optionsFromEnv({ TITAN_TLS_ENABLED: "on" })).toThrow(/true or false/);
 });
 
-test("calls share one request for a token, and one that hangs is given up", async () => {
+test("concurrent calls share one token request, and a hanging token request is abandoned", async () => {
   const token = vi.fn(async () => "t\n").mockReturnValueOnce(new Promise(() => {}));
   const credentials = new Credentials({ tls: undefined, token });
   const deadline = new AbortController();

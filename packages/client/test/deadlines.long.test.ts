@@ -41,7 +41,7 @@ function watched(call: Promise<unknown>): { end: unknown } {
 }
 
 describe("with all nodes down", () => {
-  test("a call goes on to its deadline, and then says why it failed", async () => {
+  test("a call retries until its deadline, and then reports why it failed", async () => {
     reachAll("refused");
     const call = watched(clientOf().put("k", "v", { timeoutMs: 30_000 }));
     await clock.advanceAsync(29_000);

@@ -58,7 +58,7 @@ describe("a client", () => {
     expect(transport.open).toBe(0);
   });
 
-  test("asks for the map once for many calls, and again when it is old", async () => {
+  test("requests the cluster map once for many calls, and again when it is outdated", async () => {
     const client = clientOf();
     await Promise.all(Array.from({ length: 100 }, (_, at) => client.get(`${at}`)));
     await settle();
@@ -77,7 +77,7 @@ describe("a client", () => {
     expect(transport.askedForMap).toEqual(["n1:7420"]);
   });
 
-  test("stays with its endpoints when nodes know no map", async () => {
+  test("uses only its configured endpoints if the nodes have no cluster map", async () => {
     transport.map = () => {
       throw failure(12);
     };
@@ -243,7 +243,7 @@ describe("a client", () => {
     await client.close();
   });
 
-  test("asks for no map when it is closed, and leaves nothing behind", async () => {
+  test("stops requesting the cluster map once it is closed, and leaks nothing", async () => {
     const client = await settledClient();
     await client.close();
     await settle();

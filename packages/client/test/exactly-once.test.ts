@@ -24,7 +24,7 @@ describe("a session", () => {
 });
 
 describe("a write", () => {
-  test("whose answer was lost is sent again, and happens once", async () => {
+  test("whose response was lost is retried, and applied once", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], ONCE);
     let losses = 3;
@@ -47,7 +47,7 @@ describe("a write", () => {
     expect(node.count("increment")).toBe(1);
   });
 
-  test("continues in a new session when the old one is forgotten", async () => {
+  test("continues in a new session if the cluster no longer has the old one", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], ONCE);
     await client.increment("n");
@@ -109,7 +109,7 @@ describe("a write", () => {
   });
 });
 
-test("sessions end with the client", async () => {
+test("closing the client closes its sessions", async () => {
   const node = await startNode();
   const client = clientOf([node.endpoint], ONCE, { clock: new ManualClock() });
   await client.put("k", "v");

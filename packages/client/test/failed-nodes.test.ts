@@ -132,7 +132,7 @@ describe.each([true, false])("after a pause (polling: %s)", (polls) => {
   });
 });
 
-test("no write probes a frozen node, which gets calls again once it answers", async () => {
+test("writes are not used to probe a frozen node, which gets calls again once it responds", async () => {
   const { server, client, world, within } = await start();
   world.frozen.add("n1");
   await server.advance(1_000);

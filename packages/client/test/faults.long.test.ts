@@ -11,7 +11,7 @@ import { NodeLikeClock } from "./fakes/timers.js";
 import { titanError } from "./fakes/titan-error.js";
 
 describe("a node that is down", () => {
-  test("calls fail within their deadline, unapplied, naming the address and the reason", async () => {
+  test("calls fail as not applied within their deadline, and the error names the address and the reason", async () => {
     const endpoint = await freeAddress();
     const client = clientOf([endpoint], { timeoutMs: 20_000, retry: { ...FAST, maxAttempts: 2 } });
     const calls = [client.put("k", "v"), client.get("k"), client.status(endpoint)];
@@ -22,7 +22,7 @@ describe("a node that is down", () => {
     }
   });
 
-  test("with one attempt the first refusal is final", async () => {
+  test("with a single attempt allowed, the first refused connection fails the call", async () => {
     const endpoint = await freeAddress();
     const client = clientOf([endpoint], { timeoutMs: 60_000, retry: { maxAttempts: 1 } });
     expect(await failureOf(client.get("k"))).toMatchObject({ attempts: 1 });
@@ -46,7 +46,7 @@ describe("a node that is down", () => {
     expect(await failureOf(client.get("k"))).toMatchObject({ code: "CLIENT_UNAVAILABLE" });
   });
 
-  test("calls go through once it comes up", async () => {
+  test("calls succeed once the node is up", async () => {
     const endpoint = await freeAddress();
     const client = clientOf([endpoint]);
     const call = client.put("k", "v");
@@ -128,7 +128,7 @@ describe("a server that does not answer in time", () => {
     expect(await call).toMatchObject({ code: "CLIENT_TIMEOUT", reason: "NO_LEADER", attempts: 2 });
   });
 
-  test("a read times out unapplied, and the server sees it cancelled", async () => {
+  test("a read times out as not applied, and the server sees its cancellation", async () => {
     const node = await startNode();
     const cancelled = gate();
     const arrived = gate();
@@ -165,7 +165,7 @@ describe("a server that does not answer in time", () => {
     expect(await patient).toMatchObject({ revision: expect.any(Number) as number });
   });
 
-  test("a silent network affects the calls in flight, but leaves no later outcome unknown", async () => {
+  test("a network that drops all traffic affects calls in flight, but later calls have known outcomes", async () => {
     const node = await startNode();
     const proxy = await openProxy(node.port);
     afterTest(() => proxy.close());
@@ -300,7 +300,7 @@ describe("messages that are too large", () => {
     expect(await client.get("k")).toBeUndefined();
   });
 
-  test("values and answers over the client's limit are refused here", async () => {
+  test("values and responses over the client's size limit are refused by the client", async () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], { maxMessageBytes: 65_536 });
     await expect(client.put("k", "v".repeat(65_537))).rejects.toThrow(RangeError);
@@ -315,8 +315,8 @@ describe("messages that are too large", () => {
   });
 });
 
-describe("answers that say to try again", () => {
-  test("a write refused unapplied is sent again", async () => {
+describe("responses that ask for a retry", () => {
+  test("a write that was refused as not applied is retried", async () => {
     const node = await startNode();
     let refusals = 3;
     node.misbehave = () => {
@@ -331,7 +331,7 @@ describe("answers that say to try again", () => {
     expect(node.count("put")).toBe(4);
   });
 
-  test("a server that stays overloaded gives its reason, outcome and hint", async () => {
+  test("if a server stays overloaded, the error has its reason, outcome and retry hint", async () => {
     const node = await startNode();
     node.misbehave = () => {
       throw titanError(Status.RESOURCE_EXHAUSTED, "OVERLOADED", {
@@ -371,7 +371,7 @@ describe("answers that say to try again", () => {
     expect(a.count("put")).toBeLessThanOrEqual(1);
   });
 
-  test("the budget ends a storm of retries", async () => {
+  test("the retry budget stops a retry storm", async () => {
     const node = await startNode();
     node.misbehave = () => {
       throw titanError(Status.RESOURCE_EXHAUSTED, "OVERLOADED", { outcome: "not-applied" });

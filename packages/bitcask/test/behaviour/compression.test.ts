@@ -30,11 +30,11 @@ function noise(size: number): Buffer {
   return bytes;
 }
 
-describe("a store that compresses", () => {
+describe("a store with compression", () => {
   test.each([
     ["deflate", deflateCodec()],
     ["brotli", brotliCodec()],
-  ])("%s: stores less and gives back the same", async (_, codec) => {
+  ])("with %s, uses less disk space and returns the original values", async (_, codec) => {
     const fixture = new StoreFixture();
     const db = await fixture.open({ compression: { codec }, valueCacheBytes: 1_000_000 });
     await db.put("text", TEXT);

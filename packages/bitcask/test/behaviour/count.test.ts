@@ -29,7 +29,7 @@ describe.each(["memory", "disk"] as const)("with a %s index, count", (index) => 
     expect(await reader.count()).toBe(498);
   });
 
-  test("shows the moment of the call, or of its snapshot", async () => {
+  test("reflects the state at the time of the call, or of its snapshot", async () => {
     const { db, fixture } = await open();
     using snapshot = db.view().snapshot();
     slowDown(fixture);

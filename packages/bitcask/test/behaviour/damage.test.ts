@@ -39,7 +39,7 @@ describe("a damaged value", () => {
   });
 
   test.each(["the store", "a snapshot"])(
-    "does not block the other values of getMany, of %s",
+    "does not prevent getMany from returning the other values (%s)",
     async (of) => {
       const lost: unknown[] = [];
       const onDamage = ({ key }: BitcaskError) => lost.push(text(key));
@@ -65,7 +65,7 @@ describe("a damaged value", () => {
     expect(lost).toEqual([...damaged, ...damaged, ...damaged]);
   });
 
-  test("is passed to a scan's onDamage with this undefined", () => {
+  test("is passed to a scan's onDamage callback, which is called with `this` undefined", () => {
     const receivers: unknown[] = [];
     function onDamage(this: unknown) {
       receivers.push(this);
@@ -90,7 +90,7 @@ describe("a damaged value", () => {
     expect(fixture.names()).not.toContain("0000000001.data");
   });
 
-  test("ends other scans with an error that says where to continue", async () => {
+  test("fails a scan without onDamage with an error that says where to resume", async () => {
     const seen: unknown[] = [];
     let gt: Uint8Array | undefined = new Uint8Array(0);
     while (gt !== undefined) {

@@ -12,7 +12,7 @@ function watchHandles({ fileSystem }: StoreFixture): { peak: number } {
   return seen;
 }
 
-test("data files, runs and the files being written share maxOpenFiles", async () => {
+test("data files, disk index files and files being written all count toward maxOpenFiles", async () => {
   const fixture = new StoreFixture();
   const seen = watchHandles(fixture);
   const limits = { maxOpenFiles: 16, dataFileMaxBytes: 1024, memtableEntries: 32 };

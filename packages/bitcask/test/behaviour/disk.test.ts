@@ -21,7 +21,7 @@ async function collect<T>(source: AsyncIterable<T>): Promise<T[]> {
 }
 
 describe("a store on a real disk", () => {
-  test("gives back what was put, across a reopen", async () => {
+  test("returns stored values after it is reopened", async () => {
     const db = await Bitcask.open(directory);
     await db.put("a", "1");
     await db.put("b", "");
@@ -39,7 +39,7 @@ describe("a store on a real disk", () => {
     expect(again.stats().open.tornTail).toBeUndefined();
   });
 
-  test("delete tells whether the key was there", async () => {
+  test("reports from delete() whether the key existed", async () => {
     await using db = await Bitcask.open(directory);
     expect(await db.delete("a")).toBe(false);
     await db.put("a", "1");
@@ -48,7 +48,7 @@ describe("a store on a real disk", () => {
     expect(db.has("a")).toBe(false);
   });
 
-  test("scans in byte order within bounds, over a frozen view", async () => {
+  test("scans a snapshot in byte order within the given bounds", async () => {
     await using db = await Bitcask.open(directory, { sync: "never" });
     for (const key of ["b", "a", "ab", "c", "B"]) await db.put(key, `value of ${key}`);
     const keysOf = async (options?: Parameters<typeof db.keys>[0]) =>
@@ -103,7 +103,7 @@ describe("a store on a real disk", () => {
     await again.close();
   });
 
-  test("many writers share one fdatasync", async () => {
+  test("shares one fdatasync among many concurrent writers", async () => {
     await using db = await Bitcask.open(directory);
     await Promise.all(Array.from({ length: 500 }, (_, index) => db.put(`k${index}`, "v")));
     const { records, syncs } = db.stats().writes;

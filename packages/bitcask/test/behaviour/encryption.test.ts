@@ -46,7 +46,7 @@ function failure(code: string, keyId?: number) {
 }
 
 describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
-  test("shows neither keys nor values on disk, in data files, hints or runs", async () => {
+  test("writes no plaintext keys or values to data files, hint files or index files", async () => {
     const fixture = new ModeFixture(mode);
     const db = await fixture.open({ ...ONE, ...NOTE });
     await fill(db);
@@ -71,7 +71,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await again.close();
   });
 
-  test("is read without hints, and after a crash with a torn end", async () => {
+  test("can be read without hint files, and after a crash that left a torn tail", async () => {
     const fixture = new ModeFixture(mode);
     const db = await fixture.open({ ...ONE, sync: "never" });
     await fill(db, 5);
@@ -155,7 +155,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await last.close();
   });
 
-  test("never encrypts two records with one nonce, also where a torn or refused end is written again", async () => {
+  test("never reuses a nonce, even when it overwrites a torn tail or a failed write", async () => {
     const fixture = new ModeFixture(mode);
     const nonces = new Set<string>();
     const collectNonces = (): void => {
@@ -210,7 +210,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
 });
 
 describe.each(INDEX_MODES)("maintenance of an encrypted store with a %s index", (mode) => {
-  test("verify, backup, restore, checkpoint and reading beside a writer take the key", async () => {
+  test("verify, backup, restore, checkpoint and read-only access during writes accept the encryption key", async () => {
     const fixture = new ModeFixture(mode);
     const db = await fixture.open({ ...ONE, ...NOTE });
     await fill(db);
@@ -237,7 +237,7 @@ describe.each(INDEX_MODES)("maintenance of an encrypted store with a %s index", 
     ["the header of a file, with a hint", 33, true],
     ["the header of a file, without a hint", 33, false],
   ])(
-    "repair keeps what is intact when %s is damaged, and keeps it secret",
+    "repair keeps intact records when %s is damaged, and keeps them encrypted",
     async (_, at, hinted) => {
       const fixture = new ModeFixture(mode);
       const db = await fixture.open({ ...ONE, ...NOTE });

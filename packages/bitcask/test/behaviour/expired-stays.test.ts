@@ -76,7 +76,7 @@ describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
   );
 });
 
-test("a correction of the clock that the disk refused is recorded later", async () => {
+test("a clock correction that could not be written to disk is recorded later", async () => {
   const fixture = new StoreFixture();
   const first = await fixture.open();
   await first.put("key", "1");

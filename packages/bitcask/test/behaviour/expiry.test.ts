@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Bitcask, restore } from "../../src/index.js";
 import { collect, DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
-test("a key is there until its time, then absent for every kind of read", async () => {
+test("a key is readable until it expires, and then absent for every kind of read", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 100 });
@@ -28,7 +28,7 @@ test("a put without a TTL removes the key's earlier expiry", async () => {
   await db.close();
 });
 
-test("what was seen as expired stays so when the clock jumps back, also after a crash", async () => {
+test("a key that was seen as expired stays expired when the clock jumps back, even after a crash", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1", { ttlMs: 100 });
@@ -60,7 +60,7 @@ test("an observed expiry is persisted even if no write follows", async () => {
   await again.close();
 });
 
-test("a merge drops expired keys, and an older value beneath does not come back", async () => {
+test("a merge drops expired keys, and their older values do not reappear", async () => {
   const fixture = new StoreFixture();
   const options = { dataFileMaxBytes: 512, autoMerge: false };
   const db = await fixture.open(options);
@@ -79,7 +79,7 @@ test("a merge drops expired keys, and an older value beneath does not come back"
   await again.close();
 });
 
-test("expiry holds for many keys at once, scans of every kind, and copies of the store, whatever their clock", async () => {
+test("expiry applies to many keys at once, to all scans, and to copies of the store whatever their clock", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ valueCacheBytes: 100_000 });
   await db.batch([

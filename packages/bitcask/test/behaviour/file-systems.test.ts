@@ -83,7 +83,7 @@ test("a failed directory sync stops the store, unlike an unsupported one", async
   await expect(db.close()).rejects.toMatchObject({ code: "BITCASK_SYNC_FAILED" });
 });
 
-test("a removed file that an NFS client keeps under a name of its own does not come back by repair", async () => {
+test("repair does not restore a deleted file that an NFS client has kept under a temporary name", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open(SMALL_FILES);
   await db.put("deleted", "1");

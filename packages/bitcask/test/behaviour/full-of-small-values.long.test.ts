@@ -36,7 +36,7 @@ async function filled(
   return db;
 }
 
-test.each(Object.entries(ORDERS))("clear() removes keys that lie %s", async (_, place) => {
+test.each(Object.entries(ORDERS))("on a full disk, clear() removes keys that are located %s", async (_, place) => {
   const fixture = new StoreFixture();
   const db = await filled(fixture, place);
   await new KeyvBitcask(db).clear();
@@ -48,7 +48,7 @@ test.each(Object.entries(ORDERS))("clear() removes keys that lie %s", async (_, 
 });
 
 test.each(Object.entries(ORDERS))(
-  "deletions of keys %s leave room for the merge that lets them continue",
+  "on a full disk, deleting keys %s leaves enough space for the merge that further deletions need",
   async (_, place) => {
     const db = await filled(new StoreFixture(), place);
     for (const key of db.keysSync()) {

@@ -33,7 +33,7 @@ function firstFailure(db: Bitcask): unknown {
   return undefined;
 }
 
-test("a lookup reads the pieces of the index that it needs, once", async () => {
+test("a lookup reads only the blocks of the index image that it needs, and each only once", async () => {
   const { fixture } = await onOwnDisk();
   const db = await fixture.open(options);
   const reads = imageReads(fixture);
@@ -78,7 +78,7 @@ test("after the first write, the rest of the image is loaded in the background a
   await db.close();
 });
 
-test("a store closed at once after its first write has lost nothing", async () => {
+test("a store that is closed immediately after its first write loses no data", async () => {
   for (const indexImage of [true, false]) {
     const { fixture, seen } = await onOwnDisk();
     const db = await fixture.open({ ...options, indexImage });
@@ -115,7 +115,7 @@ test("image corruption stops an open store, and nothing is lost after reopening"
   }
 });
 
-test("a disk that fails in the background stops the store before anything wrong is seen", async () => {
+test("a disk failure while the index image loads in the background stops the store before any wrong read", async () => {
   const { fixture, seen } = await onOwnDisk();
   const db = await fixture.open(options);
   await db.put(keyOf(1), "later 1");

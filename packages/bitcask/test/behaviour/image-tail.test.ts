@@ -44,7 +44,7 @@ test.each([
   ["plain", {}],
   ["in several files", { dataFileMaxBytes: 1024 }],
   ["encrypted", { encryption: { keyId: 1, key: () => Buffer.alloc(32, 1) } }],
-])("a few writes are replayed after a close, a kill or a power cut: %s", async (_, more) => {
+])("writes made after the index image are replayed after a close, a kill or a power cut: %s", async (_, more) => {
   for (const end of ["close", "kill", "cutPower"] as const) {
     const options = { ...OPTIONS, ...more };
     const { fixture, db, image, seen } = await withTail(options);

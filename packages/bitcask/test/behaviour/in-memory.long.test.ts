@@ -25,7 +25,7 @@ function measure(body: string): Record<string, number> {
   return JSON.parse(execFileSync(process.execPath, args, { encoding: "utf8" }));
 }
 
-test("200 MB in 200,000 keys take little more than that, until the store is closed", () => {
+test("an in-memory store with 200 MB in 200,000 keys uses little extra memory, and frees it on close", () => {
   const { open, closed, wrong } = measure(`
     const valueOf = (at) => Buffer.alloc(1000, at);
     for (let at = 0; at < 200_000; at++) await db.put("key" + at, valueOf(at));

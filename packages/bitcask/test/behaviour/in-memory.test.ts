@@ -24,7 +24,7 @@ beforeEach(() => {
   });
 });
 
-test("each opening is a new store, and nothing reaches the disk", async () => {
+test("each open of :memory: creates a new store, and nothing is written to disk", async () => {
   await using first = await Bitcask.open(MEMORY, TEXT);
   await using second = await Bitcask.open(MEMORY, TEXT);
   await first.put("k", "v");

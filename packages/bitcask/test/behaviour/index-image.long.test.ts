@@ -116,7 +116,7 @@ function withFileSize(image: Buffer, { from, to }: { from: number; to: number })
   return bytes;
 }
 
-test("an empty store can have an image, too", async () => {
+test("an empty store can have an index image", async () => {
   const fixture = new StoreFixture();
   const always: InternalOptions = { minImagedKeys: 0 };
   const db = await fixture.open(always);
@@ -131,7 +131,7 @@ test("an empty store can have an image, too", async () => {
   await later.close();
 });
 
-test("nothing is written after the clean-close record, however slow that is", async () => {
+test("nothing is written after the clean-close record, even if writing that record is slow", async () => {
   const fixture = new StoreFixture();
   const always: InternalOptions = { minImagedKeys: 0 };
   const db = await fixture.open(always);
@@ -166,7 +166,7 @@ test("nothing is written after the clean-close record, however slow that is", as
   await again.close();
 });
 
-test("damage anywhere in the image only slows the open", async () => {
+test("damage anywhere in the index image slows down opening, but loses no data", async () => {
   const { fixture, seen } = await onOwnDisk();
   const image = await fixture.read(IMAGE);
   const random = new SeededRandom(3);
@@ -189,7 +189,7 @@ test("damage anywhere in the image only slows the open", async () => {
   }
 });
 
-test("an image or a hint that cannot be read keeps no store from opening", async () => {
+test("an unreadable index image or hint file does not prevent the store from opening", async () => {
   const { fixture, seen } = await onOwnDisk();
   const unreadable = (
     copy: StoreFixture,
@@ -244,7 +244,7 @@ test("opening fails if there is no file descriptor for the image", async () => {
   await expect(fixture.open(options)).rejects.toMatchObject({ code: "BITCASK_TOO_MANY_FILES" });
 });
 
-test("an image that cannot be written keeps no store from closing, and leaves nothing behind", async () => {
+test("a failure to write the index image does not prevent closing, and leaves no file behind", async () => {
   for (const skip of [0, 1, 3]) {
     const { fixture } = await onOwnDisk();
     const db = await fixture.open(options);
@@ -326,7 +326,7 @@ async function putMany(db: Bitcask, count: number): Promise<void> {
   }
 }
 
-test("an index that had many more keys leaves a small image", async () => {
+test("the index image is small after most keys have been deleted", async () => {
   const fixture = new StoreFixture();
   const always: InternalOptions = { ...options, minImagedKeys: 0 };
   const db = await fixture.open(always);
@@ -358,7 +358,7 @@ test("hint files are used instead of an image that would exceed the memory limit
   await again.close();
 });
 
-test("an encrypted store has an encrypted image, and takes no other", async () => {
+test("an encrypted store writes an encrypted index image, and accepts no other image", async () => {
   const encryption = { keyId: 3, key: (keyId: number) => Buffer.alloc(32, keyId) };
   const { source, seen } = await closedStore({ encryption });
   const bytes = Buffer.from(source.contents(`/data/store/${IMAGE}`));

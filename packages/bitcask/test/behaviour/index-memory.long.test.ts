@@ -16,7 +16,7 @@ async function withStore(
 const full = { code: "BITCASK_INDEX_FULL" };
 
 describe("a store whose index is at its memory limit", () => {
-  test("refuses fresh keys before they are written; overwriting, deleting and batches of both continue", async () => {
+  test("refuses new keys before writing them, but still allows overwrites, deletes and batches of both", async () => {
     const fixture = new StoreFixture();
     const options = { maxKeydirBytes: 4 * MIB, sync: "never" as const };
     const db = await fixture.open(options);
@@ -78,7 +78,7 @@ describe("a store whose index is at its memory limit", () => {
   });
 });
 
-test("a store without order reads, writes and merges, and refuses scans", async () => {
+test("an unordered store reads, writes and merges, but refuses scans", async () => {
   await withStore(
     async (db) => {
       for (let index = 0; index < 50; index++) await db.put(`key-${index % 20}`, `${index}`);
@@ -95,7 +95,7 @@ test("a store without order reads, writes and merges, and refuses scans", async 
 });
 
 describe("a scan that is open while the store is merged", () => {
-  test("reads records where the merge has put them, and after another merge", async () => {
+  test("reads records at their new locations, even after a second merge", async () => {
     await withStore(
       async (db) => {
         for (let index = 0; index < 40; index++) await db.put(`key-${index}`, `old ${index}`);
@@ -122,7 +122,7 @@ describe("a scan that is open while the store is merged", () => {
     );
   });
 
-  test("goes on seeing a key that expires, and that a merge takes out, meanwhile", async () => {
+  test("still sees a key that expires and is removed by a merge during the scan", async () => {
     const fixture = new StoreFixture();
     const db = await fixture.open();
     await db.put("a", "1");

@@ -35,7 +35,7 @@ describe.each(
   });
   afterAll(() => db.close());
 
-  test.each(FORMS)("writes and reads from a %s", async (form, as) => {
+  test.each(FORMS)("accepts a %s as the input of bulk writes and reads", async (form, as) => {
     const keys = [`${form} a`, "missing", `${form} b`];
     const puts = [0, 2].map((at) => ({ type: "put" as const, key: `${keys[at]}`, value: `${at}` }));
     await db.batch(as(puts));
@@ -63,12 +63,12 @@ describe.each(
     }
   });
 
-  test("refuses what is not a list", async () => {
+  test("refuses an argument that is not a list in bulk calls", async () => {
     await expect(db.getMany("ab" as never)).rejects.toThrow("getMany() requires an array of keys");
     await expect(db.batch({} as never)).rejects.toThrow("batch() requires an array of operations");
   });
 
-  test("keeps the last entry of a key in putMany", async () => {
+  test("keeps the last entry when putMany gets duplicate keys", async () => {
     const entries = Array.from({ length: 3000 }, (_, at) => [`key ${at % 2}`, `${at}`] as const);
     await db.putMany(entries.values());
     expect((await db.getMany(["key 0", "key 1"])).map(textOf)).toEqual(["2998", "2999"]);

@@ -37,7 +37,7 @@ describe.each([
     assert.deepEqual(await collect(db.raw.keys()), bytes);
   });
 
-  test("a bound separates a key from its neighbours", async () => {
+  test("a range bound distinguishes a key from its adjacent keys", async () => {
     const db = await open(isFromImage);
     for (const [at, key] of SORTED.entries()) {
       assert.deepEqual(await collect(db.keys({ gte: key, lte: key })), [key]);

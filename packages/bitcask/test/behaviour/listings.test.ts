@@ -21,14 +21,14 @@ async function filled(count: number, options: Parameters<StoreFixture["open"]>[0
 const valuesOf = (db: Bitcask, reverse = false) =>
   Array.from(db.entriesSync({ reverse }), ({ value }) => text(value));
 
-test.each([false, true])("neighbouring records share reads (reverse: %s)", async (reverse) => {
+test.each([false, true])("a scan reads adjacent records with one disk read (reverse: %s)", async (reverse) => {
   const { db, reads } = await filled(1000, { valueCacheBytes: 0 });
   const expected = times(1000, (index) => `{"n":${index}}`);
   expect(valuesOf(db, reverse)).toEqual(reverse ? expected.reverse() : expected);
   expect(reads.mock.calls.length).toBeLessThan(10);
 });
 
-test("a read that fails beyond a record does not fail the record", async () => {
+test("a read error beyond the end of a record does not fail the read of that record", async () => {
   const { db, reads, readSync } = await filled(50, { valueCacheBytes: 0 });
   reads.mockImplementation(function (this: unknown, into, position, from = 0, to = into.length) {
     if (to - from > 100) throw Object.assign(new Error("bad block"), { code: "EIO" });
@@ -52,7 +52,7 @@ test("interleaved scans each keep their own snapshot, even across a merge", asyn
   expect(index).toBe(200);
 });
 
-test("a listing is cached when it is repeated, and its values are independent", async () => {
+test("a repeated scan is cached, and returns independent copies of the values", async () => {
   const { db, reads } = await filled(100);
   const typed = db.view<{ n: number }>({ values: "json" });
   const list = () => collect(typed.values({ prefix: "k001" }));
@@ -66,7 +66,7 @@ test("a listing is cached when it is repeated, and its values are independent", 
   await db.close();
 });
 
-test("cached text reads as stored text does", async () => {
+test("text read from the cache equals text read from disk", async () => {
   const { db } = await filled(0, { valueCacheBytes: 1 << 20 });
   const typed = db.view({ values: "string" });
   const values = ["", "\uFEFFmark", "\uFFFD", "é😀"];
@@ -82,7 +82,7 @@ test("cached text reads as stored text does", async () => {
   }
 });
 
-test("overlapping calls of a typed scan are answered in order, and an error ends it", async () => {
+test("concurrent next() calls on a typed scan resolve in order, and an error ends the scan", async () => {
   const { db } = await filled(0);
   const large = JSON.stringify("x".repeat(100_000));
   const values = [large, "1", `${large}]`, "2"];
@@ -107,7 +107,7 @@ test("a typed scan waits for a promise that its codec returns", async () => {
   expect(await collect(db.view({ values }).values())).toEqual([7, 7]);
 });
 
-test("a listing does not count as repeated because another store has listed the same keys", async () => {
+test("a scan does not count as repeated for caching because another store has scanned the same keys", async () => {
   for (let store = 0; store < 3; store++) {
     await using db = (await filled(10)).db;
     expect(valuesOf(db)).toHaveLength(10);

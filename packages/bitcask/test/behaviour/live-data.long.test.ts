@@ -87,7 +87,7 @@ test(`scans and snapshots are right while blocks come and go (seed ${TITAN_SEED}
   }
 });
 
-test("a take does not rescan held keys after a put, a delete or the expiry of a hold", async () => {
+test("take() does not rescan reserved keys after a put, a delete or the expiry of a reservation", async () => {
   const fixture = new StoreFixture();
   await using raw = await fixture.open();
   const db = raw.view();
@@ -118,7 +118,7 @@ test.each(["take", "deleteRange"] as const)(
   },
 );
 
-test("a put or the end of a hold wakes only a take of its own range", async () => {
+test("a put or an expired reservation wakes only a take() that waits on that key's range", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open();
   const take = (prefix: string) => db.take({ prefix, waitMs: 100, holdMs: 10 });
@@ -166,7 +166,7 @@ test.each(["close", "crash"])("deletions make room in a full index after a %s", 
   expect(await fill(db, "b")).toBeGreaterThanOrEqual(3);
 });
 
-test("expired keys make room at once, and do not keep the store from reopening", async () => {
+test("expired keys free index space at once, and do not prevent the store from reopening", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open(BOUNDED);
   for (const prefix of "abcd") {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Bitcask } from "../../src/index.js";
 import { DIRECTORY, StoreFixture } from "./store-fixture.js";
 
-test("a second open is refused, names the holder, and harms nothing", async () => {
+test("opening a locked store fails with an error that names the lock holder, and changes nothing", async () => {
   const fixture = new StoreFixture();
   const first = await fixture.open();
   const second = fixture.open();
@@ -36,7 +36,7 @@ test("the lock of a dead process is taken over, and the report says so", async (
   await db.close();
 });
 
-test("of many that take over a dead process's lock at once, exactly one gets it", async () => {
+test("when many openers race to take over a dead process's lock, exactly one succeeds", async () => {
   for (let round = 0; round < 20; round++) {
     const fixture = new StoreFixture();
     await fixture.open();

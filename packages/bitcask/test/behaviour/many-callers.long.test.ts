@@ -55,7 +55,7 @@ function prefixLength(db: Bitcask): number {
   return keys;
 }
 
-test("of many callers, some are answered while the writes of others are on their way to disk", async () => {
+test("with many concurrent callers, some writes are acknowledged while others are still being written", async () => {
   const crowd = new Crowd();
   const db = await crowd.fixture.open();
   const answeredBefore: number[] = [];
@@ -69,7 +69,7 @@ test("of many callers, some are answered while the writes of others are on their
   await db.close();
 });
 
-test("writes share one sync if dividing them would leave only a few", async () => {
+test("concurrent writes share one sync if splitting them would give very small groups", async () => {
   const crowd = new Crowd();
   const db = await crowd.fixture.open();
   await crowd.run(db, 600);
@@ -102,7 +102,7 @@ test("a power cut undoes nothing that concurrent callers have seen", async () =>
   expect(moments.length).toBeGreaterThan(2 * ROUNDS);
 });
 
-test("files are filled and merged while many callers never pause", async () => {
+test("data files are rotated and merged under continuous writes from many callers", async () => {
   const crowd = new Crowd();
   const db = await crowd.fixture.open({ dataFileMaxBytes: 200_000, autoMerge: false });
   const writing = crowd.run(db);
@@ -122,7 +122,7 @@ describe.each([
   ["sync", "EIO", "unknown"],
 ] as const)("a %s that fails with %s", (kind, code, outcome) => {
   test.each([0, 1, 2, 3, 4, 5])(
-    "after %i others loses no acknowledged write of concurrent callers",
+    "after %i successful calls loses no acknowledged write of concurrent callers",
     async (skip) => {
       const crowd = new Crowd();
       const db = await crowd.fixture.open();

@@ -71,7 +71,7 @@ test("merge({ all: true }) rewrites every file even if it is called during anoth
   await db.close();
 });
 
-test("on a disk that takes 2.5 ms, a writer yields to a merge after each put", async () => {
+test("with a disk latency of 2.5 ms, a writer yields to a merge after each put", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ autoMerge: false });
   for (let key = 0; key < 400; key++) await db.put(`key-${key % 300}`, Buffer.alloc(4096));
@@ -163,7 +163,7 @@ describe("while keys move to a merge's new file", () => {
     expect(await mergeAfterPuts(2.3 * MIB)).toMatchObject({ isRunning: true, completedSteps: 0 });
   });
 
-  test("puts wait if the garbage is beyond its bound without that file", async () => {
+  test("puts wait if garbage exceeds its limit even without counting that file", async () => {
     expect(await mergeAfterPuts(3 * MIB)).toMatchObject({ completedSteps: 1 });
   });
 });

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { MergeStep } from "../../src/engine/merge/merge-step.js";
 import { StoreFixture } from "./store-fixture.js";
 
-test("the output of a merge is discounted from the garbage only until its inputs are gone", async () => {
+test("a merge's output is excluded from the garbage total only until its input files are deleted", async () => {
   await using db = await new StoreFixture().open({ autoMerge: false, dataFileMaxBytes: 4096 });
   for (let at = 0; at < 80; at++) await db.put(at % 2 === 0 ? `key-${at}` : "hot", "v".repeat(100));
   const discounts: number[] = [];

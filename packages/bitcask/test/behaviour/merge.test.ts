@@ -74,7 +74,7 @@ test("a damaged file is left as it is, and the others are merged", async () => {
   await db.close();
 });
 
-test("a damaged file does not keep merges in the background from the others", async () => {
+test("a damaged file does not prevent background merges of the other files", async () => {
   const fixture = new StoreFixture();
   const filled = await fixture.open({ ...SMALL_FILES, autoMerge: false });
   await overwrite(filled, 300);
@@ -94,7 +94,7 @@ test("a damaged file does not keep merges in the background from the others", as
   await db.close();
 });
 
-test("with room for little, files are merged one by one, and those without live data go first", async () => {
+test("with little free space, files are merged one at a time, starting with those that have no live data", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ ...SMALL_FILES, autoMerge: false });
   await db.put("old", "x".repeat(2000));

@@ -135,7 +135,7 @@ test.each([
   }
 });
 
-test("a nearly full disk loses its image, and gets no new one until there is space", async () => {
+test("on a nearly full disk, the index image is deleted and not saved again until there is space", async () => {
   const { fixture, db } = await saved();
   let free = 400_000;
   fixture.fileSystem.freeBytes = async () => free;

@@ -55,7 +55,7 @@ test("verify takes the options that the store was opened with", async () => {
   );
 });
 
-test("compression refuses an option that it does not have, but a codec may have more members", async () => {
+test("the compression settings reject an unknown option, but a codec may have extra properties", async () => {
   const codec = { ...deflateCodec(), level: 9 };
   const misspelt = { codec, minbytes: 1 };
   await expect(new StoreFixture().open({ compression: misspelt })).rejects.toThrow(
@@ -71,7 +71,7 @@ test.each([
   ["Clock", "clock"],
   ["rng", "random"],
   ["processTable", "processes"],
-] as const)("a port called %s is refused, not replaced by the real one", async (name, meant) => {
+] as const)("an injected dependency misnamed %s is refused instead of falling back to the real one", async (name, meant) => {
   const { fileSystem, clock, machine } = new StoreFixture();
   const all = { fileSystem, clock, random: { nextInt: () => 0 }, processes: machine.start(1) };
   const ports = { ...all, [meant]: undefined, [name]: all[meant] };
@@ -80,13 +80,13 @@ test.each([
   );
 });
 
-test("ports may be an object that a program shares with its other parts", async () => {
+test("the `ports` option accepts an object that the program also uses elsewhere", async () => {
   const { fileSystem, clock } = new StoreFixture();
   const ports = { fileSystem, clock, fs: fileSystem, logger: console, requests: [], process };
   await (await Bitcask.open(DIRECTORY, { ports })).close();
 });
 
-test("Node's own fs among the ports is not mistaken for a misnamed file system", async () => {
+test("Node's own fs module in the `ports` option is not mistaken for a misnamed file system", async () => {
   const ports = { clock: new StoreFixture().clock, fs: await import("node:fs/promises") };
   await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toMatchObject({
     code: "BITCASK_NOT_FOUND",

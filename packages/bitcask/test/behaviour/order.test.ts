@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { collect, StoreFixture, text } from "./store-fixture.js";
 
-test("a write shows when its promise resolves, and not before", async () => {
+test("a write becomes visible when its promise resolves, and not before", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   const put = db.put("a", "1");
@@ -35,7 +35,7 @@ test("writes take effect in call order, whatever their sync modes", async () => 
   await db.close();
 });
 
-test("what is durable after a power cut is a prefix of what was called", async () => {
+test("the writes that survive a power cut are a prefix of the writes in call order", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   for (let index = 0; index < 5; index++) await db.put(`k${index}`, "v");
@@ -48,7 +48,7 @@ test("what is durable after a power cut is a prefix of what was called", async (
   await again.close();
 });
 
-test("a timed sync covers interval writes", async () => {
+test("the periodic sync makes writes with the interval sync mode durable", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "interval", syncIntervalMs: 50 });
   await db.put("a", "1");

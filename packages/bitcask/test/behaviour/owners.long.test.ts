@@ -80,7 +80,7 @@ async function kill(child: ChildProcess): Promise<void> {
   await ended;
 }
 
-test("the store of a worker thread that was stopped opens in the same process", async () => {
+test("a store left open by a terminated worker thread can be opened in the same process", async () => {
   const opening = `import(${JSON.stringify(PACKAGE)})
     .then(({ Bitcask }) => Bitcask.open(${JSON.stringify(directory)}))
     .then(() => require("node:worker_threads").parentPort.postMessage("open"));
@@ -120,7 +120,7 @@ test("a process ID that has been reused does not keep the store locked", async (
   await db.close();
 });
 
-test("a disk without hard links has a lock too", async () => {
+test("a store is locked even on a file system without hard links", async () => {
   class WithoutLinks extends NodeFileSystem {
     override link(): Promise<void> {
       return Promise.reject(Object.assign(new Error("no links"), { code: "EPERM" }));
@@ -153,7 +153,7 @@ test("the lock of a process stopped by SIGSTOP is not taken over", async () => {
 });
 
 describe.runIf(canBeApart)("in containers", () => {
-  test("of two with the same host name one gets the store; when it is killed, the next does", async () => {
+  test("only one of two containers with the same host name opens the store, and the other can after it is killed", async () => {
     const first = await startApart({ host: "app" });
     const second = await startApart({ host: "app" });
     expect([first.said, second.said]).toEqual(["open", expect.stringMatching(/^BITCASK_LOCKED/)]);
@@ -177,7 +177,7 @@ describe.runIf(canBeApart)("in containers", () => {
     expect((await startApart({ host: "app", by })).said).toBe("open");
   });
 
-  test("after a machine crash, a container with another name gets the store", async () => {
+  test("after a machine crash, a container with a different name can open the store", async () => {
     await kill((await start([])).child);
     const boot = join(folder, "boot");
     await writeFile(boot, "11111111-2222-4333-8444-555555555555\n");

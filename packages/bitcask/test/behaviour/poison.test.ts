@@ -23,7 +23,7 @@ test("a failed fsync stops the store: every later call fails with its code, unti
   await again.close();
 });
 
-test("what a failed fsync left in the page cache only is durable after a reopen and a sync", async () => {
+test("data that a failed fsync left only in the page cache is durable after a reopen and a sync", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   const fault = { type: "error", code: "EIO", pages: "marked-clean" } as const;
@@ -55,7 +55,7 @@ test("a failed write stops the store and loses nothing that was acknowledged", a
   await again.close();
 });
 
-test("a full disk refuses writes, serves reads, and heals without a reopen", async () => {
+test("on a full disk, a store refuses writes, serves reads, and recovers without being reopened", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -81,7 +81,7 @@ test("a full disk refuses writes, serves reads, and heals without a reopen", asy
   await again.close();
 });
 
-test("a rotation without room refuses the write and is tried again later", async () => {
+test("a file rotation on a full disk refuses the write, and is retried later", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 512 });
   await db.put("a", new Uint8Array(400));
@@ -102,7 +102,7 @@ test("a rotation without room refuses the write and is tried again later", async
   await db.close();
 });
 
-test("a merge without room gives up, leaves no file behind, and can be repeated", async () => {
+test("a merge that runs out of disk space aborts, leaves no file behind, and can be retried", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 512, autoMerge: false });
   for (let index = 0; index < 40; index++) await db.put(`k${index % 5}`, `value ${index}`);
@@ -156,7 +156,7 @@ test("after a merge has stopped the store, no waiting write is reported as succe
   expect(new Set(outcomes)).toEqual(new Set(["BITCASK_WRITE_FAILED"]));
 });
 
-test("a directory that may not be written is refused with a code and advice", async () => {
+test("a directory without write permission is refused with an error code and advice", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.close();
@@ -187,7 +187,7 @@ test("an exception inside of a commit stops the store instead of leaving writes 
   await again.close();
 });
 
-describe("without a descriptor left", () => {
+describe("when no file descriptor is available", () => {
   const outOfDescriptors = { type: "error", code: "EMFILE" } as const;
 
   test("a write that needs a new data file is refused until a descriptor is free", async () => {

@@ -43,7 +43,7 @@ async function start(): Promise<{ readonly child: ChildProcess; readonly said: s
   return { child, said };
 }
 
-test("of processes that open a directory at once exactly one gets it, and the next after it is killed", async () => {
+test("exactly one of several processes opens a store concurrently, and another can after it is killed", async () => {
   const first = await Promise.all([start(), start(), start()]);
   const said = first.map((each) => each.said).toSorted((a, b) => a.localeCompare(b));
   expect(said).toEqual(["BITCASK_LOCKED", "BITCASK_LOCKED", "open"]);
@@ -72,7 +72,7 @@ const isTried = (form: string): boolean =>
   form === "plain" || process.env["TITAN_THOROUGH"] === "1";
 
 test.each(Object.keys(FORMS).filter(isTried))(
-  "values of 64 MiB and keys of 65,535 bytes go to a disk and back, %s",
+  "values of 64 MiB and keys of 65,535 bytes round-trip through the disk, %s",
   async (form) => {
     const options = FORMS[form];
     const same = (bytes: Uint8Array | undefined): boolean =>

@@ -4,7 +4,7 @@ import { collect, StoreFixture } from "./store-fixture.js";
 
 afterEach(() => void vi.unstubAllGlobals());
 
-test("reads give their values, and not promises of them, under another global Promise", async () => {
+test("reads return values, not nested promises, when the global Promise is replaced", async () => {
   const db = (await new StoreFixture().open()).view({ values: "string" });
   const large = "x".repeat(100_000);
   const entries = [

@@ -53,7 +53,7 @@ test("an incomplete batch is discarded", async () => {
   await again.close();
 });
 
-test("damage in data that later records prove synced is refused, and nothing is changed", async () => {
+test("opening fails and changes nothing if later records prove that damaged data had been synced", async () => {
   const fixture = new StoreFixture();
   await filled(fixture);
   fixture.kill();
@@ -70,7 +70,7 @@ test("damage in data that later records prove synced is refused, and nothing is 
   expect(fixture.names()).not.toContain("lock");
 });
 
-test("after a clean close even the last record is known to be damaged", async () => {
+test("after a clean close, damage to the last record is detected as corruption", async () => {
   const fixture = new StoreFixture();
   const db = await filled(fixture);
   await db.close();
@@ -112,7 +112,7 @@ test("a store with a damaged hint file opens by scanning the data file instead",
   await db.close();
 });
 
-test("a store of a newer format is refused with what to do", async () => {
+test("a store with a newer format is refused with advice on what to do", async () => {
   const fixture = new StoreFixture();
   await (await filled(fixture)).close();
   const manifest = bytesOf(fixture, "manifest").toString();
@@ -148,7 +148,7 @@ test("files that are not the store's are left alone and reported", async () => {
   expect(bytesOf(fixture, "0000000002.data").equals(Buffer.alloc(100, 1))).toBe(true);
 });
 
-test("writes continue while a merge runs, and scans keep what it replaces", async () => {
+test("writes continue during a merge, and open scans can still read the files that it replaces", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 512, autoMerge: false, sync: "never" });
   for (let index = 0; index < 60; index++) await db.put(`k${index % 12}`, `old ${index}`);
@@ -181,7 +181,7 @@ test("writes continue while a merge runs, and scans keep what it replaces", asyn
 });
 
 test.each(["new", "crashed"])(
-  "a write or sync that fails while a %s store opens is not called a failed read",
+  "a failed write or sync while a %s store opens is not reported as a read error",
   async (state) => {
     for (let skip = 0; ; skip += 1) {
       const fixture = new StoreFixture();

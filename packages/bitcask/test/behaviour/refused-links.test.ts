@@ -25,7 +25,7 @@ test.runIf(process.platform === "linux")(
 );
 
 test.runIf(process.platform === "linux").each([false, true])(
-  "the link of a lock is retried after one EIO (link made: %s)",
+  "creating the lock's hard link is retried after one EIO (link made: %s)",
   async (isMade) => {
     const root = await mkdtemp(join(tmpdir(), "titan-links-"));
     onTestFinished(() => rm(root, { recursive: true }));

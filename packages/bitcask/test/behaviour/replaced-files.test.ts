@@ -29,7 +29,7 @@ function replace(name: string): void {
 const restoreBy = (put: (name: string) => void) => () => fs.readdirSync(seed).forEach(put);
 
 // Windows does not give the name of an open file to another.
-describe.skipIf(process.platform === "win32")("a write fails and says why", () => {
+describe.skipIf(process.platform === "win32")("a write fails with an explanation when the store's files are changed externally", () => {
   test.each([
     [`${DATA} was removed or renamed`, () => fs.rmSync(at(DATA))],
     [`${DATA} was removed or renamed`, () => fs.renameSync(at(DATA), at("aside"))],
@@ -65,7 +65,7 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
   };
   describe.each(Object.entries({ replace, overwrite }))("after a restore by %s", (_, put) => {
     test.each(Object.entries(NEXT_STEPS))(
-      "the next %s leaves the restored store whole",
+      "the next %s leaves the restored store intact",
       async (_, step) => {
         const db = await Bitcask.open(directory, { dataFileMaxBytes: 4096 });
         await db.put("before", "1");
@@ -106,7 +106,7 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
     await expect(db.close()).rejects.toThrow(`${DATA} was truncated`);
   });
 
-  test("after a sealed file was replaced, unless by an equal one", async () => {
+  test("after a sealed file was replaced, unless the replacement is identical", async () => {
     const db = await withSealedFiles();
     const bytes = fs.readFileSync(at(DATA));
     const replaceSealed = (): void => {
@@ -120,7 +120,7 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
     await expect(db.close()).rejects.toThrow(`${DATA} was replaced`);
   });
 
-  test("after the file being written was replaced by an equal one", async () => {
+  test("after the active file was replaced by an identical copy", async () => {
     const db = await Bitcask.open(directory);
     await db.put("before", "1");
     fs.copyFileSync(at(DATA), join(folder, "copy"));
@@ -140,7 +140,7 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
 
 // Windows cannot move a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "a store warns once if another takes its path",
+  "a store warns once if another store replaces it at its path",
   async () => {
     const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     onTestFinished(() => warn.mockRestore());

@@ -46,7 +46,7 @@ test("a file counts as sealed only once the manifest says so: until then merges 
   await db.close();
 });
 
-test("no data file is larger than allowed, however many writes are called at once", async () => {
+test("no data file exceeds the size limit, however many writes are concurrent", async () => {
   for (const sync of ["always", "never"] as const) {
     const fixture = new StoreFixture();
     const db = await fixture.open({ ...SMALL_FILES, sync });

@@ -20,7 +20,7 @@ async function cached(count = 100) {
 }
 
 test.each([false, true])(
-  "ranges are complete at the ends of leaves (reverse: %s)",
+  "range scans miss no key at the boundaries of index leaves (reverse: %s)",
   async (reverse) => {
     const { db, cursors } = await cached(LEAF_RECORDS + 100);
     await db.count();
@@ -42,14 +42,14 @@ test.each([false, true])(
   },
 );
 
-test.each([0, 1, 31, 32, 33])("a range or limit of %i keys gives that many", async (count) => {
+test.each([0, 1, 31, 32, 33])("a scan with a range or limit of %i keys returns exactly that many", async (count) => {
   const { db } = await cached();
   const gte = keyOf(5);
   expect(await collect(db.values({ gte, lt: keyOf(5 + count) }))).toEqual(numbers(5, count));
   expect(await collect(db.values({ gte, limit: count }))).toEqual(numbers(5, count));
 });
 
-test("it shows the instant of its first step, and a snapshot shows its own", async () => {
+test("a short scan sees the state at its first next(), and a snapshot's scan sees the snapshot's state", async () => {
   const { db, cursors } = await cached();
   using snapshot = db.snapshot();
   const rows = db.values(TEN);
@@ -77,7 +77,7 @@ test("keys that expire, are not cached or are not ASCII are listed correctly", a
 });
 
 test.each(["ABORTED", "CLOSED", "DECODE_FAILED"])(
-  "it can end between two rows with %s",
+  "a short scan can be ended between two rows with %s",
   async (code) => {
     const { db, cursors } = await cached();
     await db.raw.put(keyOf(11), "{{");
@@ -92,7 +92,7 @@ test.each(["ABORTED", "CLOSED", "DECODE_FAILED"])(
   },
 );
 
-test("ranges that keep needing a cursor are seldom sought twice", async () => {
+test("scans that repeatedly need a cursor rarely seek the index twice", async () => {
   const { db, cursors } = await cached();
   using attempts = vi.spyOn(Keydir.prototype, "shortRange");
   await db.put(keyOf(29), 29, { ttlMs: 1000 });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { collect, StoreFixture, text } from "./store-fixture.js";
 
-test("every read and scan through a snapshot sees one moment, whatever is written and merged", async () => {
+test("all reads and scans of a snapshot see the same state, despite later writes and merges", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ dataFileMaxBytes: 4096, valueCacheBytes: 1024 * 1024 });
   const large = Buffer.alloc(100_000, "x");

@@ -42,7 +42,7 @@ async function run(file: string, options = "", prelude = "") {
 const ENCRYPTION = "encryption: { keyId: 1, key: new Uint8Array(32).fill(7) }";
 
 describe.each(["index.js", "index.cjs"])("%s", (file) => {
-  test.runIf(process.platform === "linux")("a plain store loads no cryptography", async () => {
+  test.runIf(process.platform === "linux")("an unencrypted store does not load the crypto module", async () => {
     const { value, loaded } = await run(file);
     expect(value).toEqual([1]);
     expect(loaded).toContain("NativeModule zlib");
@@ -55,7 +55,7 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
     expect(value).toEqual([1]);
   });
 
-  test("a plain store needs neither the code of the disk index nor that of repair", async () => {
+  test("a default store does not load the code for the disk index or for repair", async () => {
     const copy = join(temporaryDirectory(), "dist");
     cpSync(DIST, copy, {
       recursive: true,
@@ -66,7 +66,7 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
     await expect(run(join(copy, file), 'index: "disk"')).rejects.toThrow(/Cannot find module/);
   });
 
-  test("a plain store does not need the code of :memory:", async () => {
+  test("a default store does not load the code for :memory: stores", async () => {
     const copy = join(temporaryDirectory(), "dist");
     const filter = (path: string) => !/[\\/]memory-ports-\w+\.c?js$/.test(path);
     cpSync(DIST, copy, { recursive: true, dereference: true, filter });
@@ -89,7 +89,7 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
   });
 });
 
-test("CommonJS has no import(), which Jest lacks", () => {
+test("the CommonJS build does not use dynamic import(), which Jest does not support", () => {
   for (const name of readdirSync(DIST).filter((file) => file.endsWith(".cjs"))) {
     expect(readFileSync(join(DIST, name), "utf8"), name).not.toMatch(/\bimport\(/);
   }

@@ -13,12 +13,12 @@ test.each([
   ["http://localhost:7420", "TitanClient"],
   ["TITAN://ada:secret@localhost", "TitanClient"],
   ["file:///data", "fileURLToPath"],
-])("the path %s gives a warning that names %s, and no password", (path, advice) => {
+])("the URL-like path %s causes a warning that names %s and omits the password", (path, advice) => {
   const warnings = warningsFor(path);
   expect(warnings).toEqual([expect.stringContaining(advice)]);
   expect(warnings[0]).not.toContain("secret");
 });
 
-test.each(["C://data", "./http://localhost", "data:1"])("%s is an ordinary path", (path) => {
+test.each(["C://data", "./http://localhost", "data:1"])("the path %s is not mistaken for a URL", (path) => {
   expect(warningsFor(path)).toEqual([]);
 });

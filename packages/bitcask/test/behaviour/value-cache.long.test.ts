@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { deflateCodec } from "../../src/index.js";
 import { StoreFixture, text } from "./store-fixture.js";
 
-test("what the cache serves follows overwriting, deleting, expiry and merging", async () => {
+test("cached reads stay correct after overwrites, deletes, expiry and merges", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ valueCacheBytes: 1024 * 1024 });
   await db.put("a", "1");
@@ -29,7 +29,7 @@ test("what the cache serves follows overwriting, deleting, expiry and merging", 
   await db.close();
 });
 
-test("getMany gives values in order, all as of the call, small and large", async () => {
+test("getMany returns small and large values in order, all as of the time of the call", async () => {
   const db = await new StoreFixture().open({ valueCacheBytes: 4 * 1024 * 1024 });
   const large = Buffer.alloc(100_000, "x");
   await db.batch([
@@ -59,7 +59,7 @@ test("getMany gives values in order, all as of the call, small and large", async
   await expect(db.getMany(["small"])).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
 });
 
-test("by default gets are cached, writes and scans take no memory, and 0 turns it off", async () => {
+test("by default gets fill the cache but writes and scans do not, and a size of 0 disables it", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open();
   await db.put("a", "1");
@@ -87,7 +87,7 @@ test("scans begin to fill an explicitly sized cache after a few hundred rows", a
   expect(db.stats().cache).toMatchObject({ hits: hits + 100, misses });
 });
 
-test("a cached value has the class that a read from the disk gives", async () => {
+test("a cached value has the same class as a value read from disk", async () => {
   await using db = await new StoreFixture().open({ compression: { codec: deflateCodec() } });
   await db.put("compressed", "x".repeat(5000));
   await db.put("expiring", "x".repeat(5000), { ttlMs: 1000 });
@@ -98,7 +98,7 @@ test("a cached value has the class that a read from the disk gives", async () =>
   expect(db.stats().cache.hits).toBe(3);
 });
 
-test("a key that expired and was forgotten does not get its cached value back", async () => {
+test("the cached value of a key that expired and was removed does not reappear", async () => {
   const fixture = new StoreFixture();
   await using db = await fixture.open();
   await db.put("a", "old", { ttlMs: 10 });
@@ -122,7 +122,7 @@ test("the default cache is kept while there are reads, and emptied under a write
   expect(db.stats().cache.bytes).toBe(0);
 });
 
-test.each(["deleted", "expired", "resized"])("%s values leave the cache's memory", async (fate) => {
+test.each(["deleted", "expired", "resized"])("%s values are freed from the cache's memory", async (fate) => {
   const fixture = new StoreFixture();
   await using db = await fixture.open({ valueCacheBytes: 16 * 1024 * 1024, sync: "never" });
   const kept: string[] = [];

@@ -50,7 +50,7 @@ for (const [size, valueCacheBytes] of [
   });
 }
 
-test("a value may be changed, whatever its size, and the next read is as it was stored", async () => {
+test("mutating a returned value of any size does not affect the next read", async () => {
   const db = await new StoreFixture().open({ valueCacheBytes: 4 * 1024 * 1024 });
   for (const size of [0, 1, 320, 321, 16_384, 16_385, 40_000, 65_536, 70_000]) {
     await db.put("key", "x".repeat(size));

@@ -165,7 +165,7 @@ test("a change that does not decode ends the watch, or goes to onError", async (
   ]);
 });
 
-test("an unordered store has initial for one key, and a read-only store has no watch", async () => {
+test("an unordered store supports `initial` for a single key, and a read-only store cannot be watched", async () => {
   const { fixture, db } = await open({ ordered: false });
   await db.put("a", "1");
   expect((await db.watch({ key: "a", initial: true }).next()).value).toMatchObject({ value: "1" });

@@ -56,7 +56,7 @@ test("a write larger than the limit may wait if no other is waiting", async () =
   await db.close();
 });
 
-test("consecutive syncs that wait for the queue take one slot", async () => {
+test("consecutive sync() calls that wait for a full queue occupy one queue slot", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ maxQueuedBytes: 500 });
   const puts = [db.put("a", "v".repeat(400)), db.put("b", "v".repeat(400))];

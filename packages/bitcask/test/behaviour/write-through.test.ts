@@ -52,7 +52,7 @@ describe.runIf(process.platform === "linux")("write-through I/O", () => {
     await expect(db.close()).rejects.toMatchObject(failure);
   });
 
-  test("puts from separate events are synced in the thread pool, and those of a loop block", async () => {
+  test("syncs puts from separate events in the thread pool, and puts from a loop on the main thread", async () => {
     const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
     /** The blocking calls of the last ten of twenty steps. */
     const blockingCalls = async (step: () => Promise<void>): Promise<string[]> => {
@@ -87,7 +87,7 @@ describe.runIf(process.platform === "linux")("write-through I/O", () => {
     expect(await reopened.getMany(["a", "b"])).toEqual(["1", "3"]);
   });
 
-  test("if cutting off the refused write cannot be synced, the store stops without a retry", async () => {
+  test("stops the store without a retry if truncating a refused write cannot be synced", async () => {
     const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
     await db.put("a", "1");
     disk.calls.length = 0;

@@ -84,7 +84,7 @@ describe("the bitcask command", () => {
     }
   });
 
-  test("dumps entries as lines of JSON, and loads them again, bytes that are not UTF-8 included", async () => {
+  test("dumps entries as JSON lines and loads them again, including bytes that are not UTF-8", async () => {
     const machine = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ports: machine.ports });
     await db.put(Uint8Array.of(0xff, 0x00), Uint8Array.of(0x80));
@@ -112,7 +112,7 @@ describe("the bitcask command", () => {
     expect(some.output.trimEnd().split("\n")).toHaveLength(2);
   });
 
-  test("names the line that cannot be loaded; batches before it stay, nothing after", async () => {
+  test("names the line that fails to load, keeps the earlier batches and loads nothing after it", async () => {
     const good = (n: number) => `{"key":"k${n}","value":"v"}\n`;
     const bad = {
       "not JSON": "{oops\n",
@@ -194,7 +194,7 @@ describe("the bitcask command", () => {
     expect((await run(machine, ["repair", DIRECTORY])).output).toContain("nothing was changed");
   });
 
-  test("shows figures, merges, and copies", async () => {
+  test("prints statistics, merges and copies a store", async () => {
     const machine = portsOver(await sampleStore());
     const before = await read(machine.fileSystem.snapshot());
     const stats = JSON.parse((await run(machine, ["stat", DIRECTORY, "--json"])).output) as object;
@@ -211,7 +211,7 @@ describe("the bitcask command", () => {
     expect(again.errors).toContain("BITCASK_TARGET_NOT_EMPTY");
   });
 
-  test("reads beside a writer, and says who holds the store when it must write", async () => {
+  test("reads a store that a writer has open, and names the lock holder if it needs to write", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     const errors: string[] = [];
@@ -333,7 +333,7 @@ describe("the bitcask command", () => {
     expect(refused.errors).not.toContain(secret);
   });
 
-  test("merges what has dead bytes, and everything when asked to", async () => {
+  test("merges the files that have dead bytes, or all files on request", async () => {
     const machine = portsOver(await sampleStore());
     await run(machine, ["merge", DIRECTORY]);
     expect((await run(machine, ["merge", DIRECTORY])).output).toContain("0 files merged into 0");
@@ -365,7 +365,7 @@ test.each([
   },
 );
 
-test("a key that is given in place of its file is not printed", async () => {
+test("an encryption key passed in place of its file name is not printed", async () => {
   const key = "5e".repeat(32);
   const openInput = (path: string) => {
     throw new Error(`no such file: ${path}`);

@@ -15,12 +15,12 @@ async function loaded(text: string): Promise<unknown[]> {
   return [...db.view().entriesSync()];
 }
 
-test("ttlMs, hex, type, revision and a byte order mark are understood", async () => {
+test("load accepts ttlMs, hex, type and revision fields, and a byte order mark", async () => {
   const line = '\uFEFF{"type":"put","key":{"hex":"6B"},"value":"v","revision":7,"ttlMs":50}\r\n';
   expect(await loaded(line)).toEqual([{ key: "k", value: "v", ttlMs: 50 }]);
 });
 
-test("progress is shown and then removed", async () => {
+test("the progress indicator is shown and then cleared", async () => {
   let nowMs = 0;
   const clock = Object.assign(new ManualClock(), { monotonicMs: () => (nowMs += 100) });
   const shown: string[] = [];

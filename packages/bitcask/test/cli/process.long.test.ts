@@ -36,14 +36,14 @@ async function run(argv: readonly string[], readsOutput = true) {
   return { code, output, errors };
 }
 
-test("dumps to a pipe whole, and quietly when the pipe breaks", async () => {
+test("dump writes its complete output to a pipe, and exits quietly on a broken pipe", async () => {
   const whole = await run(["dump", "store"]);
   expect(whole.errors).toBe("");
   expect(whole.output.trimEnd().split("\n")).toHaveLength(5000);
   expect(await run(["dump", "store"], false)).toMatchObject({ code: 0, errors: "" });
 });
 
-test("backs up to a new file that appears whole, never over another, and restores it", async () => {
+test("backup creates its file atomically and never overwrites another, and restore reads it back", async () => {
   expect(await run(["backup", "store", "b"])).toMatchObject({ code: 0, errors: "" });
   const bytes = await readFile(join(folder, "b"));
   const again = await run(["backup", "store", "b"]);
@@ -59,7 +59,7 @@ test("backs up to a new file that appears whole, never over another, and restore
   expect((await readdir(folder)).sort()).toEqual(["b", "half", "restored", "store"]);
 });
 
-test("ends with code 2 for a wrong command line and 1 for a missing file", async () => {
+test("the CLI exits with code 2 for an invalid command line and 1 for a missing file", async () => {
   expect((await run(["nonsense"])).code).toBe(2);
   const missing = await run(["load", "store", "no-such-file"]);
   expect(missing).toMatchObject({ code: 1, output: "" });

@@ -5,6 +5,6 @@ test.each([
   ["backup", "data", "s3://bucket/name"],
   ["checkpoint", "data", "s3://bucket/name"],
   ["restore", "s3://bucket/name", "data"],
-])("%s refuses a URL", (...words) => {
+])("the command %s refuses a URL in place of a path", (...words) => {
   expect(() => parseCommandLine(words)).toThrow("bitcask takes paths, not URLs");
 });

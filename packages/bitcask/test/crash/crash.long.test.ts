@@ -86,10 +86,10 @@ async function exploreRandom(
     .finally(() => report("random workload", seed, explorer.counts));
 }
 
-describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal loss", (index) => {
+describe.each(INDEX_MODES)("%s index: a power cut at any disk operation, with any possible loss of unsynced data", (index) => {
   const { base, bounds } = MODES[index];
 
-  test("loses no durable write, undoes no delete, splits no batch, invents nothing", async () => {
+  test("loses no durable write, undoes no delete, applies no partial batch and produces no spurious data", async () => {
     const seed = seedFrom(process.env, 1);
     const run = await recordRun(fixedWorkload(), base, seed);
     if (index === "disk") run.indexWork.assertAtLeast(2);
@@ -107,7 +107,7 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
     expect(explorer.counts.nestedCrashes).toBeGreaterThan(changes);
   });
 
-  test("lets a merge drop nothing that an older or an unsynced record still needs", async () => {
+  test("never reveals that a merge dropped data that an older or unsynced record still needs", async () => {
     const seed = seedFrom(process.env, 1);
     const options = { ...base, autoMerge: true };
     const run = await recordRun(backgroundMergeWorkload(), options, seed);
@@ -146,7 +146,7 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
   });
 
   test.runIf(SECONDS > 0)(
-    "does no harm during a run of TITAN_SECONDS",
+    "does not harm a store in a random run that lasts TITAN_SECONDS",
     async () => {
       const first = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
       const end = performance.now() + SECONDS * 1000;
@@ -170,7 +170,7 @@ describe("a power cut", () => {
     await explorer.explore(run).finally(() => report("online images", seed, explorer.counts));
   });
 
-  test("loses nothing during a conversion in either direction", async () => {
+  test("loses nothing during a conversion between memory and disk index, in either direction", async () => {
     const seed = seedFrom(process.env, 1);
     const options = { ...TINY_IMAGED, memtableEntries: 2 };
     const run = await recordRun(conversionWorkload(), options, seed);

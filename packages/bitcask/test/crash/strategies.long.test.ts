@@ -36,13 +36,13 @@ async function explore(steps: readonly Step[], first: BitcaskOptions, onRecovery
 
 describe(`a power cut loses no write and undoes no delete, TITAN_SEED=${SEED}`, () => {
   test.each(IS_THOROUGH ? CHANGES : CHANGES.slice(0, 1))(
-    "in a change from %s to %s, recovered as %s",
+    "a crash during a change of compaction strategy from %s to %s is recovered with %s",
     (first, second, third) =>
       explore(retuningWorkload(TUNINGS[second]), TUNINGS[first], TUNINGS[third]),
   );
 
   test.runIf(IS_THOROUGH).each(["levelled", "size-tiered"] as const)(
-    "with %s compaction and merges",
+    "a crash during %s compaction and merges loses no durable data",
     async (strategy) => {
       await explore(fixedWorkload(), TUNINGS[strategy]);
       await explore(backgroundMergeWorkload(), { ...TUNINGS[strategy], autoMerge: true });

@@ -7,7 +7,7 @@ import { KeyvBitcask } from "../../src/keyv/index.js";
 import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 
-test("stores share one budget, which can shrink while they are idle", async () => {
+test("stores share one index memory budget, which can shrink while they are idle", async () => {
   const indexMemory = new IndexMemory(64 * MIB);
   const benches = [new StoreFixture(), new StoreFixture(), new StoreFixture()];
   const stores = await Promise.all(
@@ -66,7 +66,7 @@ test("long-lived snapshots and scans spill their index entries to temporary file
   expect(runsOf(fixture)).toHaveLength(indexOf(db).levels.reduce((sum, { runs }) => sum + runs, 0));
 });
 
-test("scans yield among tombstones, and range deletes continue after them", async () => {
+test("scans over many tombstones yield to the event loop, and range deletes continue past them", async () => {
   // A flush would drop the tombstones.
   await using db = await new StoreFixture().open({ ...DISK, memtableEntries: 262_144 });
   await fill(db, 20_000);
@@ -80,7 +80,7 @@ test("scans yield among tombstones, and range deletes continue after them", asyn
   expect(await Promise.all(results)).toEqual([undefined, 6]);
 });
 
-test.each(["deleted", "expired"])("%s keys give back the space of the index", async (how) => {
+test.each(["deleted", "expired"])("%s keys free their space in the disk index", async (how) => {
   const fixture = new StoreFixture();
   await using db = await fixture.open(DISK);
   await fill(db, 5000, "v", { ttlMs: 1000 });

@@ -99,7 +99,7 @@ const CALLS: Record<string, (db: Bitcask, fixture: StoreFixture) => Promise<void
 };
 
 describe("on a cold disk", () => {
-  test.each(Object.keys(CALLS))("%s blocks only to sample the latency", async (name) => {
+  test.each(Object.keys(CALLS))("%s blocks the event loop only to sample the disk latency", async (name) => {
     const { fixture, db, disk } = await coldStore();
     await CALLS[name]?.(db, fixture);
     expect(disk.pooledReads).toBeGreaterThan(60);
@@ -123,7 +123,7 @@ describe("on a cold disk", () => {
     await db.close();
   });
 
-  test("calls keep their order behind one that waits for its read", async () => {
+  test("calls stay in order behind a call that waits for a disk read", async () => {
     const { db } = await coldStore({ maxWaitingBytes: 1000 });
     const [a, b, c] = SCATTERED as [string, string, string];
     const calls = [db.increment(a, 1), db.put(a, "7"), db.increment(a, 1)];
@@ -173,7 +173,7 @@ describe("on a cold disk", () => {
     await db.close();
   });
 
-  test("a read of a snapshot outlasts its release and the merge of its files", async () => {
+  test("a snapshot read in progress completes although the snapshot is released and its files are merged", async () => {
     const { db, disk } = await coldStore();
     const snapshot = db.snapshot();
     await db.merge({ all: true });

@@ -48,7 +48,7 @@ test("overwrites of neighbouring keys are counted in the background with shared 
   await db.close();
 });
 
-test.each([0, 2])("the counts survive a crash after %i flushes", async (flushes) => {
+test.each([0, 2])("the store's statistics are correct after a crash that follows %i flushes", async (flushes) => {
   const { fixture, db, recordBytes } = await reopened({ memtableEntries: 256 });
   for (let round = 0; round < flushes; round++) await overwrite(db, 300 * (round + 1));
   await overwrite(db, 200, "xy");
@@ -72,7 +72,7 @@ test("a merge finds the garbage that has not been counted yet", async () => {
   await db.close();
 });
 
-test("a full disk is relieved of garbage that has not been counted yet", async () => {
+test("on a full disk, garbage that has not been counted yet is reclaimed", async () => {
   const fixture = new StoreFixture();
   const options = { ...OPTIONS, dataFileMaxBytes: 256 * 1024, mergeSmallFileBytes: 0 };
   const first = await fixture.open(options);
@@ -125,7 +125,7 @@ test("no write is lost when background key counting finds the index damaged", as
 });
 
 test.each(["stats()", "the background", "a read"])(
-  "damage that %s finds does not raise the key count",
+  "index damage found by %s does not increase the key count",
   async (finder) => {
     const { fixture, db } = await reopened();
     for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 0);

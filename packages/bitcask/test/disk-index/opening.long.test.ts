@@ -19,13 +19,13 @@ test.each([
   [{ index: "lsm" }, '"memory" or "disk"'],
   [{ indexMemory: 8 * MIB }, "use indexMemoryBytes"],
   [{ indexMemory: new IndexMemory(8 * MIB), indexMemoryBytes: 8 * MIB }, "cannot be combined"],
-])("%j is refused before anything is written", async (options: object, message) => {
+])("the invalid index options %j are refused before anything is written", async (options: object, message) => {
   const fixture = new StoreFixture();
   await expect(fixture.open({ ...DISK, ...options })).rejects.toThrow(message);
   expect(fixture.names()).toEqual([]);
 });
 
-test("a store converts both ways with progress, and otherwise keeps its mode", async () => {
+test("a store converts between memory and disk index with progress reports, and otherwise keeps its mode", async () => {
   const fixture = await filled({ index: "memory", dataFileMaxBytes: 16_384, minImagedKeys: 0 });
   let keys = 2000;
   for (const index of ["disk", "memory", "disk"] as const) {
@@ -97,7 +97,7 @@ test("a writer rebuilds a missing index file, and a reader can use a memory inde
   expect([reader.stats().keys, [...db.keysSync()].length]).toEqual([2000, 2000]);
 });
 
-test("keys that exceed the memory limit are refused with a remedy", async () => {
+test("opening fails with advice if the keys exceed the memory limit", async () => {
   const fixture = new StoreFixture();
   const db = await fixture.open({ sync: "never" });
   for (let key = 0; key < 400; key++) await db.put(`${key}`.padEnd(40_000), "");

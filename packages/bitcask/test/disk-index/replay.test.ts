@@ -22,7 +22,7 @@ async function crashed() {
   return { fixture, counts: { keys: 501, liveBytes } };
 }
 
-test("opening after a crash looks up no key in the runs, and stats() is exact at once", async () => {
+test("opening after a crash does no disk index lookups, and stats() is exact immediately", async () => {
   const { fixture, counts } = await crashed();
   using lookups = vi.spyOn(Run.prototype, "get");
   await using db = await fixture.open(OPTIONS);
@@ -33,7 +33,7 @@ test("opening after a crash looks up no key in the runs, and stats() is exact at
 });
 
 test.each(["close", "merge", "flush"])(
-  "a %s right after recovery keeps the counts",
+  "a %s right after crash recovery keeps the statistics correct",
   async (step) => {
     const { fixture, counts } = await crashed();
     // Otherwise the counting would end in the background before the step needs it.

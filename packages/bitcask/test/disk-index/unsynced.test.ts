@@ -2,7 +2,7 @@ import { yieldToEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
 import { StoreFixture, text } from "../behaviour/store-fixture.js";
 
-test("a flush makes the data that it covers durable, even without syncs", async () => {
+test("a memtable flush makes the data that it indexes durable, even with syncing off", async () => {
   const fixture = new StoreFixture();
   const options = { index: "disk", memtableEntries: 4, sync: "never" } as const;
   const db = await fixture.open(options);

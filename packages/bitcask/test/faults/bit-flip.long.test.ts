@@ -96,7 +96,7 @@ describe("a bit that flips on disk", () => {
     },
   );
 
-  test("in a live process's lock file admits no second process", async () => {
+  test("in a live process's lock file does not let a second process open the store", async () => {
     const machine = new Machine();
     const db = await machine.open();
     const path = `${DIRECTORY}/lock`;

@@ -114,7 +114,7 @@ function faultsTried(operation: Operation, at: number): Fault[] {
 
 describe("a disk that fails once, at each operation in turn", () => {
   test.each(VARIANTS)(
-    "costs a store with $name no acknowledged write, and every refusal is typed",
+    "a store with $name loses no acknowledged write, and every failure has a typed error",
     async (variant) => {
       const stride = IS_THOROUGH ? 1 : variant.stride;
       const operations = await operationsOf(variant);

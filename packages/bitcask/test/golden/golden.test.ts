@@ -24,7 +24,7 @@ describe.skipIf(target !== undefined).each(Object.entries(GOLDEN_STORES))(
       }
     });
 
-    test("opens with all it held, and can be written to", async () => {
+    test("opens with all its data, and accepts writes", async () => {
       const directory = await mkdtemp(join(tmpdir(), "bitcask-golden-"));
       try {
         await cp(join(import.meta.dirname, name), directory, { recursive: true });

@@ -25,7 +25,7 @@ class StoreFixture {
   }
 }
 
-test("an adapter of a directory opens it at the first use and keeps entries across a reopen", async () => {
+test("an adapter created with a directory opens the store on first use, and keeps entries across a reopen", async () => {
   const fixture = new StoreFixture();
   const first = new Keyv({ store: fixture.adapter(), namespace: "users" });
   expect(fixture.fileSystem.paths()).toEqual([]);
@@ -48,7 +48,7 @@ test("an adapter of an open store leaves the store open when it disconnects", as
   expect(store.has("a")).toBe(true);
 });
 
-test("namespaces share a store and are cleared and iterated each on its own", async () => {
+test("namespaces share a store, but are cleared and iterated separately", async () => {
   const fixture = new StoreFixture();
   const store = await Bitcask.open(DIRECTORY, fixture.options());
   const open = (namespace: string) => new Keyv({ store: new KeyvBitcask(store), namespace });
@@ -93,7 +93,7 @@ test("a ttl sets the expiry: fractions round up, none and Infinity never expire,
   expect(await adapter.has("many")).toBe(false);
 });
 
-test("setMany sets all or none", async () => {
+test("setMany is atomic", async () => {
   const adapter = new StoreFixture().adapter({ maxValueBytes: 4 });
   const entries = [
     { key: "a", value: "1" },
@@ -103,7 +103,7 @@ test("setMany sets all or none", async () => {
   expect(await adapter.hasMany(["a", "b"])).toEqual([false, false]);
 });
 
-test("deleteMany tells whether any key was there", async () => {
+test("deleteMany returns whether any of the keys existed", async () => {
   const adapter = new StoreFixture().adapter();
   await adapter.set("a", "1");
   expect(await adapter.deleteMany(["a", "b"])).toBe(true);
@@ -120,7 +120,7 @@ test("non-string values and non-numeric ttls are refused", async () => {
   expect(() => new KeyvBitcask({} as Bitcask)).toThrow(TypeError);
 });
 
-test("a failed read reaches Keyv's error listeners, which would else see a missing key", async () => {
+test("a failed read is emitted to Keyv's error listeners instead of looking like a missing key", async () => {
   const fixture = new StoreFixture();
   const adapter = fixture.adapter();
   const keyv = new Keyv({ store: adapter });
@@ -133,7 +133,7 @@ test("a failed read reaches Keyv's error listeners, which would else see a missi
   expect(await keyv.get("a")).toBe(1);
 });
 
-test("a directory that is locked is tried again by the next call", async () => {
+test("if the directory is locked, the next call tries to open it again", async () => {
   const fixture = new StoreFixture();
   const holder = await Bitcask.open(DIRECTORY, fixture.options());
   const adapter = fixture.adapter();
@@ -156,7 +156,7 @@ test("adapters of one directory share a store until the last disconnects", async
   expect(fixture.fileSystem.openHandleCount).toBe(0);
 });
 
-test("an adapter with other options does not share, and says why once", async () => {
+test("an adapter with different options does not share the store, and explains why once", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   const options = new StoreFixture().options();

@@ -56,11 +56,11 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
     expect(failed).toEqual([]);
   });
 
-  test("none of its tests is skipped", () => {
+  test("no test of abstract-level's suite is skipped", () => {
     expect(report.assertions.filter(({ isSkipped }) => isSkipped)).toEqual([]);
   });
 
-  test("all of its tests have run", () => {
+  test("all tests of abstract-level's suite have run", () => {
     // Those of abstract-level 3.1.1. A release that brings more, or a database that suddenly claims
     // less in `supports`, must be looked at.
     expect(report.tests.length).toBe(1509);
@@ -69,7 +69,7 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
 
   if (index === "memory") return;
 
-  test("each of its tests that changes a key flushes and compacts", () => {
+  test("each test of abstract-level's suite that changes a key triggers a flush and a compaction", () => {
     const writers = stores.tests.filter(({ changes }) => changes > 0);
     expect(stores.tests.length).toBe(report.tests.length);
     expect(

@@ -19,7 +19,7 @@ function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-test("what was written with sync: true is there after a power cut, with sync: false it may not be", async () => {
+test("a write with sync: true survives a power cut, and a write with sync: false may not", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create({ sync: "never" });
   await db.put("kept", "1", { sync: true });
@@ -31,7 +31,7 @@ test("what was written with sync: true is there after a power cut, with sync: fa
   expect(await after.get("lost")).toBeUndefined();
 });
 
-test("sync: false spares the fsync of a store that is durable by default, and sync() makes up for it", async () => {
+test("sync: false skips the fsync in a store that is durable by default, and sync() performs it later", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create();
   await db.put("a", "1");
@@ -49,7 +49,7 @@ test("sync: false spares the fsync of a store that is durable by default, and sy
   ]);
 });
 
-test("a key with ttlMs is absent once its time is over, for reads and iterators", async () => {
+test("a key with ttlMs is absent from reads and iterators once it has expired", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create();
   await db.put("short", "1", { ttlMs: 100 });
@@ -146,7 +146,7 @@ test("clear removes a range of many batches, up to its limit, in either directio
   expect(await db.keys().all()).toEqual([...keys.slice(0, 30), ...keys.slice(90)]);
 });
 
-test("a second opener gets LEVEL_LOCKED with the holder's name as the cause of the cause", async () => {
+test("a second open fails with LEVEL_LOCKED, and error.cause.cause names the lock holder", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create();
   await db.open();
@@ -157,7 +157,7 @@ test("a second opener gets LEVEL_LOCKED with the holder's name as the cause of t
   });
 });
 
-test("keys and values that cannot be stored are refused by code, and nothing is written", async () => {
+test("keys and values that cannot be stored are refused with an error code, and nothing is written", async () => {
   const db = new LevelFixture().create({ maxKeyBytes: 4, maxValueBytes: 4, maxBatchBytes: 200 });
   const loneSurrogate = await failureOf(db.put("\ud800", ""));
   expect(loneSurrogate).toMatchObject({ code: "LEVEL_INVALID_KEY", outcome: "not-applied" });
@@ -179,7 +179,7 @@ test("keys and values that cannot be stored are refused by code, and nothing is 
   expect(await db.keys().all()).toEqual([]);
 });
 
-test("a failed fsync is LEVEL_IO_ERROR of unknown outcome, for the write and for all after it", async () => {
+test("a failed fsync fails that write and all later ones with LEVEL_IO_ERROR and an unknown outcome", async () => {
   const fixture = new LevelFixture();
   const db = fixture.create();
   await db.put("a", "1");

@@ -19,7 +19,7 @@ test.each<[object, object]>([
   [{ sync: true }, { sync: "always" }],
   [{ writeBufferSize: 1, blockSize: 1, blockRestartInterval: 1, maxFileSize: 1 }, {}],
   [{ multithreading: true, prefix: "level-js-", version: 1, db: {} }, {}],
-])("%o opens the store with %o", async (options, expected) => {
+])("the classic-level options %o map to the store options %o", async (options, expected) => {
   using open = vi.spyOn(Bitcask, "open");
   await using db = level(options);
   await db.put("k", "v".repeat(1000));
@@ -73,7 +73,7 @@ test("a ttl or prefix option that a wrapper passes through causes one warning ea
   await expect(db.put("c", "1", { ttl: 5, EX: 5 } as object)).rejects.toThrow('"EX"');
 });
 
-test.each([10, 100_000])("highWaterMarkBytes ends batches of values of %i bytes", async (size) => {
+test.each([10, 100_000])("highWaterMarkBytes limits an iterator's batch size with values of %i bytes", async (size) => {
   await using db = level();
   const keys = Array.from("abcdefgh");
   await db.batch(keys.map((key) => ({ type: "put", key, value: "é".repeat(size / 2) })));

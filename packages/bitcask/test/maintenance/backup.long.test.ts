@@ -50,7 +50,7 @@ describe("backup and restore", () => {
     await db.close();
   });
 
-  test("show the store as of the first chunk while writes and merges continue", async () => {
+  test("capture the state at the time of the first chunk while writes and merges continue", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     const expected = await contentsOf(db);
@@ -69,7 +69,7 @@ describe("backup and restore", () => {
     expect(fileSystem.openHandleCount).toBe(0);
   });
 
-  test("large records are cut into frames and put together again", async () => {
+  test("large records are split into frames and reassembled", async () => {
     const { ports, fileSystem } = portsOver(new MemoryDisk());
     const db = await Bitcask.open(DIRECTORY, { ports });
     const value = Buffer.alloc(3 * 1024 * 1024 + 17, "0123456789");
@@ -89,7 +89,7 @@ describe("backup and restore", () => {
     expect((await read(fileSystem.snapshot(), TARGET)).get("large")).toBe(value.toString());
   });
 
-  test("a stream that is cut, longer, or has any flipped bit is refused and leaves nothing", async () => {
+  test("a stream that is truncated, has trailing data or has a flipped bit is refused, and leaves no files", async () => {
     const backup = await backupOf(await sampleStore());
     const refuse = async (bytes: Buffer, where: string) => {
       const { ports, fileSystem } = portsOver(new MemoryDisk());
@@ -113,7 +113,7 @@ describe("backup and restore", () => {
     process.stdout.write(`backup: ${backup.length} flips refused\n`);
   });
 
-  test("a restore crashed at any change of the disk is complete or refused", async () => {
+  test("a restore that crashes at any disk operation leaves a store that is complete or refuses to open", async () => {
     const disk = await sampleStore();
     const expected = await read(disk);
     const backup = await backupOf(disk);
@@ -136,7 +136,7 @@ describe("backup and restore", () => {
     expect(images.length).toBeGreaterThan(100);
   });
 
-  test("a restore that fails at any operation says so and leaves no store", async () => {
+  test("a restore that fails at any disk operation reports the error and leaves no store", async () => {
     const disk = await sampleStore();
     const backup = await backupOf(disk);
     const operations = await failEach(

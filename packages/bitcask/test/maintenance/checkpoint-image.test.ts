@@ -72,7 +72,7 @@ describe("a checkpoint with indexImage", () => {
     await db.close();
   });
 
-  test("refuses a value that is not a boolean", async () => {
+  test("refuses an indexImage option that is not a boolean", async () => {
     const { db } = await openSample();
     await expect(db.checkpoint(TARGET, { indexImage: "yes" as never })).rejects.toThrow(
       /indexImage/u,

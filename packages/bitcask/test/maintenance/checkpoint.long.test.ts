@@ -11,7 +11,7 @@ import { contentsOf, DIRECTORY, portsOver, read, SAMPLE_OPTIONS, sampleStore } f
 const TARGET = "/copies/one";
 
 describe("checkpoint", () => {
-  test("is a store of its own with everything written before, and nothing after", async () => {
+  test("creates an independent store with all earlier writes and no later ones", async () => {
     const { fileSystem, ports } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     await db.put("unsynced", "but written", { sync: "never" });
@@ -80,7 +80,7 @@ describe("checkpoint", () => {
     }
   });
 
-  test("crashed at any change of the disk is complete or refused, and the store unharmed", async () => {
+  test("that crashes at any disk operation is complete or refuses to open, and the source is unharmed", async () => {
     const disk = await sampleStore();
     const expected = await read(disk);
     let complete = 0;
@@ -106,7 +106,7 @@ describe("checkpoint", () => {
     expect(refused).toBeGreaterThan(20);
   });
 
-  test("that fails at any operation says so in a typed error and leaves no half copy", async () => {
+  test("that fails at any disk operation throws a typed error and leaves no partial copy", async () => {
     const disk = await sampleStore();
     const expected = await read(disk);
     const operations = await failEach(
@@ -133,7 +133,7 @@ describe("checkpoint", () => {
     expect(operations).toBeGreaterThan(50);
   });
 
-  test("refuses a target that is not empty; one on another file system gets copies", async () => {
+  test("refuses a non-empty target, and copies the files if the target is on another file system", async () => {
     const { fileSystem, ports } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     await expect(db.checkpoint(DIRECTORY)).rejects.toMatchObject({
@@ -153,7 +153,7 @@ describe("checkpoint", () => {
     await expect(db.checkpoint("/late")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
   });
 
-  test("on a real disk shares the bytes of sealed files", async () => {
+  test("on a real disk hard-links sealed files instead of copying them", async () => {
     const folder = await mkdtemp(join(tmpdir(), "bitcask-checkpoint-"));
     try {
       const db = await Bitcask.open(join(folder, "store"), {

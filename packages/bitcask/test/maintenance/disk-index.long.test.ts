@@ -41,7 +41,7 @@ describe(`conversion (TITAN_SEED=${SEED})`, () => {
     { form: "encrypted", hints: "kept", memtableEntries: 256 },
     { form: "plain", hints: "damaged", memtableEntries: 256 },
   ] as const)(
-    "keeps everything, with few descriptors: %o",
+    "an index conversion keeps all data and needs few file descriptors: %o",
     async ({ form, hints, memtableEntries }) => {
       const options = {
         ...TINY_FILES,
@@ -89,7 +89,7 @@ describe(`conversion (TITAN_SEED=${SEED})`, () => {
     },
   );
 
-  test("that runs out of space leaves the store as it was", async () => {
+  test("an index conversion that runs out of disk space leaves the store unchanged", async () => {
     const disk = await sampleStore();
     const machine = new Machine({ options: TINY_DISK, disk });
     const fault = { type: "error", code: "ENOSPC" } as const;
@@ -105,7 +105,7 @@ describe(`conversion (TITAN_SEED=${SEED})`, () => {
     expect(await read(disk)).toEqual(expected);
   });
 
-  test("to a memory index that is too small names the option and changes nothing", async () => {
+  test("a conversion to a memory index that is too small fails, names the option and changes nothing", async () => {
     const disk = new MemoryDisk();
     const machine = new Machine({ options: { index: "disk" }, disk });
     const db = await machine.open();
@@ -126,7 +126,7 @@ describe(`conversion (TITAN_SEED=${SEED})`, () => {
   });
 });
 
-describe("copies", () => {
+describe("copies of a store with a disk index", () => {
   test("and verification are consistent during flushes, compactions and merges", async () => {
     const disk = new MemoryDisk();
     const { ports } = portsOver(disk);
@@ -221,7 +221,7 @@ describe("verify and repair", () => {
     expect(await read(disk)).toEqual(expected);
   });
 
-  test("find an entry of a key that was deleted", async () => {
+  test("find a stale index entry for a deleted key", async () => {
     const machine = new Machine({ options: { index: "disk" }, disk: sample.clone() });
     await using db = await machine.open();
     await db.delete("key-0");

@@ -6,7 +6,7 @@ import { isChange, MemoryDisk, MemoryFileSystem } from "../../src/testing/index.
 import { contentsOf, DIRECTORY, portsOver, read, SAMPLE_OPTIONS, sampleStore } from "./stores.js";
 
 describe("a store open for reading only", () => {
-  test("shows everything, changes no byte and takes no lock", async () => {
+  test("returns all data, modifies no file and takes no lock", async () => {
     const disk = await sampleStore();
     const { ports, fileSystem } = portsOver(disk.clone());
     let changes = 0;
@@ -44,7 +44,7 @@ describe("a store open for reading only", () => {
     await db.close();
   });
 
-  test("goes on showing the moment of its opening while the writer overwrites, merges and ends", async () => {
+  test("keeps the state from when it was opened while the writer overwrites, merges and closes", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const writer = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     await writer.put("unsynced", "seen all the same", { sync: "never" });
@@ -65,7 +65,7 @@ describe("a store open for reading only", () => {
     expect(fileSystem.openHandleCount).toBe(0);
   });
 
-  test("opens beside writes, rotations and merges in progress, at a state that was once the store's", async () => {
+  test("opens at a consistent state during concurrent writes, rotations and merges", async () => {
     const { ports } = portsOver(new MemoryDisk());
     const writer = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     // The two halves of a batch are always the same, and never go back.

@@ -44,7 +44,7 @@ function expectOnlyDamagedKeysToChange(
 }
 
 describe("repair", () => {
-  test("leaves a sound store alone", async () => {
+  test("leaves an intact store unchanged", async () => {
     const disk = await sampleStore();
     const { ports, fileSystem } = portsOver(disk);
     const before = fileSystem.paths().map((path) => [path, fileSystem.contents(path)]);
@@ -95,7 +95,7 @@ describe("repair", () => {
     expect(changedKeys).toBeLessThan(repaired);
   });
 
-  test("drops a batch with a damaged part whole, and says so", async () => {
+  test("drops an entire batch if part of it is damaged, and reports that", async () => {
     const disk = await sampleStore();
     const path = dataFiles(disk).find((name) => bytesAt(disk, name).includes("batch-b")) ?? "";
     const { ports, fileSystem } = portsOver(disk);
@@ -137,7 +137,7 @@ describe("repair", () => {
     expect((await read(fileSystem.snapshot())).has("victim")).toBe(false);
   });
 
-  test("copes with missing, renamed, swapped, cut and foreign files and a lost manifest", async () => {
+  test("handles missing, renamed, swapped, truncated and foreign files, and a lost manifest", async () => {
     const disk = await sampleStore();
     const before = await read(disk);
     const [first = "", second = ""] = dataFiles(disk);
@@ -183,7 +183,7 @@ describe("repair", () => {
     expect(garbage.report.movedAside.some((path) => path.endsWith(second.slice(-15)))).toBe(true);
   });
 
-  test("crashed at any change of the disk can be repeated, and never loses an original", async () => {
+  test("can be repeated after a crash at any disk operation, and never loses an original file", async () => {
     const { disk, path } = await damagedStore();
     const damaged = bytesAt(disk, path);
     const done = portsOver(disk.clone());
@@ -208,7 +208,7 @@ describe("repair", () => {
     expect(images.length).toBeGreaterThan(100);
   });
 
-  test("that fails at any operation says so in a typed error and can be repeated", async () => {
+  test("that fails at any disk operation throws a typed error, and can be repeated", async () => {
     const { disk } = await damagedStore();
     const done = portsOver(disk.clone());
     await repair(DIRECTORY, { ports: done.ports });
@@ -228,7 +228,7 @@ describe("repair", () => {
     expect(operations).toBeGreaterThan(50);
   });
 
-  test("refuses a store that is open, and a directory without one, which stays as it was", async () => {
+  test("refuses an open store or a directory without a store, and leaves it unchanged", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ports });
     await expect(repair(DIRECTORY, { ports })).rejects.toMatchObject({ code: "BITCASK_LOCKED" });

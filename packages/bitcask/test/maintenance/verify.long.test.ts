@@ -56,7 +56,7 @@ describe("verify", () => {
     expect(missed).toEqual([]);
   });
 
-  test("names the keys that lay in the damage, from the hint or from the record itself", async () => {
+  test("names the keys of damaged records, using the hint file or the record itself", async () => {
     const disk = await sampleStore();
     const fileSystem = new MemoryFileSystem({}, disk);
     const last =

@@ -9,6 +9,6 @@ describe.each(["levelled", "size-tiered"] as const)("%s compaction", (strategy) 
   testRandomLives("disk", [TUNINGS[strategy]], RUNS);
 });
 
-describe("other settings at each opening", () => {
+describe("a store that is reopened with different compaction settings each time", () => {
   testRandomLives("disk", Object.values(TUNINGS), RUNS);
 });

@@ -49,7 +49,7 @@ describe.each([
   ["a default memtable", 32_768, textKey],
   ["the largest run", LARGEST_RUN, binaryKey],
 ])("the filter of %s", (_, entries, keyFor) => {
-  it.each(TARGETS)("is within 1.5 times a false positive rate of %f", async (target) => {
+  it.each(TARGETS)("has a false positive rate of at most 1.5 times %f", async (target) => {
     const rate = await measureRate(target, entries, keyFor);
     expect(rate).toBeLessThan(1.5 * target);
     // Filters are rounded up to whole pages, which makes small ones better than their target.

@@ -26,7 +26,7 @@ describe(`runs against a map, TITAN_SEED=${seed}`, () => {
     ],
     ["long keys", 12, {}, (random) => "k".repeat(LENGTHS[random.nextInt(6)] ?? 0) + binary(random)],
     ["full-size blocks", 18, { memtableEntries: 256 }, (random) => binary(random) + binary(random)],
-  ])("agree after every commit: %s", async (_, rounds, settings, drawKey) => {
+  ])("the disk index matches a reference model after every commit: %s", async (_, rounds, settings, drawKey) => {
     const rig = await Rig.open(settings);
     const { random, model } = rig;
     rig.onProgress = () => assertHolds(rig.set, model);
@@ -70,7 +70,7 @@ describe(`runs against a map, TITAN_SEED=${seed}`, () => {
   });
 });
 
-describe("faults", () => {
+describe("under disk faults, the sorted runs of a disk index", () => {
   async function load(rig: Rig): Promise<void> {
     for (let round = 0; round < 8; round++) {
       await rig.flush(numbered(4, round, 5).set(nameOf(round + 1), undefined));

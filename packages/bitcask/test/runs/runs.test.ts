@@ -7,7 +7,7 @@ import { assertHolds, get, keyOf, nameOf, numbered, Rig } from "./rig.js";
 
 const CORRUPT = { code: "BITCASK_CORRUPT" };
 
-describe("reading runs", () => {
+describe("a reader of the disk index's sorted runs", () => {
   it("opens without I/O, and prefetches within the descriptor limit", async () => {
     const rig = await Rig.open({ cache: new BlockCache(2 ** 20) });
     await rig.flush(numbered(80));
@@ -23,7 +23,7 @@ describe("reading runs", () => {
     expect(rig.disk.openHandleCount).toBe(3);
   });
 
-  it("answers 99 % of misses from the filter", async () => {
+  it("answers 99% of lookups of absent keys from the filter alone", async () => {
     const rig = await Rig.open({ memtableEntries: 4096, cache: new BlockCache(2 ** 20) });
     await rig.flush(numbered(8700, 0, 2));
     for (const key of numbered(8000, 1, 2).keys()) assert.equal(get(rig.set, key), undefined);
@@ -99,7 +99,7 @@ describe("compaction", () => {
     assertHolds(rig.set, rig.model);
   });
 
-  it("continues a tree that was written with more tiered levels", async () => {
+  it("can continue from an LSM tree that was written with more tiered levels", async () => {
     const rig = await Rig.open({ memtableEntries: 256 });
     for (let round = 0; round < 36; round++) {
       if (round === 32) {
@@ -142,7 +142,7 @@ describe("compaction", () => {
 });
 
 describe("the block cache", () => {
-  it("keeps filters under a flood of data, and stays within a changing budget", () => {
+  it("keeps filters cached under heavy data reads, and stays within a changing memory budget", () => {
     const cache = new BlockCache(2 ** 21);
     for (let block = 0; block < 300; block++) cache.publish(cache.take(), 1, block, METADATA);
     for (let block = 0; block < 2000; block++) cache.publish(cache.take(), 2, block, DATA);

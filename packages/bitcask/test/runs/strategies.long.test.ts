@@ -40,7 +40,7 @@ async function assertSettles(rig: Rig): Promise<void> {
 describe(`a change of settings, TITAN_SEED=${seed}`, () => {
   const pairs = TUNING_NAMES.flatMap((from) => TUNING_NAMES.map((to) => [from, to] as const));
 
-  it.each(pairs)("keeps all entries and takes effect, from %s to %s", async (from, to) => {
+  it.each(pairs)("a change of compaction settings from %s to %s takes effect and keeps all entries", async (from, to) => {
     const rig = await Rig.open({ tuning: TUNINGS[from] });
     await write(rig, 24);
     await assertSettles(rig);
@@ -57,7 +57,7 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
   });
 
   it(
-    "is right after every commit, also if a failure and a power cut interrupt it",
+    "a change of compaction settings is correct after every commit, even after a failure and a power cut",
     async () => {
       const rig = await Rig.open();
       const { random } = rig;
@@ -90,7 +90,7 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     60_000 + CHANGES * 1_000,
   );
 
-  it("does not make flushes wait because the levels have become smaller", async () => {
+  it("a change of compaction settings that shrinks the levels does not stall flushes", async () => {
     const rig = await Rig.open({ tuning: TUNINGS["steep levels"] });
     await rig.flush(numbered(400));
     await rig.tree.compactAll();
@@ -100,7 +100,7 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     await assertSettles(rig);
   });
 
-  it("serves flushes first while a level that has become too small is drained", async () => {
+  it("flushes take priority while compaction drains a level that is over its new size limit", async () => {
     const rig = await Rig.open({ tuning: TUNINGS["steep levels"] });
     await rig.flush(numbered(600));
     await rig.tree.compactAll();
@@ -121,7 +121,7 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     expect(entriesLeft).toBeGreaterThan(300);
   });
 
-  it("merges nothing at an open without a strategy or level setting", async () => {
+  it("opening without a strategy or level setting triggers no compaction", async () => {
     const rig = await Rig.open({ tuning: TUNINGS.levelled });
     await rig.flush(numbered(4));
     await rig.tree.close();
@@ -137,7 +137,7 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     expect(rig.layout).toHaveLength(3);
   });
 
-  it("removes the levels that a higher growth makes unnecessary", async () => {
+  it("compaction removes the levels that a higher growth factor makes unnecessary", async () => {
     const rig = await Rig.open({ tuning: TUNINGS.levelled });
     await write(rig, 40);
     await assertSettles(rig);
@@ -148,7 +148,7 @@ describe(`a change of settings, TITAN_SEED=${seed}`, () => {
     expect(rig.layout).toHaveLength(2);
   });
 
-  it("drops tombstones that end up in the last allowed level", async () => {
+  it("compaction drops tombstones that end up in the last allowed level", async () => {
     const rig = await Rig.open();
     await rig.flush(numbered(2).set(nameOf(5), undefined));
     await rig.tree.close();

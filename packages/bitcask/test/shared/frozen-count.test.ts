@@ -17,7 +17,7 @@ async function open(stepKeys: number | undefined) {
   return pair;
 }
 
-test("the owner counts in steps, all in the snapshot of the transaction", async () => {
+test("a shared store's owner counts keys in steps, all from the transaction's snapshot", async () => {
   const { owner, follower } = await open(2);
   const count = async (tx: object): Promise<unknown> => {
     await owner.delete("k5");
@@ -27,7 +27,7 @@ test("the owner counts in steps, all in the snapshot of the transaction", async 
   expect(await follower.transaction(count, { readOnly: true })).toEqual([10, 6, 5, 0, 0]);
 });
 
-test("a transaction has no owner-side count if the owner is older or the transaction may write", async () => {
+test("a transaction's count is not delegated to the owner if that is an older release or the transaction may write", async () => {
   const { follower } = await open(undefined);
   const count = (tx: object): Promise<unknown> => (tx as Counting)[COUNT]!({});
   expect(await follower.transaction(count, { readOnly: true })).toBeUndefined();

@@ -5,7 +5,7 @@ import { NodeFileSystem } from "../../src/index.js";
 import { newDirectory, open } from "./rig.js";
 
 test.each([1, 2])(
-  "the next owner keeps entries held although %d writes of the holds file failed",
+  "take() reservations survive a change of owner although %d writes of the reservations file failed",
   async (count) => {
     let failures = 0;
     class Disk extends NodeFileSystem {

@@ -6,7 +6,7 @@ import { newDirectory, open } from "./rig.js";
 test.each<[string, (db: SharedBitcask) => Promise<unknown>]>([
   ["an update", (db) => db.update("k", (old) => `${old}+`)],
   ["a transaction", (db) => db.transaction(async (tx) => tx.put("k", `${await tx.get("k")}+`))],
-])("%s runs again if its decided commit is lost and then conflicts", async (_, change) => {
+])("%s is retried if its accepted commit is lost and then conflicts", async (_, change) => {
   const db = await open(newDirectory());
   const spy = vi.spyOn(Handle.prototype, "call");
   onTestFinished(() => spy.mockRestore());

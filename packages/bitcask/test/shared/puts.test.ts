@@ -29,7 +29,7 @@ test.each(["owner", "follower"] as const)("the %s refuses a lone surrogate", asy
   expect(await db.has("k")).toBe(false);
 });
 
-test("a put keeps its own sync mode where the owner has another", async () => {
+test("a follower's put uses its own sync mode even if the owner has a different one", async () => {
   const directory = newDirectory();
   const owner = await open(directory, { sync: "never" });
   const follower = await open(directory, { sync: "always" });

@@ -125,7 +125,7 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     },
   );
 
-  test("a deleteRange that continues keeps later writes", async () => {
+  test("a resumed deleteRange does not delete later writes", async () => {
     const { directory, arm } = await startFaulty(`if (n === 3) { ${ENDS.after} }`);
     const db = await open(directory);
     await db.putMany(range(5000).map((at) => [`k${at}`, "5"] as const));
@@ -201,7 +201,7 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     },
   );
 
-  test("commits that were decided and lost run again if their reads have changed", async () => {
+  test("transactions whose accepted commits were lost are retried if their reads have changed", async () => {
     const { directory, arm } = await startFaulty(
       `process.getBuiltinModule("child_process").execSync("sleep 0.3"); ${DIE}`,
     );
@@ -235,7 +235,7 @@ describe.runIf(isLinux)("when the owner is killed", () => {
   });
 });
 
-test("confirmed receipts do not pile up, and a handover leaves none", async () => {
+test("acknowledged write receipts do not accumulate, and a change of owner leaves none behind", async () => {
   const { directory, owner, follower } = await openPair();
   const files = () => readdirSync(directory).filter((name) => /^(lock\.\w+$|receipts)/.test(name));
   for (const _ of range(50)) {
@@ -247,7 +247,7 @@ test("confirmed receipts do not pile up, and a handover leaves none", async () =
   expect(files()).toEqual([]);
 });
 
-test("a running owner removes taken values from current and sealed receipts", async () => {
+test("a running owner removes values returned by take() from current and sealed write receipt files", async () => {
   let aheadMs = 0;
   const clock = {
     monotonicMs: () => performance.now(),

@@ -6,7 +6,7 @@ import { changesOf } from "../../src/api/bitcask.js";
 import { Bitcask } from "../../src/index.js";
 import { SideFile } from "../../src/shared/owner/side-file.js";
 
-test("appending to the holds file fails once an older copy has been written over it", async () => {
+test("appending to the take() reservations file fails after an older copy has overwritten it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "bitcask-side-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const db = await Bitcask.open(folder, { sync: "never" });

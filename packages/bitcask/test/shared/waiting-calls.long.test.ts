@@ -24,7 +24,7 @@ test.runIf(isLinux)("a call's timeoutMs overrides the store's shorter timeout", 
   expect(await plain).toMatchObject({ code: "BITCASK_TIMEOUT" });
 });
 
-test.runIf(isLinux)("a timeout says that the caller itself was blocked", async () => {
+test.runIf(isLinux)("a timeout error says so if the calling process itself was blocked", async () => {
   const { directory, owner } = await startOwner();
   const clock = new ManualClock();
   const db = await open(directory, { ports: { clock } });

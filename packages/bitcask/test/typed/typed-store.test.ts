@@ -30,7 +30,7 @@ const ports = () => ({
   random: undefined,
 });
 
-test("every read of a typed store and of its snapshots decodes", async () => {
+test("every read method of a typed store and of its snapshots returns decoded values", async () => {
   await using db = await Bitcask.open<User>("/db", { values: "json", ports: ports() });
   expectTypeOf(db).toEqualTypeOf<TypedBitcask<User>>();
   await db.put("a", ada, { ttlMs: 50, sync: undefined });
@@ -48,7 +48,7 @@ test("every read of a typed store and of its snapshots decodes", async () => {
   }
 });
 
-test("the options decide the types, and without them the store is one of bytes", async () => {
+test("the options determine the key and value types, which default to bytes", async () => {
   await using plain = await Bitcask.open("/db", { values: undefined, ports: ports() });
   expectTypeOf(plain).toEqualTypeOf<Bitcask>();
   expectTypeOf<ReturnType<typeof Bitcask.open>>().toEqualTypeOf<Promise<Bitcask>>();
@@ -64,7 +64,7 @@ test("the options decide the types, and without them the store is one of bytes",
   expect(db.getSync("a")).toBe("0");
 });
 
-test("closing a view does nothing, and closing the store ends its views", async () => {
+test("closing a view has no effect, and closing the store invalidates its views", async () => {
   const options = { values: "string", ports: ports() } as const;
   const db = await Bitcask.open("/db", options);
   const view = db.view();
@@ -76,7 +76,7 @@ test("closing a view does nothing, and closing the store ends its views", async 
   expect(reader.getSync("a")).toBe("1");
 });
 
-test("a schema checks what is written, and what an older program wrote", async () => {
+test("a schema validates new writes, and values that an older program wrote", async () => {
   await using db = await Bitcask.open("/db", { values: userSchema, ports: ports() });
   expectTypeOf(db.getSync("a")).toEqualTypeOf<User | undefined>();
   await expect(db.put("a", {} as User)).rejects.toThrow(TypeError);

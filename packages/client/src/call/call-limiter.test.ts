@@ -5,7 +5,7 @@ import { CallLimiter } from "./call-limiter.js";
 
 const never = new AbortController().signal;
 
-test("free slots are granted at once, and later ones in queue order", async () => {
+test("free concurrency slots are granted at once, and waiting calls get theirs in queue order", async () => {
   const limiter = new CallLimiter(2, 10);
   expect([limiter.tryAcquire(), limiter.tryAcquire(), limiter.tryAcquire()]).toEqual([
     true,

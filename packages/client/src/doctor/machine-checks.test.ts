@@ -30,6 +30,6 @@ test.each([
   ["a minority of voters", { a: [voter, voter, {}], b: [voter, voter], c: [voter] }],
   ["the voters of a single machine", { a: [voter, voter, voter] }],
   ["the only voter of two nodes", { a: [voter], b: [{}] }],
-])("there is no warning for %s", (_what, machines) => {
+])("doctor's machine checks give no warning for %s", (_what, machines) => {
   expect(check(machines)).toEqual([]);
 });

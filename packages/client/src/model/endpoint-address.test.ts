@@ -31,7 +31,7 @@ test.each([
   expect(() => parseEndpoint(text)).toThrow(RangeError);
 });
 
-test("https:// is accepted, and what is not a string is a TypeError", () => {
+test("an https:// endpoint is accepted, and a non-string endpoint throws a TypeError", () => {
   expect(parseEndpoint("https://host").address).toBe("host:7420");
   expect(() => parseEndpoint(7420 as unknown as string)).toThrow(TypeError);
 });

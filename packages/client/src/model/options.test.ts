@@ -33,7 +33,7 @@ test("duplicate endpoints are merged", () => {
   expect(endpoints.map(({ address }) => address)).toEqual(["a:7420", "b:7420"]);
 });
 
-test("a base delay above the default maximum raises the maximum", () => {
+test("a base retry delay above the default maximum delay raises that maximum", () => {
   expect(resolveOptions({ retry: { baseDelayMs: 3_000 } }).retry.maxDelayMs).toBe(3_000);
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { systemClock } from "./ports.js";
 
-test("a wait of months does not end at once, and can be cancelled", async () => {
+test("a timer of several months does not fire immediately, and can be cancelled", async () => {
   const fired: string[] = [];
   const cancel = systemClock.schedule(90 * 86_400_000, () => fired.push("months"));
   await new Promise<void>((resolve) => {

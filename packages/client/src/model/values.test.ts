@@ -7,7 +7,7 @@ import { keyFromBytes, keyToBytes } from "./keys.js";
 const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 describe(`with TITAN_SEED=${seed}`, () => {
-  test("every well-formed string comes back, byte-order mark and NUL included", () => {
+  test("every well-formed string round-trips, including a byte order mark and NUL", () => {
     fc.assert(
       fc.property(fc.string({ unit: "binary" }), (text) => {
         expect(stringValues.decode(stringValues.encode(text))).toBe(text);
@@ -18,7 +18,7 @@ describe(`with TITAN_SEED=${seed}`, () => {
     expect(stringValues.decode(stringValues.encode("\ufeffa\0"))).toBe("\ufeffa\0");
   });
 
-  test("every JSON value comes back", () => {
+  test("every JSON value round-trips", () => {
     const codec = jsonValues();
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
@@ -28,7 +28,7 @@ describe(`with TITAN_SEED=${seed}`, () => {
     );
   });
 
-  test("text is decoded exactly when it is UTF-8", () => {
+  test("bytes decode as text if and only if they are valid UTF-8", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const isUtf8 = Buffer.compare(Buffer.from(Buffer.from(bytes).toString()), bytes) === 0;
@@ -41,7 +41,7 @@ describe(`with TITAN_SEED=${seed}`, () => {
   });
 });
 
-test("what a codec cannot hold is refused", () => {
+test("a value that a codec cannot encode is refused", () => {
   expect(() => stringValues.encode("\ud800")).toThrow(RangeError);
   expect(() => stringValues.encode(1 as unknown as string)).toThrow(TypeError);
   expect(() => bytesValues.encode("text" as unknown as Uint8Array)).toThrow(TypeError);

@@ -29,7 +29,7 @@ test("bytes are encoded, decoded and ordered as by Buffer", () => {
   fc.assert(property, RUNS);
 });
 
-test("bytes are copied, an ArrayBuffer is viewed, and damaged text does not throw", () => {
+test("the byte helpers copy bytes, view an ArrayBuffer without copying, and do not throw on malformed text", () => {
   const source = Uint8Array.of(1, 2, 3);
   const [copy, view] = [Bytes.from(source), Bytes.from(source.buffer, 1, 2)];
   source[1] = 9;

@@ -37,7 +37,7 @@ async function resultOf<T>(promise: Promise<T>, advanceMs = 0): Promise<T | Erro
   return result;
 }
 
-test("nothing is dialled before it is needed, and then one endpoint only", async () => {
+test("the pool connects only on demand, and then to a single endpoint", async () => {
   const pool = poolOf("a", "b");
   expect(pool.current()).toBeUndefined();
   expect(transport.dialled).toEqual([]);
@@ -47,7 +47,7 @@ test("nothing is dialled before it is needed, and then one endpoint only", async
   expect(transport.dialled).toEqual(["a:7420"]);
 });
 
-test("a link that is up is not connected again", async () => {
+test("an established connection is reused", async () => {
   transport.reach.set("a:7420", "silent");
   const pool = poolOf("a", "b");
   const round = pool.connect();
@@ -67,7 +67,7 @@ test("ten thousand waiting calls share one connection attempt", async () => {
   expect(transport.open).toBe(1);
 });
 
-test("a refusal moves on to the next endpoint at once", async () => {
+test("after a refused connection, the next endpoint is tried immediately", async () => {
   transport.reach.set("a:7420", "refused");
   const pool = poolOf("a", "b");
   const { link } = await pool.connect();
@@ -93,7 +93,7 @@ test("when every endpoint fails, the error names each with its reason", async ()
   );
 });
 
-describe("an endpoint that failed is left alone", () => {
+describe("a failed endpoint is not retried", () => {
   test("until its back-off ends, which doubles up to a second", async () => {
     transport.reach.set("a:7420", "refused");
     const pool = poolOf("a");
@@ -131,7 +131,7 @@ describe("an endpoint that failed is left alone", () => {
     expect(transport.open).toBe(0);
   });
 
-  test("and starts afresh once a call on it succeeds", async () => {
+  test("and its backoff is reset once a call to it succeeds", async () => {
     const pool = poolOf("a");
     const waits: number[] = [];
     for (let n = 0; n < 4; n++) {
@@ -165,7 +165,7 @@ test("deprioritizing an endpoint prefers the next, without disconnecting the fir
   expect(transport.open).toBe(2);
 });
 
-test("one endpoint can be asked for by its address", async () => {
+test("a specific endpoint can be requested by its address", async () => {
   const pool = poolOf("a", "b");
   await pool.connect();
   expect((await pool.routeTo("b:7420"))?.link.endpoint.host).toBe("b");
@@ -173,7 +173,7 @@ test("one endpoint can be asked for by its address", async () => {
 });
 
 describe("close", () => {
-  test("drops connections and ends attempts and waits", async () => {
+  test("closes all connections, and cancels connection attempts and waiting calls", async () => {
     transport.reach.set("b:7420", "silent");
     const pool = poolOf("a");
     await pool.connect();

@@ -16,7 +16,7 @@ function leadersOf(topology: Topology): (string | undefined)[] {
   return KEYS.map((key) => topology.leaderOf(key)?.address);
 }
 
-describe("a topology", () => {
+describe("the client's view of the cluster topology", () => {
   test("knows no leader before it has a map", () => {
     expect(leadersOf(new Topology())).toEqual([undefined, undefined]);
   });
@@ -36,13 +36,13 @@ describe("a topology", () => {
     expect(leadersOf(topology)).toEqual(["n1:7420", "n3:7420"]);
   });
 
-  test("is out of date when a node or a shard is named that it does not have", () => {
+  test("is marked stale when a response names an unknown node or shard", () => {
     const topology = learned(clusterMap({ leaders: [1, 2] }));
     expect([topology.hint(0, 4), topology.hint(2, 1)]).toEqual([false, false]);
     expect(leadersOf(topology)).toEqual(["n1:7420", "n2:7420"]);
   });
 
-  test("forgets what a node led", () => {
+  test("can forget the shard leaderships of a node", () => {
     const topology = learned(clusterMap({ leaders: [1, 2] }));
     topology.forget("n2:7420");
     expect(leadersOf(topology)).toEqual(["n1:7420", undefined]);

@@ -29,7 +29,7 @@ function poolOf(...hosts: string[]) {
   return { clock, pool };
 }
 
-test("a lookup does not count against the connect timeout, and errors name it", async () => {
+test("a DNS lookup does not count against the connect timeout, and errors mention the lookup", async () => {
   const { clock, pool } = poolOf("slow");
   const route = pool.connect();
   await clock.advanceAsync(5_000);
@@ -38,14 +38,14 @@ test("a lookup does not count against the connect timeout, and errors name it", 
   expect((await route).connection.isUp()).toBe(true);
 });
 
-test("a slow lookup does not keep calls from an endpoint that comes back", async () => {
+test("a slow DNS lookup does not keep calls from using an endpoint that has recovered", async () => {
   const { clock, pool } = poolOf("slow", "back");
   const route = pool.connect();
   await clock.advanceAsync(20_000);
   expect((await route).link.endpoint.host).toBe("back");
 });
 
-test("closing ends the wait for a lookup", async () => {
+test("closing ends the wait for a DNS lookup", async () => {
   const { pool } = poolOf("slow");
   const route = pool.routeTo("slow:7420");
   pool.close();

@@ -13,7 +13,7 @@ const UNAVAILABLE = 14;
 const RESOURCE_EXHAUSTED = 8;
 
 describe("codes", () => {
-  test("every reason of the contract has a code of the closed set", () => {
+  test("every error reason in the protocol maps to one of the defined error codes", () => {
     const known: readonly string[] = CLIENT_ERROR_CODES;
     for (const reason of ERROR_REASONS) {
       const { code } = classifyFailure(failure(2, reason), READ);
@@ -31,7 +31,7 @@ describe("codes", () => {
     }
   });
 
-  test("a reset stream is an unavailable server, an internal error is not", () => {
+  test("a stream reset is classified as an unavailable server, but an internal error is not", () => {
     const reset = failure(13, undefined, { message: "Received RST_STREAM with code 2" });
     expect(classifyFailure(reset, READ)).toMatchObject({ code: "CLIENT_UNAVAILABLE", retry: true });
     expect(classifyFailure(failure(13), READ)).toMatchObject({
@@ -95,13 +95,13 @@ describe("outcomes", () => {
     },
   );
 
-  test("a call that was never sent is not applied, and sent again", () => {
+  test("a call that was never sent is reported as not applied, and is retried", () => {
     const init = { status: UNAVAILABLE, message: "", info: undefined, retryAfterMs: undefined };
     const verdict = classifyFailure(new RpcFailure({ ...init, neverSent: true }), WRITE);
     expect(verdict).toMatchObject({ outcome: "not-applied", retry: true, endpoint: "broken" });
   });
 
-  test("a read is never applied", () => {
+  test("a failed read always has the outcome not-applied", () => {
     expect(classifyFailure(failure(UNAVAILABLE), READ).outcome).toBe("not-applied");
   });
 });
@@ -133,7 +133,7 @@ test("a broken endpoint is distinguished from one that should only be deprioriti
   expect(classifyFailure(failure(RESOURCE_EXHAUSTED, "OVERLOADED"), READ).endpoint).toBe("fine");
 });
 
-test("the caller's error carries everything that the server said", () => {
+test("the caller's error includes all details that the server sent", () => {
   const cause = failure(RESOURCE_EXHAUSTED, "OVERLOADED", { outcome: "unknown", retryAfterMs: 7 });
   const error = toClientError(cause, classifyFailure(cause, WRITE), {
     endpoint: "n1:7420",

@@ -2,7 +2,7 @@ import type { ClientHttp2Session } from "node:http2";
 import { expect, test } from "vitest";
 import { answerPingsByData } from "./grpc-internals.js";
 
-test("a ping whose answer waits behind large responses is answered by their data, once", () => {
+test("incoming response data counts once as the answer to a ping that is stuck behind large responses", () => {
   const sent: ((error: Error | null) => void)[] = [];
   const ping = (callback: (error: Error | null) => void): boolean => sent.push(callback) > 0;
   const session = { ping } as unknown as ClientHttp2Session;

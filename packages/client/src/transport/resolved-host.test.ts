@@ -8,7 +8,7 @@ import { resolveOptions } from "../model/options.js";
 import { systemClock } from "../model/ports.js";
 import { createGrpcTransport } from "./grpc-transport.js";
 
-test("connections share a lookup, try both address families and send the name", async () => {
+test("connections share one DNS lookup, try both IPv4 and IPv6, and send the host name", async () => {
   const seen: unknown[] = [];
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());

@@ -23,7 +23,7 @@ function createStream() {
   return { shared, watch };
 }
 
-test("the window of a fast reader grows, and shrinks again when the reader slows down", () => {
+test("a watch's flow control window grows for a fast reader, and shrinks when the reader slows down", () => {
   const { read } = createStream().watch();
   expect(read(500)).toBe(CREDIT_BYTES + SHARED_CREDIT_BYTES / 2);
   const slow = read(1_000, { msPerFrame: 600 });
@@ -35,7 +35,7 @@ test("a watch reader that never waits for frames keeps its initial flow control 
   expect(createStream().watch().read(500, { waits: false })).toBe(CREDIT_BYTES);
 });
 
-test("the watches of a stream share a bounded credit, and give it back when they end", () => {
+test("the watches of a stream share a bounded flow control credit, and release it when they end", () => {
   const { shared, watch } = createStream();
   const watches = Array.from({ length: 50 }, watch);
   const extra = watches.reduce((sum, { read }) => sum + read(500) - CREDIT_BYTES, 0);

@@ -60,7 +60,7 @@ test("watches share a stream and a frame, but each gets its own copy of the byte
   expect([signals.length, requests.map(({ starts }) => starts.length)]).toEqual([1, [3]]);
 });
 
-test("credit is given for what was read, so an unread watch holds up no other", async () => {
+test("flow control credit is granted as events are read, so an unread watch blocks no other", async () => {
   const { requests, respond, watch } = connect();
   const [, reading] = [watch(), watch()];
   const frame = frameOf(5, 200_000);
@@ -70,7 +70,7 @@ test("credit is given for what was read, so an unread watch holds up no other", 
   expect(requests.flatMap(({ credits }) => credits)).toEqual([{ id: 2, bytes: frame.length }]);
 });
 
-test("a watch gets its frames before its end, which leaves the others running", async () => {
+test("a watch receives its pending frames before it ends, and the other watches keep running", async () => {
   const { respond, server, watch } = connect();
   const [failed, ended, running] = [watch(), watch(), watch()];
   const deliveries = [{ id: 1 }, { id: 2 }, { id: 3 }];
@@ -84,7 +84,7 @@ test("a watch gets its frames before its end, which leaves the others running", 
   await expect(running.next()).rejects.toMatchObject({ status: STATUS.UNAVAILABLE });
 });
 
-test("a signal cancels its watch, even before it was sent, and the last one ends the stream", async () => {
+test("an abort cancels its watch, even before it is sent, and cancelling the last watch ends the stream", async () => {
   const { requests, signals, stream, watch } = connect();
   const ends = [1, 2, 3].map(() => new AbortController());
   const waits = Promise.allSettled(ends.map(({ signal }) => watch(signal).next()));

@@ -181,7 +181,7 @@ describe("gaps", () => {
     expect(await rig.restored(rig.nowMs)).toEqual(rig.state());
   });
 
-  test("a cluster that went back to an earlier state gets a full backup", async () => {
+  test("a cluster that was rolled back gets a new full backup", async () => {
     const { rig } = await started();
     rig.log.length = 1;
     rig.epoch += 1;
@@ -269,7 +269,7 @@ describe("damage", () => {
     expect(await rig.restored("latest")).toEqual(rig.state());
   });
 
-  test("a function for ordinary backups explains that it was given a continuous one", async () => {
+  test("a function for ordinary backups fails with an explanation when given a continuous backup", async () => {
     const { rig } = await started();
     await expect(verifyBackup(rig.storage)).rejects.toThrow("is a continuous backup");
   });

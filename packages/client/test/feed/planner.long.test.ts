@@ -99,7 +99,7 @@ async function expectRefusal(rig: Rig, at: number, label: string): Promise<void>
 }
 
 test.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
-  "with any file damaged, exactly the moments listed after a verification restore (seed %i)",
+  "with any file damaged, exactly the times that verification lists are restorable (seed %i)",
   async (seed) => {
     const draw = drawsOf(seed);
     const { rig, moments } = await history(draw);

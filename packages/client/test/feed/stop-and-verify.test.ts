@@ -8,7 +8,7 @@ import { Rig } from "./rig.js";
 test.each([
   ["verification", verifyFeed, /data\.titan/],
   ["list", inspectFeed, /^index\/./],
-])("a %s does not report files that retention deletes as damage", async (_, read, slow) => {
+])("a %s does not report files deleted by retention as damaged", async (_, read, slow) => {
   const rig = new Rig();
   const follower = rig.follow({ keep: 1, fullIntervalMs: 5_000 });
   await rig.busy(3);

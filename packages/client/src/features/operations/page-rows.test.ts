@@ -20,7 +20,7 @@ function open(decode: (item: number) => unknown = (item) => item) {
   return { rows: new PageRows(pages()), events };
 }
 
-test("calls made at once are answered in order, without skipped rows", async () => {
+test("concurrent next() calls on a row iterator resolve in order, and skip no rows", async () => {
   const { rows } = open((item) => (item === 3 ? SKIPPED : item === 1 ? Promise.resolve(1) : item));
   const results = await Promise.all(Array.from({ length: 6 }, () => rows.next()));
   expect(results).toEqual([row(1), row(2), row(4), row(5), DONE, DONE]);
