@@ -11,7 +11,7 @@ test.each([
   ["a listed rename", "new Dice();", "new TestRandom();"],
   ["an added test or declaration", block(A), block(`const c = 1; ${B}${A}`)],
   ["an added block", block(A + B), block(A) + block(A + B)],
-])("%s is no change of a released test", (_, released, later) => {
+])("%s does not count as a change to a released test", (_, released, later) => {
   expect(changedParts(released, later)).toEqual([]);
 });
 
@@ -24,11 +24,11 @@ test.each([
   ["another order of statements", "open(); close();", "close(); open();"],
   ["an added hook", block(A), block(HOOK + A)],
   ["a deleted file", "", undefined],
-])("%s is a change of a released test", (_, released, later) => {
+])("%s counts as a change to a released test", (_, released, later) => {
   expect(changedParts(released, later)).not.toEqual([]);
 });
 
-test("a changed test leaves its neighbours unchanged", () => {
+test("changing one test does not mark the adjacent tests as changed", () => {
   const released = block(HOOK + A + B);
   const changes = changedParts(released, released.replace("a()", "c()"));
   expect(changes.map(({ start, end }) => released.slice(start, end))).toEqual([A]);

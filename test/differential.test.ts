@@ -17,7 +17,7 @@ const failure = (message: string, fields: object) => Object.assign(new Error(mes
 const differ = (before: unknown, after: unknown) =>
   changesBetween(normalize(before), normalize(after)).length > 0;
 
-describe("the comparison", () => {
+describe("the differential comparison", () => {
   test.each<[string, unknown, unknown]>([
     [
       "a field that a record gains",
@@ -39,7 +39,7 @@ describe("the comparison", () => {
     ["the time that a run takes", { ttlMs: 86_400_000 }, { ttlMs: 86_000_000 }],
   ])("ignores %s", (_, before, after) => expect(differ(before, after)).toBe(false));
 
-  test("finds a break after an accepted difference, but not the consequences of that difference", async () => {
+  test("finds an incompatibility after an accepted difference, but ignores that difference's consequences", async () => {
     const run = async ({ steps }: Program) => {
       const newer = [{ stored: { k: 1 } }, steps.length === 3 ? { result: 1 } : {}, { result: 2 }];
       return [steps.map(() => observed({})), steps.map(({ id }) => observed(newer[id]!))];

@@ -61,7 +61,7 @@ test("every relative link and anchor in the Markdown files resolves", () => {
   expect(brokenLinks(files, (file) => readFileSync(join(ROOT, file), "utf8"))).toEqual([]);
 });
 
-test("a missing file or heading is found, and code and foreign links are left alone", () => {
+test("the link check finds a missing file or heading, and ignores code and external links", () => {
   const pages: Record<string, string> = {
     "a.md": "# The `put` call\n## Twice\n## Twice\n```sh\n# comment\n[x](code.md)\n```\n",
     "docs/b.md": [

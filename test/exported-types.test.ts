@@ -18,7 +18,7 @@ function folderWith(files: Record<string, string>): string {
 }
 
 describe.each(["import", "require"])("through %s", (condition) => {
-  test.each(LIBRARIES)("$name exports each type that it mentions", ({ exports, repository }) => {
+  test.each(LIBRARIES)("$name exports every type that its public API references", ({ exports, repository }) => {
     const entries = Object.values<Record<string, { types: string }>>(exports)
       .flatMap((target) => target[condition]?.types ?? [])
       .map((path) => join(ROOT, repository.directory, path));
@@ -28,7 +28,7 @@ describe.each(["import", "require"])("through %s", (condition) => {
   });
 });
 
-test("the check follows members, base types, values and other files", () => {
+test("the type export check follows members, base types, values and other files", () => {
   const folder = folderWith({
     "chunk.d.cts": "export interface Base { nested: Nested } export type Nested = 1;",
     "index.d.cts": `

@@ -64,7 +64,7 @@ test("every published package has a README", () => {
   expect(missing.filter((file) => !file.startsWith(join("apps", "bench")))).toEqual([]);
 });
 
-test("every fence names a language that this test knows how to run", () => {
+test("every fenced code block names a language that this test can run", () => {
   const passive = ["json", "proto", "yaml", "mermaid"];
   const unknown = snippets.filter(
     ({ language }) => !["ts", "js", "sh", "python", ...passive].includes(language),

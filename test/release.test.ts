@@ -48,7 +48,7 @@ test("all files have the project's names and version; `npm run metadata` updates
   }
 });
 
-test("the version is above every release; `npm run release:next` raises it", () => {
+test("the current version is higher than every released one; `npm run release:next` raises it", () => {
   const [version] = readProject().version.split("-");
   expect(readReleases()[0]).toEqual({ version: "0.0.1", commit: "e77ed7d" });
   for (const release of readReleases()) {
@@ -68,7 +68,7 @@ test("the last release has its compatibility tests", () => {
   expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
 });
 
-test("without a release's commit, its tests are skipped with the reason, but fail in CI", () => {
+test("if a release's commit is missing, its compatibility tests are skipped with a reason, but fail in CI", () => {
   const missing = "0".repeat(40);
   const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { TestTotals } from "../scripts/check/test-totals.mjs";
 
-test("each suite prints one line, and the summary adds them up", () => {
+test("each test suite prints one line of totals, and the summary adds them up", () => {
   const totals = new TestTotals();
   const printed = [
     "@titan/ring:build: ESM Build success",

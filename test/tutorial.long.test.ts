@@ -13,7 +13,7 @@ import { ROOT } from "./support/readme-workshop.js";
 const PAGE = "docs/start.md";
 const SEPARATOR = "end-of-block\n";
 
-test("the tutorial's commands succeed and print what it shows", async () => {
+test("the tutorial's commands succeed and print the output that the tutorial shows", async () => {
   const blocks = snippetsOf(PAGE, readFileSync(join(ROOT, PAGE), "utf8"));
   const addresses = await freeAddresses(10);
   const script = blocks

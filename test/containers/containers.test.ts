@@ -69,7 +69,7 @@ async function expectScraped(): Promise<void> {
   expect(await api("rules")).toContain('"name":"Titan');
 }
 
-test("the image adds at most 40 MB to its base", () => {
+test("the container image adds at most 40 MB to its base image", () => {
   process.stdout.write(`The image adds ${(titan.addedBytes / 1e6).toFixed(1)} MB.\n`);
   expect(titan.addedBytes).toBeGreaterThan(1e6);
   expect(titan.addedBytes).toBeLessThanOrEqual(40e6);
@@ -116,7 +116,7 @@ test("without a profile, compose.yaml keeps its released services, ports and vol
   ]);
 });
 
-test("one node serves as an unknown user on a read-only root, and keeps its data", async () => {
+test("a single node runs as an arbitrary user on a read-only root file system, and keeps its data", async () => {
   const project = compose("compose.single.yaml");
   const user = "54321:54321";
   const first = start(project, "node1", { user });
@@ -174,7 +174,7 @@ test("distkv's commands and variables start a cluster, and its seeds alone are r
   expect([await second.stop(), await first.stop()]).toEqual([0, 0]);
 });
 
-test("hooks export settings in order, and a failing hook stops the start", async () => {
+test("startup hooks export settings in order, and a failing hook aborts the start", async () => {
   const source = join(SANDBOX, "hooks");
   mkdirSync(source);
   writeFileSync(join(source, "10 first.sh"), 'ZONE="east$UNSET"; set -- other');
@@ -223,7 +223,7 @@ test("the development nodes export traces by each OTLP protocol", async () => {
   expect(received["application/json"]).toContain("orders-store");
 });
 
-test("nginx and Prometheus work with the shipped files", async () => {
+test("nginx and Prometheus work with the shipped configuration files", async () => {
   const project = compose("compose.yaml", "--profile=proxy", "--profile=monitoring");
   const nodes = NODES.map((name) => start(project, name));
   start(project, "prometheus");

@@ -83,7 +83,7 @@ async function install(name: string) {
   };
 }
 
-test("Next.js serves two routes through edits and a production build", async () => {
+test("a Next.js app serves two routes across source edits and in a production build", async () => {
   const app = await install("next");
   const visit = async () => JSON.parse(await app.ask("/api/visits", "POST")).visits;
   const dev = await app.start("dev", "--hostname", "127.0.0.1");
@@ -105,7 +105,7 @@ test("Next.js serves two routes through edits and a production build", async () 
   expect(await app.ask("/")).toContain("Edited: 4");
 });
 
-test("Vite keeps counting after hot reloads", async () => {
+test("a Vite app keeps its stored counter across hot reloads", async () => {
   const app = await install("vite");
   await app.start("dev", "--host", "127.0.0.1", "--port", app.port);
   let count = 0;
@@ -124,7 +124,7 @@ test("Vite keeps counting after hot reloads", async () => {
   }
 });
 
-test("two pm2 workers share one count, also through a reload", async () => {
+test("two pm2 workers share one counter, even across a reload", async () => {
   const app = await install("pm2");
   const pm2 = (...args: string[]) => app.run("node_modules/.bin/pm2", ...args);
   // This ends the daemon of this test's PM2_HOME.

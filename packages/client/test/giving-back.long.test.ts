@@ -39,7 +39,7 @@ test("calls share one listener on a signal, which is removed when the last call 
   expect(listenersOn(signal)).toBe(0);
 });
 
-test("an abort reaches exactly the calls that are still waiting", () => {
+test("an abort cancels exactly the calls that are still pending", () => {
   const stop = new AbortController();
   const reported: string[] = [];
   onAbort(stop.signal, () => reported.push("a"));
@@ -75,7 +75,7 @@ test("any number of finished or abandoned scans does not break the connection fo
   await write;
 });
 
-test("a retired connection finishes its calls, however long they take", async () => {
+test("a connection that is being replaced finishes its calls, however long they take", async () => {
   const node = await startNode();
   const hold = gate();
   node.misbehave = () => hold.opened;

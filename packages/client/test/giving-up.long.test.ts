@@ -97,7 +97,7 @@ describe.each(Object.entries(CALLS))(
       { by: "abort", closes: false, exactlyOnce: true },
       { by: "abort", closes: true, exactlyOnce: false },
       { by: "close", closes: true, exactlyOnce: false },
-    ])("whenever the caller gives up: %o", async ({ by, closes, exactlyOnce }) => {
+    ])("at whatever point the caller aborts or times out: %o", async ({ by, closes, exactlyOnce }) => {
       for (let ms = 1; ms < 150; ms += 1) {
         const { server, client, other, finish, taken } = setUp({ exactlyOnce });
         const { clock } = server.ports;
@@ -134,7 +134,7 @@ test.each(["lock", "lease.put", "snapshot"])(
   },
 );
 
-test("a lock whose answer was lost is released after an outage", async () => {
+test("a lock whose acquire response was lost is released after an outage", async () => {
   const { server, client, finish, taken } = setUp();
   await finish(client.get(KEY));
   server.failNext({ method: "compareAndSet", outcome: "applied" });
@@ -146,7 +146,7 @@ test("a lock whose answer was lost is released after an outage", async () => {
   expect(await taken()).toEqual(NOTHING);
 });
 
-test("a request that gave up does not free the lock of the next holder", async () => {
+test("an abandoned lock request does not release the next holder's lock", async () => {
   const { server, client, other, delays, finish } = setUp();
   await finish(client.get(KEY));
   delays.push(3_500);

@@ -128,7 +128,7 @@ test("keepalives continue after a GOAWAY, and the call in flight is answered", a
   expect(await put(channel)).toMatchObject({ revision: 0 });
 });
 
-test("a channel without the expected fields causes one warning", () => {
+test("a grpc-js channel without the expected internal fields causes one warning", () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   keepAliveWhileDraining({} as Channel);

@@ -31,7 +31,7 @@ test("close does not wait for an unreachable server, and a release reports its f
   await expect(lock.release()).rejects.toMatchObject({ name: "ClientError" });
 });
 
-test("close does not release anything twice", async () => {
+test("close does not release a lock, leadership or lease twice", async () => {
   await using server = createTestServer();
   const client = server.client();
   await (await client.lock("lock")).release();

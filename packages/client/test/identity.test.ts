@@ -102,7 +102,7 @@ describe("a cluster that was recreated at the same addresses", () => {
   });
 });
 
-test("endpoints of two clusters are refused before anything is asked of one of them", async () => {
+test("endpoints that belong to two different clusters are refused before any call is sent", async () => {
   transport.map = (address) => {
     const number = address === "n1:7420" ? 1 : 2;
     return clusterMap({ leaders: [number], nodes: [number], clusterId: `c${number}` });
@@ -116,7 +116,7 @@ test("endpoints of two clusters are refused before anything is asked of one of t
   expect(transport.open).toBe(0);
 });
 
-test("an endpoint may be an alias of a node, and one that is down does no harm", async () => {
+test("an endpoint may be an alias of a node, and an endpoint that is down causes no failure", async () => {
   transport.reach.set("gone:7420", "silent");
   const client = clientOf({ endpoints: ["alias", "gone"] });
   await passing(client.put("a", "v"));

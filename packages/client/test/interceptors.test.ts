@@ -53,7 +53,7 @@ describe("interceptors", () => {
     ]);
   });
 
-  test("may refuse a call: nothing is sent then", async () => {
+  test("can reject a call, in which case nothing is sent", async () => {
     const refuse: Interceptor = async () => {
       throw new Error("not today");
     };
@@ -62,7 +62,7 @@ describe("interceptors", () => {
     expect(transport.sent).toEqual([]);
   });
 
-  test("see what a call fails with", async () => {
+  test("see the error of a failed call", async () => {
     transport.reply = () => failure(PERMISSION_DENIED);
     const seen: unknown[] = [];
     const watch: Interceptor = (_call, next) =>
@@ -74,7 +74,7 @@ describe("interceptors", () => {
     expect(seen).toEqual([error]);
   });
 
-  test("cannot hide what a call fails with, nor end it before it is answered", async () => {
+  test("cannot swallow a call's error, or finish a call before its response arrives", async () => {
     transport.reply = () => failure(PERMISSION_DENIED);
     const hide: Interceptor = (_call, next) => next().catch(() => undefined);
     const forget: Interceptor = async (_call, next) => {
@@ -105,7 +105,7 @@ describe("interceptors", () => {
 });
 
 describe("a logger", () => {
-  test("receives connections and retries, and may throw", async () => {
+  test("receives connection and retry events, and may throw without harm", async () => {
     const entries: LogEntry[] = [];
     const replies = [
       failure(UNAVAILABLE, "NOT_SERVING", { outcome: "not-applied" }),
@@ -176,7 +176,7 @@ function recorder() {
 }
 
 describe("OpenTelemetry", () => {
-  test("gets a span and a duration of each call, without its key", async () => {
+  test("records a span and a duration for each call, without the call's key", async () => {
     const { spans, durations, interceptor } = recorder();
     await clientOf({ interceptors: [interceptor] })
       .keyspace("users")
@@ -205,7 +205,7 @@ describe("OpenTelemetry", () => {
     expect(durations[0]?.[1]).toMatchObject({ "error.type": "CLIENT_PERMISSION_DENIED" });
   });
 
-  test("gives a transaction a span, without the message of its failure", async () => {
+  test("records a span for a transaction, without its error message", async () => {
     const { spans, interceptor } = recorder();
     await using server = createTestServer();
     const call = server.client({ interceptors: [interceptor] }).transaction(async (tx) => {
@@ -220,7 +220,7 @@ describe("OpenTelemetry", () => {
     ]);
   });
 
-  test("without an SDK changes nothing", async () => {
+  test("has no effect if no OpenTelemetry SDK is installed", async () => {
     const client = clientOf({ interceptors: [openTelemetry()] });
     await client.put("key", "v");
     expect(transport.sent).toEqual(["a:7420"]);
@@ -237,7 +237,7 @@ describe("a hedged read", () => {
     return client;
   }
 
-  test("asks another node when the first takes long, and takes what comes first", async () => {
+  test("is sent to a second node if the first is slow, and uses the first response", async () => {
     const client = await connected();
     transport.reply = (address) => (address === "a:7420" ? "silence" : { found: true });
     const read = client.get("key", { hedgeAfterMs: 20 });
@@ -250,7 +250,7 @@ describe("a hedged read", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("asks nobody else when it is answered in time", async () => {
+  test("is not sent to a second node if the first responds in time", async () => {
     const client = await connected();
     await client.get("key", { hedgeAfterMs: 20 });
     await clock.advanceAsync(1_000);
@@ -271,7 +271,7 @@ describe("a hedged read", () => {
     expect((await alone).code).toMatch(/^CLIENT_(TIMEOUT|UNAVAILABLE)$/);
   });
 
-  test("takes the second one's answer after the first has failed", async () => {
+  test("uses the second node's response if the first node fails", async () => {
     const client = await connected();
     const [first, second] = [gate(), gate()];
     transport.reply = async (address) => {
@@ -288,7 +288,7 @@ describe("a hedged read", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("ends with its signal, at both nodes", async () => {
+  test("is cancelled at both nodes by its abort signal", async () => {
     const client = await connected();
     transport.reply = () => "silence";
     const stop = new AbortController();

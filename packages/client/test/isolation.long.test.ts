@@ -70,7 +70,7 @@ const CALLS = Object.entries<(db: Db, key: string) => Promise<unknown>>({
   "read-only transaction": (db, key) => db.transaction((tx) => tx.get(key), { readOnly: true }),
 });
 
-test.each(CALLS)("a keyspace beyond its quota delays no %s of another", async (_, call) => {
+test.each(CALLS)("a keyspace that exceeds its quota delays no %s of another keyspace", async (_, call) => {
   const { client, noisy } = await connect({ maxConcurrentCalls: 16 });
   const refused = times(200, (at) => call(noisy, `k${at}`).catch(({ outcome }) => outcome));
   await server.advance(500);

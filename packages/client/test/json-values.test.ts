@@ -90,7 +90,7 @@ test(`any value reads back or is refused (TITAN_SEED=${seed})`, () => {
   fc.assert(property, { seed, numRuns: 500 });
 });
 
-test("holes, undefined items and cycles are refused, but shared parts are not", () => {
+test("JSON values with array holes, undefined items or cycles are refused, but shared references are allowed", () => {
   expect(() => json.encode({ "a b": [1, undefined] })).toThrow('["a b"][1]: ');
   expect(() => json.encode(Object.assign([], { length: 1 }))).toThrow("[0]: ");
   const list: unknown[] = [];
@@ -99,7 +99,7 @@ test("holes, undefined items and cycles are refused, but shared parts are not", 
   expect(() => json.encode(list)).toThrow("[0].list: JSON cannot represent a circular reference");
 });
 
-test("toJSON, omitted fields, negative zero and other realms work", () => {
+test("JSON encoding handles toJSON, omitted fields, negative zero and cross-realm objects", () => {
   expect(roundTrip({ at: new Date(0), gone: undefined })).toStrictEqual({
     at: "1970-01-01T00:00:00.000Z",
   });
@@ -120,7 +120,7 @@ test("an instance with public fields is stored, with one warning about its metho
   expect(warn).toHaveBeenCalledOnce();
 });
 
-test("an instance with accessors is stored as its own fields, whatever their code", () => {
+test("a class instance with accessors is stored as its own fields, whatever the accessors do", () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   class Square {

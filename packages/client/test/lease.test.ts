@@ -124,7 +124,7 @@ function forsake(): void {
 }
 
 describe("a lease", () => {
-  test("keeps its keys as long as its owner is there, and no longer", async () => {
+  test("keeps its keys while its owner is alive, and no longer", async () => {
     await lease.put("a", "1");
     await lease.put("b", "2");
     await store.clock.advanceAsync(60_000);
@@ -149,7 +149,7 @@ describe("a lease", () => {
     expect(store.valueOf("a")).toBe("1");
   });
 
-  test("keeps a key whose unanswered put arrives after its repetition", async () => {
+  test("keeps a key whose unanswered put arrives after its retry", async () => {
     store.fates.push("before");
     await lease.put("a", "1").catch(() => lease.put("a", "1"));
     store.put("a", Buffer.from("1"), TTL_MS);
@@ -177,7 +177,7 @@ describe("a lease", () => {
     expect(lease.signal.aborted).toBe(true);
   });
 
-  test("renews each key once more, not over and over, when the wall clock is set ahead", async () => {
+  test("renews each key only one extra time when the wall clock jumps forward", async () => {
     const keys = Array.from({ length: 100 }, (_, n) => `${n}`);
     for (const key of keys) {
       await lease.put(key, "1");
@@ -252,7 +252,7 @@ describe("a lease", () => {
     expect(store.clock.timerCount).toBe(0);
   });
 
-  test("keeps its value when a later write certainly did not happen", async () => {
+  test("keeps a key's value if a later write is known not to have been applied", async () => {
     await lease.put("a", "1");
     store.fates.push("refused");
     await expect(lease.put("a", "2")).rejects.toMatchObject({ outcome: "not-applied" });
@@ -303,7 +303,7 @@ describe("a lease", () => {
     expect([lease.signal.aborted, store.valueOf("a")]).toEqual([false, "1"]);
   });
 
-  test("removes its keys when it is revoked, and takes none afterwards", async () => {
+  test("removes its keys when it is revoked, and accepts no new ones afterwards", async () => {
     await lease.put("a", "1");
     await lease.put("b", "2");
     expect(await lease.delete("b")).toBe(true);
@@ -317,12 +317,12 @@ describe("a lease", () => {
     });
   });
 
-  test("leaves nothing of a put that was in progress when it was revoked", async () => {
+  test("leaves no key behind from a put that was in progress when it was revoked", async () => {
     await Promise.allSettled([lease.put("a", "1"), lease.revoke()]);
     expect(store.valueOf("a")).toBeUndefined();
   });
 
-  test("ends with its client, without waiting for its keys to run out", async () => {
+  test("ends when its client closes, without waiting for its keys to expire", async () => {
     await lease.put("a", "1");
     store.fates.push("closed");
     await store.clock.advanceAsync(TTL_MS / 3);

@@ -9,7 +9,7 @@ import { NodeLikeClock } from "./fakes/timers.js";
 const CALLS = process.env["TITAN_THOROUGH"] === "1" ? 10_000 : 2000;
 
 describe("abort and close", () => {
-  test("an abort ends the call on both sides, with the caller's reason as cause", async () => {
+  test("an abort cancels the call on client and server, with the abort reason as the error's cause", async () => {
     const node = await startNode();
     const cancelled = gate();
     const arrived = gate();
@@ -28,7 +28,7 @@ describe("abort and close", () => {
     await cancelled.opened;
   });
 
-  test("a call with a signal that fired already is not sent", async () => {
+  test("a call whose signal is already aborted is not sent", async () => {
     const node = await startNode();
     const call = clientOf([node.endpoint]).put("k", "v", { signal: AbortSignal.abort() });
     expect(await failureOf(call)).toMatchObject({

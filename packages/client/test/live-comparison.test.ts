@@ -88,7 +88,7 @@ test("a restore preserves held locks, but not ordinary values that resemble lock
   ]);
 });
 
-test("changes of keys that may be locks of an earlier release are flagged", async () => {
+test("comparing a backup with live data flags changed keys that may be locks of an earlier release", async () => {
   await using server = createTestServer();
   const client = server.client();
   for (const key of ["new", "saved"]) await client.put(key, TOKEN, { ttlMs: HOUR_MS });

@@ -251,7 +251,7 @@ describe("a lock", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test("is lost when somebody takes it away, or the client closes", async () => {
+  test("is lost when another writer takes its key, or when the client closes", async () => {
     const store = new Store();
     const lock = await take(store, 1);
     store.remove();
@@ -278,7 +278,7 @@ describe("a lock", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test.each([1, -1])("stays with its holder when the wall clock is set (%i)", async (way) => {
+  test.each([1, -1])("stays with its holder when the wall clock jumps (%i)", async (way) => {
     const store = new Store();
     const lock = await take(store, 1);
     store.clock.jumpWall(way * 365 * 86_400_000);
@@ -286,7 +286,7 @@ describe("a lock", () => {
     expect(lock.signal.aborted).toBe(false);
   });
 
-  test("counts its lease from an earlier attempt whose response was lost", async () => {
+  test("measures its lease from the start of an earlier attempt whose response was lost", async () => {
     const store = new Store();
     const failures = Array.from({ length: 40 }, () => "before" as const);
     store.fates.push("behind", ...failures);
@@ -318,7 +318,7 @@ describe("a lock", () => {
 });
 
 describe("waiting for a lock ends", () => {
-  test("with its deadline, and leaves nothing behind", async () => {
+  test("at its deadline, and leaves nothing behind", async () => {
     const store = new Store();
     const lock = await take(store, 1);
     const waiting = acquire(REQUEST, scopeOf(store, 3_000), deps(store, 2));

@@ -23,7 +23,7 @@ test("many keys are written and read in order, within the client's concurrency l
   expect(await client.getMany([])).toEqual([]);
 });
 
-test("each entry has its own TTL, or that of the call", async () => {
+test("each putMany entry uses its own TTL, or else the call's TTL", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   await client.putMany(
@@ -53,7 +53,7 @@ test("a failure ends putMany, and reports that other entries may have been writt
   expect(node.count("put")).toBeLessThan(20);
 });
 
-test("one deadline covers all entries", async () => {
+test("one deadline covers all entries of a bulk call", async () => {
   const node = await startNode();
   const clock = new ManualClock();
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 2 }, { clock });
@@ -64,7 +64,7 @@ test("one deadline covers all entries", async () => {
   expect(node.count("get")).toBeLessThan(COUNT / 10);
 });
 
-test("the client's timeout starts again after 5,000 puts, but the call's own does not", async () => {
+test("the client's default timeout restarts after 5,000 puts, but a per-call timeout does not", async () => {
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };
   const timeouts: number[] = [];
   const caller = {
@@ -117,7 +117,7 @@ test.each([
   },
 );
 
-test("the last entry of a key wins, however slow earlier puts are", async () => {
+test("putMany stores the last entry for a duplicate key, however slow the earlier puts are", async () => {
   const node = await startNode();
   const client = clientOf([node.endpoint]);
   node.misbehave = () => (node.count("put") === 1 ? setImmediate() : undefined);
@@ -129,7 +129,7 @@ test("the last entry of a key wins, however slow earlier puts are", async () => 
   expect([await client.getMany(["a", "b"]), node.count("put")]).toEqual([["last", "only"], 2]);
 });
 
-test("lists may be sets, or generators that reuse what they yield", async () => {
+test("bulk calls accept Sets, and generators that reuse the objects they yield", async () => {
   await using server = createTestServer();
   const client = server.client();
   function* reusing<Item>(make: (key: Buffer) => Item): Generator<Item> {
@@ -149,7 +149,7 @@ test("lists may be sets, or generators that reuse what they yield", async () => 
   await expect(client.txn({ then: deletes })).rejects.toThrow("must be an array");
 });
 
-test("the adapters read an iterator once", async () => {
+test("the adapters consume an iterator only once", async () => {
   await using server = createTestServer();
   const once = <Item>(...items: Item[]) => items.values() as unknown as Item[];
   const keyv = new KeyvTitan(server.client());
@@ -162,7 +162,7 @@ test("the adapters read an iterator once", async () => {
   expect(await driver.getItems(once({ key: "a" }))).toEqual([{ key: "a", value: "1" }]);
 });
 
-test("a non-list is refused, and so is every call on a closed client", async () => {
+test("bulk calls refuse an argument that is not a list, and fail on a closed client", async () => {
   const client = clientOf(["127.0.0.1:1"]);
   await expect(client.getMany("ab" as unknown as string[])).rejects.toThrow(TypeError);
   await client.close();

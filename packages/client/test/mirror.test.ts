@@ -40,7 +40,7 @@ test("a mirror follows puts, deletes and expiry, and tells its listeners", async
   expect([mirror.size, mirror.isCurrent, seen]).toEqual([0, true, ["put f/b", "delete f/a"]]);
 });
 
-test("sync() waits for no timer, however often it is called", async () => {
+test("a mirror's sync() does not wait for a timer, however often it is called", async () => {
   const mirror = await start({ shards: 1 }).client.mirror({});
   for (let count = 0; count < 700; count += 1) await mirror.sync();
   expect(mirror.isCurrent).toBe(true);
@@ -128,7 +128,7 @@ test("a mirror whose stream is open is not current while the shards cannot confi
   expect(mirror.isCurrent).toBe(true);
 });
 
-test("a mirror fails beyond maxBytes, whether it grows or opens", async () => {
+test("a mirror fails if it exceeds maxBytes, whether on opening or by growing later", async () => {
   const { client, errors, onError } = start();
   const mirror = await client.mirror({ maxBytes: 1_000, onError });
   for (const letter of "xyz") await client.put("a", letter.repeat(500));
@@ -141,7 +141,7 @@ test("a mirror fails beyond maxBytes, whether it grows or opens", async () => {
   expect([mirror.isCurrent, errors]).toMatchObject([false, [tooLarge]]);
 });
 
-test("entries that do not decode are left out and reported until they are repaired", async () => {
+test("a mirror omits and reports undecodable entries until they are repaired", async () => {
   const { client, errors, onError } = start();
   await client.put("a", "{");
   await client.put("b", "1");
@@ -156,7 +156,7 @@ test("entries that do not decode are left out and reported until they are repair
   expect(errors).toMatchObject(Array(3).fill({ code: "CLIENT_DECODE_FAILED" }));
 });
 
-test("listeners that throw or reject are reported and stop nothing", async () => {
+test("mirror listeners that throw or reject are reported, and do not stop the mirror", async () => {
   const { client, errors, onError } = start();
   const mirror = await client.mirror({ onError });
   mirror.onChange(() => JSON.parse("{"));
@@ -199,7 +199,7 @@ test("opening a mirror fails on a timeout or an abort, and releases its watch", 
   await expect(client.mirror({})).rejects.toMatchObject({ code: "CLIENT_OVERLOADED" });
 });
 
-test("wrong options are refused", async () => {
+test("a mirror refuses invalid options", async () => {
   const { server } = start();
   await using client = new TitanClient({ endpoints: [server.endpoint] }, server.ports);
   await expect(client.mirror({ prefx: "a" } as object)).rejects.toThrow(TypeError);

@@ -49,7 +49,7 @@ test("scanned entries and watch events can be passed unchanged to write methods"
   await Promise.all([from.close(), to.close()]);
 });
 
-test("a signal of a test environment's own class ends calls and watches", async () => {
+test("an AbortSignal from a test environment's own class cancels calls and watches", async () => {
   class OtherSignal extends EventTarget {
     aborted = false;
     reason: unknown;

@@ -87,7 +87,7 @@ describe(`with TITAN_SEED=${SEED}`, () => {
     }
   });
 
-  test("with exactlyOnce each increment happens once, whatever becomes of its answers", async () => {
+  test("with exactlyOnce, each increment is applied once, even if its responses are lost", async () => {
     const node = await startNode();
     const lose = (): void => {
       if (random.nextInt(3) > 0) return;

@@ -49,7 +49,7 @@ const WRITES: [string, (client: TitanClient, tag: string) => Promise<unknown>][]
   ],
 ];
 
-test.each(WRITES)("a %s waits only for its own shards", async (_, write) => {
+test.each(WRITES)("a %s waits for a session only on the shards that it uses", async (_, write) => {
   expect([UP, DOWN].map((key) => TokenRanges.even(2).rangeOf(Buffer.from(key)))).toEqual([0, 1]);
   const { server, client, world } = start();
   const blocked = [1, 2].map(() => write(client, DOWN).catch((error: unknown) => error));
@@ -80,7 +80,7 @@ test.each<[string, (view: TitanClient) => Promise<unknown>]>([
   ["delete", (view) => view.delete(UP)],
   ["batch", (view) => view.batch([{ type: "delete", key: UP }])],
   ["increment", (view) => view.increment(UP)],
-])("the first %s after a keyspace was recreated as Raft has a write id", async (_, write) => {
+])("the first %s after a keyspace was recreated as a Raft keyspace has a write ID", async (_, write) => {
   const { server, client, world } = start();
   const { admin } = server.client();
   await admin.createKeyspace("carts", { quorum: true });

@@ -64,7 +64,7 @@ function rig() {
   return { pipeline, clock, frames, state, ask, answer, say };
 }
 
-describe("calls", () => {
+describe("pipelined calls", () => {
   test("of one event loop iteration are sent together, and so are those that their responses trigger", async () => {
     const { frames, ask, answer } = rig();
     const follow = async (key: string): Promise<void> => {
@@ -122,7 +122,7 @@ describe("calls", () => {
     expect(await calls[2]).toMatchObject({ revision: 3 });
   });
 
-  test("that have ended before they were begun are not sent", async () => {
+  test("that were cancelled before they started are not sent", async () => {
     const { frames, ask } = rig();
     await expect(ask("a", AbortSignal.abort(new Error("over")))).rejects.toThrow("over");
     await settle();
@@ -153,7 +153,7 @@ describe("calls", () => {
   });
 });
 
-describe("the stream", () => {
+describe("the pipeline stream", () => {
   test("of a stopping server ends after the responses, and unsent calls are not applied", async () => {
     const { pipeline, frames, state, ask, answer, say } = rig();
     const sent = ask("a");
@@ -221,7 +221,7 @@ describe("the stream", () => {
     await expect(call).rejects.toBeInstanceOf(UseUnaryCall);
   });
 
-  test("is ended when nothing has been asked for a while", async () => {
+  test("is closed after an idle period", async () => {
     const { pipeline, clock, state, ask, answer, say } = rig();
     void ask("a");
     await settle();
@@ -238,7 +238,7 @@ describe("the stream", () => {
     expect([state.isAborted, clock.timerCount]).toEqual([false, 0]);
   });
 
-  test("is cut off only when the server does not end its side", async () => {
+  test("is cancelled only if the server does not close its side", async () => {
     const { clock, state, ask, answer } = rig();
     void ask("a");
     await settle();
@@ -300,7 +300,7 @@ describe("a client", () => {
     expect(node.count("put")).toBe(2);
   });
 
-  test("leaves a server that is stopping for another, and no write is in doubt", async () => {
+  test("switches from a stopping server to another, and no write has an unknown outcome", async () => {
     const first = await startNode();
     const second = await startNode();
     // Only the pauses between tries pass, so that no server is left for being slow.
@@ -325,7 +325,7 @@ describe("a client", () => {
     await slow;
   });
 
-  test("a slow call holds no other up, and ends at its deadline", async () => {
+  test("a slow pipelined call delays no other call, and ends at its deadline", async () => {
     const node = await startNode();
     const clock = new NodeLikeClock();
     const client = clientOf([node.endpoint], {}, { clock });

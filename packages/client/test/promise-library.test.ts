@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createTestServer } from "../src/testing/index.js";
 
-test("calls and scans work under another global Promise", async () => {
+test("calls and scans work when the global Promise is replaced", async () => {
   const server = createTestServer();
   onTestFinished(() => server.close());
   onTestFinished(() => void vi.unstubAllGlobals());

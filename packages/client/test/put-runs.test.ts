@@ -14,7 +14,7 @@ async function connected(options = {}, ports = {}) {
   return { node, client };
 }
 
-test("the puts share a timer, and keep their place among other calls", async () => {
+test("putMany's puts share one timer, and stay in order with other calls", async () => {
   const clock = new NodeLikeClock();
   const { client } = await connected({}, { clock });
   const earlier = client.put("k0", "earlier");
@@ -25,7 +25,7 @@ test("the puts share a timer, and keep their place among other calls", async () 
   expect(await client.getMany(["k0", "k1"])).toEqual(["v0", "later"]);
 });
 
-test("each put takes one of maxConcurrentCalls, and gives it back", async () => {
+test("each put of a putMany takes one maxConcurrentCalls slot, and releases it", async () => {
   const { client } = await connected({ maxConcurrentCalls: 50, maxQueuedCalls: 0 });
   const run = client.putMany(entries);
   expect(await failureOf(client.get("k"))).toMatchObject({ code: "CLIENT_OVERLOADED" });
@@ -38,7 +38,7 @@ test.each([
   { outcome: "unknown", retryUnknown: true, puts: 51, error: undefined },
   { outcome: "unknown", retryUnknown: false, puts: 50, error: { outcome: "unknown", attempts: 1 } },
 ])(
-  "only a failed put is retried, if that is safe ($outcome, retryUnknown: $retryUnknown)",
+  "putMany retries only the failed put, if that is safe ($outcome, retryUnknown: $retryUnknown)",
   async ({ outcome, retryUnknown, ...expected }) => {
     const { node, client } = await connected();
     node.misbehave = (method) => {
@@ -68,7 +68,7 @@ test.each(["CLIENT_ABORTED", "CLIENT_CLOSED", "CLIENT_TIMEOUT"])(
   },
 );
 
-test("nothing is sent after the signal has fired", async () => {
+test("putMany sends nothing after its signal is aborted", async () => {
   const { node, client } = await connected();
   const failure = await failureOf(client.putMany(entries, { signal: AbortSignal.abort() }));
   expect(failure).toMatchObject({ code: "CLIENT_ABORTED", outcome: "not-applied" });

@@ -88,7 +88,7 @@ test.each([{ context: "" }, { retryUnknown: true }])(
   },
 );
 
-test("a put with a context and retryUnknown is hedged, and its copies are one sibling", async () => {
+test("a put with a causal context and retryUnknown is hedged, and its duplicates form one sibling", async () => {
   const { carts, frozen, sent, within } = await start();
   frozen.add("n1");
   const put = carts.put("k", "a", { context: "", retryUnknown: true });
@@ -131,7 +131,7 @@ test("exactlyOnce opens no session for a quorum keyspace, and sends a write once
   expect(sent).toEqual(["put n1"]);
 });
 
-test("exactlyOnce follows a keyspace that is recreated as the other kind", async () => {
+test("exactlyOnce adapts when a keyspace is recreated with the other replication mode", async () => {
   const { admin, client } = await start({ exactlyOnce: true });
   for (const quorum of [false, true]) {
     await admin.dropKeyspace("carts");
@@ -158,7 +158,7 @@ test("on an older server, quorum keyspaces and quorum write options fail instead
   expect(sent).toEqual(["createQuorumKeyspace n1"]);
 });
 
-test("more concurrent updaters than the limit on siblings lose nothing", async () => {
+test("no update is lost when concurrent updaters outnumber the sibling limit", async () => {
   const { client } = await start();
   const open = () => client.quorum<ORSet<number>>("carts", { values: "json", merge: ORSet.merge });
   await Promise.all(
@@ -169,7 +169,7 @@ test("more concurrent updaters than the limit on siblings lose nothing", async (
   expect((await open().get("k")).values).toEqual([]);
 });
 
-test("a merge is typed by the schema, and keeps the fields that it hides", async () => {
+test("a sibling merge is typed by the schema, and preserves fields that the schema does not declare", async () => {
   const { client, carts } = await start();
   type Score = { best: number };
   const values: StandardSchema<Score, Score> = {
@@ -191,7 +191,7 @@ test("a merge is typed by the schema, and keeps the fields that it hides", async
   ]);
 });
 
-test("a missing or faulty merge, or a sibling that does not decode, loses nothing", async () => {
+test("no data is lost if the merge function is missing or faulty, or a sibling cannot be decoded", async () => {
   const { client, carts } = await start();
   for (const value of "ab") await carts.put("k", value, { context: "" });
   const update = (options: object) => client.quorum("carts", options).update("k", () => "x");

@@ -8,7 +8,7 @@ import { clusterMap } from "./fakes/cluster-map.js";
 const [UP, DOWN] = ["{b}", "{a}"];
 const LIMIT = 24;
 
-test("a shard that is down does not hold up calls to another, within the limit", async () => {
+test("a shard that is down does not block calls to another shard, and the concurrency limit holds", async () => {
   const server = createTestServer({ clock: "stopped" });
   const calls = { running: 0, most: 0, done: 0 };
   const connect: Transport["connect"] = async (...args) => {

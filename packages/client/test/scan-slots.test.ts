@@ -54,7 +54,7 @@ test("maxWaitMs refuses a scan that is queued behind a scan of another keyspace"
   expect(await count("default", 1, 50)).toEqual([0]);
 });
 
-test("a short maxWaitMs refuses no scan within the loop of another", async () => {
+test("a short maxWaitMs does not refuse a scan nested in another scan's loop", async () => {
   const { client, count } = connect({ maxConcurrentScans: 1, maxWaitMs: 30 });
   await Promise.all(["a", "b"].map((key) => client.put(key, "v")));
   const counts: unknown[] = [];

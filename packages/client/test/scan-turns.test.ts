@@ -43,7 +43,7 @@ test("a node that refuses a scan is skipped until the rotation of nodes reaches 
   expect([...new Set(later)]).toEqual(["n1", "n3", "n2"]);
 });
 
-test("a scan does not return to the node that turned it away", async () => {
+test("a scan is not retried on the node that refused it", async () => {
   const { state, scan } = await atSecondNode();
   state.refusing = "n2:7420";
   state.pages = 2;

@@ -30,7 +30,7 @@ async function rig() {
   return { snapshot: await client.snapshot(), sizes };
 }
 
-test("gets in one event loop iteration share calls, unless they have their own limits or keyspace", async () => {
+test("snapshot gets in one event loop iteration are batched, unless they have their own limits or keyspace", async () => {
   const { snapshot, sizes } = await rig();
   const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
   const values = await Promise.all([
@@ -43,7 +43,7 @@ test("gets in one event loop iteration share calls, unless they have their own l
   expect(sizes.toSorted((a, b) => b - a)).toEqual([64, 36, 1, 1, 1]);
 });
 
-test("a key that is refused fails only its own get", async () => {
+test("a refused key fails only its own get, not the rest of the batch", async () => {
   const { snapshot } = await rig();
   expect(await Promise.allSettled([snapshot.get("secret"), snapshot.get("k")])).toMatchObject([
     { reason: { code: "CLIENT_PERMISSION_DENIED" } },

@@ -65,7 +65,7 @@ test("a snapshot is renewed without keeping the process alive, until it is relea
   await expect(snapshot.keys().next()).rejects.toThrow("the snapshot was released");
 });
 
-test("a forgotten snapshot is released once it is garbage, but not while a view is kept", async () => {
+test("an unreleased snapshot is released when garbage-collected, but not while one of its views is referenced", async () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const { time, client, count } = rig();
@@ -83,7 +83,7 @@ test("a forgotten snapshot is released once it is garbage, but not while a view 
   expect([count("renewSnapshot"), count("releaseSnapshot")]).toEqual([1, 1]);
 });
 
-test("renewals outlast a short outage, and end after one as long as the lease", async () => {
+test("snapshot renewals survive a short outage, and stop after an outage as long as the lease", async () => {
   const failures: Record<string, RpcFailure | undefined> = {};
   const { time, client, count } = rig(failures);
   const snapshot = await client.snapshot();
@@ -130,7 +130,7 @@ test("concurrent callers share a snapshot, which stays open until the last one r
   expect(count("releaseSnapshot")).toBe(5);
 });
 
-test("options that mean nothing at a snapshot are refused", async () => {
+test("options that do not apply to snapshot reads are refused", async () => {
   const snapshot = await rig().client.snapshot();
   const stale = { consistency: "stale" } as never;
   await expect(snapshot.get("k", stale)).rejects.toThrow(TypeError);

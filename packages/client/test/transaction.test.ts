@@ -33,7 +33,7 @@ test.each(["applied", "unknown", "not-applied"] as const)(
   },
 );
 
-test("the callback does not run again after an unknown outcome", async () => {
+test("a transaction's callback is not rerun after a commit with an unknown outcome", async () => {
   const callback = vi.fn(append);
   server.failNext({ method: "commit", outcome: "applied", times: Infinity });
   expect(await ended(server.client().transaction(callback))).toMatchObject({ outcome: "unknown" });
@@ -51,7 +51,7 @@ test("an expired session is replaced, unless the commit may have been applied in
   expect(await stored()).toEqual(["xxx", "xxx"]);
 });
 
-test("a cross-shard txn with a lost response gets its first result", async () => {
+test("a cross-shard txn that is retried after a lost response returns its original result", async () => {
   server.failNext({ method: "txn", outcome: "applied" });
   const then = ["a", "b"].map((key) => ({ type: "put", key, value: "x" }) as const);
   const call = server
@@ -70,7 +70,7 @@ test("interceptors see each request, and only a commit with writes needs a sessi
   await expect(client.transaction(append)).rejects.toMatchObject({ outcome: "not-applied" });
 });
 
-test("an unreachable or old cluster is named as the cause", async () => {
+test("a transaction's error names an unreachable or outdated cluster as the cause", async () => {
   server.failNext({ method: "commit", reason: "NOT_IMPLEMENTED" });
   await expect(server.client().transaction(append)).rejects.toThrow("needs feature level 6");
   server.stop();
@@ -108,7 +108,7 @@ test("a read-only transaction finishes although its keys change during every run
   expect(seen).toEqual(["xx", undefined, "xx", "xx"]);
 });
 
-test("a read-only transaction returns what one state of the keys would give", async () => {
+test("a read-only transaction's result reflects one consistent state of the keys", async () => {
   const key = fc.constantFrom("a", "b", "c", "d");
   const range = fc.record(
     { gte: key, lt: key, reverse: fc.boolean(), limit: fc.nat(3) },
@@ -186,7 +186,7 @@ test("range reads queue instead of exceeding maxConcurrentScans", async () => {
 });
 
 test.each([{ consistency: "stale" }, { r: 1 }, { consistent: "yes" }])(
-  "a consistent read refuses %o",
+  "a consistent read refuses the options %o",
   async (options) => {
     const call = server.client().getMany(["a"], { consistent: true, ...(options as object) });
     await expect(call).rejects.toThrow(TypeError);
@@ -225,7 +225,7 @@ test("a read-only transaction finishes although each attempt reads a different k
   expect(await client.transaction(follow, { maxAttempts: 4 })).toBe("4");
 });
 
-test("a fake of transaction() may pass a Transaction that has no getEntry", async () => {
+test("a mock of transaction() may pass a Transaction object without getEntry", async () => {
   const client = server.client();
   const tx = { attempt: 7 } as Transaction;
   const fakes: Pick<typeof client, "transaction">[] = [

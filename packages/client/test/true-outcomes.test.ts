@@ -70,7 +70,7 @@ test("a logger that rejects, or a next() without await, leaves no unhandled reje
   expect(warnings).toHaveBeenCalledOnce();
 });
 
-test("a lock that an earlier attempt took is not reported as not applied", async () => {
+test("a lock call whose earlier attempt acquired the lock is not reported as not applied", async () => {
   await using server = newServer();
   const client = server.client();
   server.failNext({ method: "compareAndSet", reason: "INTERNAL", outcome: "applied" });

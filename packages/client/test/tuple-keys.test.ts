@@ -65,14 +65,14 @@ test.each([
   [new Date(Number.NaN), "an invalid date"],
   [new Date(+LAST + 1), "+010000-01-01"],
   [new Date(+FIRST - 1), "-000001-12-31"],
-])("unsupported part %# is named in the error", (value, name) => {
+])("the error for an unsupported tuple key part names that part (case %#)", (value, name) => {
   for (const encode of [encodeKey, keyPrefix]) {
     expect(() => encode(["a", value as never])).toThrow(/^key part 1 must be/);
     expect(() => encode(["a", value as never])).toThrow(`not ${name}`);
   }
 });
 
-test("a tuple is an array with at least one part", () => {
+test("a tuple key must be an array with at least one part", () => {
   expect(() => encodeKey([])).toThrow("at least one part");
   expect(() => keyPrefix("users" as never)).toThrow("expected an array");
   expect(() => decodeKey(undefined as never)).toThrow("expected a key, got undefined");

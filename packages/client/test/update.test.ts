@@ -21,14 +21,14 @@ function start() {
 const addOne = (old = "0") => String(Number(old) + 1);
 const never = () => new Promise<string>(() => {});
 
-test("a thousand updates at once cost one read and one write, and each sees the one before", async () => {
+test("1,000 concurrent updates take one read and one write, and each sees the previous one's result", async () => {
   const { client, methods } = start();
   const values = await Promise.all(Array.from({ length: 1_000 }, () => client.update("n", addOne)));
   expect(values).toEqual(values.map((_, at) => String(at + 1)));
   expect(methods).toEqual(["get", "compareAndSet"]);
 });
 
-test("clients that compete lose no update", async () => {
+test("no update is lost when several clients update the same key", async () => {
   const { server, client } = start();
   await Promise.all(Array.from({ length: 20 }, () => server.client().update("n", addOne)));
   expect(await client.get("n")).toBe("20");
@@ -46,7 +46,7 @@ test("a slow update does not block others, and reruns only if they changed the v
   expect(slow.mock.calls).toEqual([[undefined], ["1"]]);
 });
 
-test("a hundred functions that hang do not use up the time of the update behind them", async () => {
+test("100 hung update functions do not use up the timeout of the update queued behind them", async () => {
   const { server, client } = start();
   const changes = [...Array.from({ length: 100 }, () => never), addOne];
   const results = Promise.allSettled(changes.map((change) => client.update("n", change)));
@@ -54,7 +54,7 @@ test("a hundred functions that hang do not use up the time of the update behind 
   expect((await results).at(-1)).toMatchObject({ value: "1" });
 });
 
-test("each function runs in the asynchronous context of its own caller", async () => {
+test("each update function runs in its own caller's async context", async () => {
   const { client } = start();
   const user = new AsyncLocalStorage<string>();
   onTestFinished(() => user.disable());
@@ -63,7 +63,7 @@ test("each function runs in the asynchronous context of its own caller", async (
   expect(await client.get("k")).toBe("ada;grace;");
 });
 
-test("nothing is written for a function that blocks beyond its deadline", async () => {
+test("nothing is written for an update function that blocks beyond its deadline", async () => {
   const { server } = start();
   let blockedMs = 0;
   const clock: typeof server.ports.clock = {
@@ -84,7 +84,7 @@ test("nothing is written for a function that blocks beyond its deadline", async 
   expect(await client.has("k")).toBe(false);
 });
 
-test("an update that was reported as not applied is left out of the shared write", async () => {
+test("an update that was reported as not applied is left out of the batched write", async () => {
   const { client } = start();
   const stop = new AbortController();
   const aborted = client.update("k", () => "a", { signal: stop.signal });
@@ -123,7 +123,7 @@ test("update keeps a key's expiry, unless it sets a TTL or the key was removed i
   expect(await client.get("n")).toBe("1");
 });
 
-test("updates in progress are bounded, and end with their client", async () => {
+test("the number of pending updates is bounded, and closing the client ends them", async () => {
   const client = start().server.client({ maxConcurrentCalls: 1, maxQueuedCalls: 1 });
   const results = Promise.allSettled([1, 2, 3].map(() => client.update("k", never)));
   await client.close();

@@ -20,7 +20,7 @@ test("waiting takes do not each send a request after a put or while idle", async
   expect((await Promise.all(takes)).flat()).toHaveLength(50);
 });
 
-test("takes that wait together keep their own signals and deadlines", async () => {
+test("take() calls that wait together each keep their own abort signal and deadline", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   await client.put("job:held", "");

@@ -26,7 +26,7 @@ async function revisionsOf<V>(client: TitanClient<V>): Promise<Map<string, numbe
   return revisions;
 }
 
-test("writes, deletes and expiry during the scan are merged into the entries", async () => {
+test("writes, deletes and expiry during a watch's initial scan are merged into its initial entries", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();
   for (const key of ["changed", "deleted"]) await client.put(key, "old");
@@ -99,7 +99,7 @@ test("a watch that stopped during its initial entries resumes with the remaining
   expect(await untilProgress(second)).toMatchObject([{ key: "c" }]);
 });
 
-test("a failing scan is repeated until giveUpAfterMs", async () => {
+test("a watch's failing initial scan is retried until giveUpAfterMs", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client({ retry: { maxAttempts: 1 } });
   await client.put("a", "1");

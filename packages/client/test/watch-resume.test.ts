@@ -72,7 +72,7 @@ test.each([
   { initial: true, bytes: 0, runs: 25 },
   { initial: true, bytes: 1_000_000, runs: 2 },
 ])(
-  "resuming at any event repeats and skips nothing: %j",
+  "a watch resumed at any event neither repeats nor skips events: %j",
   async ({ initial, bytes, runs }) => {
     const turns = fc.array(turn, { minLength: 4, maxLength: 14 });
     const property = fc.asyncProperty(turns, fc.boolean(), async (plan, alwaysResumes) => {
@@ -123,7 +123,7 @@ async function threeKeys(server: TestServer) {
   return { client, json: client.view({ values: "json" }), from: saved(watch) };
 }
 
-test.each([false, true])("a bad value does not block the rest (initial: %s)", async (initial) => {
+test.each([false, true])("an undecodable value does not block a watch's later events (initial: %s)", async (initial) => {
   await using server = createTestServer({ clock: "stopped", shards: 1 });
   const { json, from } = await threeKeys(server);
   const start = initial ? { initial } : { from };
@@ -158,7 +158,7 @@ test("a watch aborted during next() does not skip a buffered change when it resu
   expect(await nextKey(client.keyspace("default").watch({ from: saved(watch) }))).toBe("b");
 });
 
-test("a position that release 2b353c36 saved within a batch keeps its meaning", async () => {
+test("a watch position that release 2b353c36 saved in the middle of a batch still resumes correctly", async () => {
   await using server = createTestServer({ clock: "stopped", shards: 1 });
   const { client } = await threeKeys(server);
   const from = [{ shard: 0, revision: 0, changes: 1, keys: "3irtwthj7m35f", cluster: "test" }];

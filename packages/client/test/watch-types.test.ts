@@ -15,7 +15,7 @@ interface User {
 }
 type Yielded<W> = W extends AsyncIterable<infer Event> ? Event : never;
 
-test("Watch takes the type of the values", () => {
+test("the Watch type accepts the value type as its type argument", () => {
   expectTypeOf<Yielded<Watch<User>>>().toEqualTypeOf<WatchEvent<User>>();
   expectTypeOf<Yielded<Watch<User | null>>>().toEqualTypeOf<WatchEvent<User | null>>();
   expectTypeOf([
@@ -28,7 +28,7 @@ test("Watch takes the type of the values", () => {
   expectTypeOf<Watch<User>>().not.toExtend<Watch<string>>();
 });
 
-test("Watch takes the type of the events, also in generic code", () => {
+test("the Watch type accepts the event type as its type argument, also in generic code", () => {
   async function first<Event>(watch: Watch<Event>): Promise<Event | undefined> {
     for await (const event of watch) return event;
     return undefined;

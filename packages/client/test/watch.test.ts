@@ -92,7 +92,7 @@ describe("a watch's output", () => {
     ]);
   });
 
-  test("moves the position as it is delivered, one change after the other", async () => {
+  test("advances the watch position with each delivered change", async () => {
     const { client, clock, requests } = rig(
       () => [frame([put("a", 8), put("b", 9)], 9), frame([], 12), "silence"],
       () => ["silence"],
@@ -162,7 +162,7 @@ describe("a watch's output", () => {
     ]);
   });
 
-  test("has no values with keysOnly, and is refused when it is of an unknown kind", async () => {
+  test("has no values with keysOnly, and an event of an unknown kind is refused", async () => {
     const { client, clock } = rig(
       () => [frame([put("a", 8)], 8)],
       () => [frame([{ ...put("a", 8), kind: ChangeKind.UNSPECIFIED }], 8)],
@@ -206,7 +206,7 @@ describe("a stream that ends is resumed after the last delivered event", () => {
     });
   }
 
-  test("on another node if one is silent for too long", async () => {
+  test("on another node if the current node is silent for too long", async () => {
     const { client, clock, transport } = rig(
       () => [frame([], 8), "silence"],
       () => [frame([put("a", 9)], 9), "silence"],
@@ -221,7 +221,7 @@ describe("a stream that ends is resumed after the last delivered event", () => {
     expect(transport.sent).toEqual(["a:7420", "b:7420"]);
   });
 
-  test("time spent in the reader counts towards no timeout", async () => {
+  test("time spent in the consumer does not count toward any timeout", async () => {
     const { client, clock, requests } = rig(() => [
       frame([], 8),
       frame([put("a", 9)], 9),
@@ -305,7 +305,7 @@ describe("a watch ends", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("before it has begun when there are too many", async () => {
+  test("before it starts if too many watches are open", async () => {
     const { client } = rig();
     const watches = [client.watch(), client.watch()];
     for (const watch of watches) watch.next().catch(() => undefined);

@@ -115,14 +115,14 @@ test.each([
   [digits, 10, "may sort in another order"],
   [big, 10n, "may sort in another order"],
   [day, new Date(1), "stands for another value"],
-])("a bound that its codec would distort is refused: %#", async (a, lt, message) => {
+])("a query bound that the field's codec would distort is refused: %#", async (a, lt, message) => {
   const { things } = await open(z.object({ id: z.number(), a }), {
     indexes: { a: { fields: ["a"] } },
   });
   await expect(things.by.a.deleteMany({ lt })).rejects.toThrow(message);
 });
 
-test("a codec between two numbers is refused, as its input looks like its output", async () => {
+test("a number-to-number codec is refused, because its input cannot be told from its output", async () => {
   const a = z.codec(z.number(), z.number(), { decode: (n) => n / 100, encode: (n) => n * 100 });
   const { things, view } = await open(z.object({ id: z.number().catch(0), a }));
   await expect(things.put({ id: 1, a: 400 })).rejects.toThrow("again");
@@ -164,7 +164,7 @@ test.each<[Data, unknown]>([
   },
 );
 
-test("a put applies a transform from a date to a date", async () => {
+test("a put applies a Date-to-Date transform", async () => {
   const midnight = z.date().transform((at) => toDate(toDay(at)));
   const { things, view } = await open(withId({ a: midnight.or(z.string().transform(toDate)) }));
   const record = { id: 1, a: new Date(5000) };
@@ -172,7 +172,7 @@ test("a put applies a transform from a date to a date", async () => {
   expect([(await things.get(1)).a, (await view.get("k")).a]).toEqual([toDate(0), toDate(0)]);
 });
 
-test.each([z.coerce.number(), iso, millis])("a nested default runs once: %#", async (a) => {
+test.each([z.coerce.number(), iso, millis])("a nested default function is called once: %#", async (a) => {
   let count = 0;
   const lines = z.array(z.object({ no: z.number().default(() => ++count) }));
   const { things, view } = await open(withId({ a, lines }));
@@ -182,7 +182,7 @@ test.each([z.coerce.number(), iso, millis])("a nested default runs once: %#", as
   expect([(await view.get("k")).lines, count]).toEqual([[{ no: 2 }], 2]);
 });
 
-test("a lookup accepts the input of a codec that normalizes", async () => {
+test("a lookup accepts the unnormalized input of a normalizing codec", async () => {
   const lower = (text: string) => text.toLowerCase();
   const { things } = await open(withId({ a: textCodec(lower, lower) }), uniqueA);
   await things.put({ id: 1, a: "ab" });
@@ -204,7 +204,7 @@ test("a codec that divides by 100 is not applied twice when another field also h
   expect(await view.get("k")).toEqual({ id: 1, a: 4, at: date(2) });
 });
 
-test("a field's stored form does not depend on its siblings", async () => {
+test("a field's stored form does not depend on the record's other fields", async () => {
   const a = z.codec(z.number().or(z.string()), z.date(), { decode: toDate, encode: Number });
   const { things } = await open(withId({ a, at: millis.optional() }), uniqueA);
   await things.put({ id: 1, a: date(1), at: date(1) });

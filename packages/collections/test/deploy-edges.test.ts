@@ -96,7 +96,7 @@ test.each([undefined, "none"])(
   },
 );
 
-test("an older version can write a form that only its migration makes indexable", async () => {
+test("an older program can write a value that becomes indexable only after migration", async () => {
   const { db } = await openStore();
   const older = await openCollection(db, "c", { key: "id" });
   const migrations = [allow("flat", (user) => ({ ...user, mail: user.mail.to ?? user.mail }))];
@@ -106,7 +106,7 @@ test("an older version can write a form that only its migration makes indexable"
   expect(await users.by.mail.count({ prefix: ["a"] })).toBe(1);
 });
 
-test("an open collection does not migrate the records of one that has replaced it", async () => {
+test("an open collection handle does not migrate the records of a collection that has replaced its own", async () => {
   const { db } = await openStore();
   const users = await openCollection(db, "c", { ...BY_MAIL, migrations: [lower] });
   await db.deleteRange({ prefix: "c#" });
@@ -130,7 +130,7 @@ test("a record that release 0.4.0 has copied keeps its version under a strict sc
   expect((await (await deploy()).by.mail.list()).items).toEqual([{ id: 1, mail: "B" }]);
 });
 
-test("update loses no unknown field within JSON text", async () => {
+test("update preserves unknown fields inside a field that is stored as JSON text", async () => {
   const { db, json } = await openStore();
   const stored = { id: 1, data: '{"n":1,"newer":7}' };
   await (await openCollection(db, "c", { key: "id" })).put(stored);
@@ -151,7 +151,7 @@ test("update loses no unknown field within JSON text", async () => {
   });
 });
 
-test("a codec that accepts a second form warns that its index needs a migration", async () => {
+test("a codec that accepts a second stored form causes a warning that its index needs a migration", async () => {
   const warn = vi.spyOn(process, "emitWarning");
   const { db } = await openStore();
   const options = { key: "id", indexes: { widened: { fields: ["widened"] } } } as const;

@@ -76,7 +76,7 @@ test("the cursor of a replaced index is refused", async () => {
   await expect(things.by.a.list({ cursor })).rejects.toMatchObject(code("WRONG_CURSOR"));
 });
 
-test("a build stores a default, and verify reports one that is not stored", async () => {
+test("an index build stores a field's default, and verify reports a default that is not stored", async () => {
   const db = await openStore();
   const schema = z.object({ id: z.number(), a: z.string().default("new") });
   const old = await openCollection(db, "things", BARE);
@@ -131,7 +131,7 @@ test("build() fails if another program's build of the index has failed", async (
   }
 });
 
-test("a program that cannot write opens a collection during a build", async () => {
+test("a read-only program can open a collection during an index build", async () => {
   const fileSystem = new MemoryFileSystem();
   const db = await openStore({}, fileSystem);
   await (await openCollection(db, "things", { ...BY_A, build: false })).put({ id: 1, a: 1 });
@@ -145,7 +145,7 @@ test("a program that cannot write opens a collection during a build", async () =
   await expect(things.by.a.count()).rejects.toMatchObject(code("INDEX_NOT_READY"));
 });
 
-test("an independent call can run within the function of update", async () => {
+test("an independent call can run inside an update function", async () => {
   const things = await openCollection(await openStore(), "things", BARE);
   const options = { independent: true };
   await things.put({ id: 1 });
@@ -165,7 +165,7 @@ test("a stale unique index entry of a directly deleted record does not block an 
   expect(await things.by.a.get(1)).toEqual({ id: 2, a: 1 });
 });
 
-test("a new index ignores what a half-deleted collection has left", async () => {
+test("a new index ignores leftover keys of a partly deleted collection", async () => {
   const db = await openStore();
   await (await openCollection(db, "things", BY_A)).put({ id: 1, a: 1 });
   await db.delete("things#definition");
@@ -175,7 +175,7 @@ test("a new index ignores what a half-deleted collection has left", async () => 
   expect(await things.verify()).toMatchObject({ entries: 0 });
 });
 
-test("putMany counts repeated keys among the records that it has written", async () => {
+test("putMany includes duplicate keys in its count of written records", async () => {
   const things = await openCollection(await openStore(), "things", UNIQUE_A);
   const records = [...range(500).map(() => ({ id: 1, a: 1 })), { id: 2, a: 1 }];
   await expect(things.putMany(records)).rejects.toMatchObject({ written: 500 });
@@ -252,7 +252,7 @@ test("a record is not deleted if its index entry exceeds a key limit that was si
 test.each([
   ["store", () => openStore({ maxKeyBytes: 100 })],
   ["server", connect],
-])("a record whose entry exceeds the key limit of a %s can be corrected", async (_, open) => {
+])("a record whose index entry exceeds the key size limit of a %s can be corrected", async (_, open) => {
   const db = await open();
   const old = await openCollection(db, "things", BARE);
   await old.putMany([1, 2].map((id) => ({ id, a: "é".repeat(50) })));

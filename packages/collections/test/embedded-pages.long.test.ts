@@ -6,7 +6,7 @@ import { openStore } from "./open-store.js";
 const INCONSISTENT = { code: "COLLECTION_INCONSISTENT" };
 const CITY = { prefix: ["c1"] } as const;
 
-test("a page reads the definition and its records, but not the values of its entries", async () => {
+test("a query page reads the collection's definition and records, but not the values of index entries", async () => {
   const { orders, reads } = await openShop(100);
   const before = reads();
   expect((await orders.by.city.list(CITY)).items).toHaveLength(10);
@@ -39,7 +39,7 @@ test("a query through a client reads each index entry's value, and fails if it i
   await expect(orders.by.city.list(CITY)).rejects.toMatchObject(INCONSISTENT);
 });
 
-test("an entry whose value is damaged on disk leads to its record, and fails verify", async () => {
+test("a query finds a record whose index entry has a corrupt value on disk, and verify fails", async () => {
   const {
     orders,
     ports: { fileSystem },

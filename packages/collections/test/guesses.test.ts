@@ -27,7 +27,7 @@ async function start() {
   return { server, db, users, sent };
 }
 
-test("an insert is one request, and an update two", async () => {
+test("an insert takes one request, and an update takes two", async () => {
   const { server, db, users, sent } = await start();
   expect(await sent(() => users.insert({ id: 2, email: "bob" }))).toEqual(["commit"]);
   const inTransaction = () => db.transaction((tx) => users.in(tx).insert({ id: 3 }));
@@ -73,7 +73,7 @@ test("a transaction with maxAttempts: 1 succeeds although the cached definition 
   expect(await once).toEqual({ id: 2 });
 });
 
-test("a write with a remembered definition maintains an index that another client has added", async () => {
+test("a write that uses a cached definition still maintains an index that another client has added", async () => {
   const { server, users } = await start();
   const indexes = { ...EMAIL, age: { fields: ["age"] } } as const;
   const newer = await openCollection(server.client(), "users", { key: "id", indexes });

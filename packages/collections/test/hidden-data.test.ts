@@ -69,7 +69,7 @@ describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
     ["zod", z, z.string().trim().catch("")],
     ["valibot", v, v.fallback(v.pipe(v.string(), v.trim()), "")],
   ])(
-    "does not warn of a valid value that reads like the fallback: %s",
+    "does not warn about a valid value that decodes to the same value as the fallback: %s",
     async (title, library, field) => {
       const name = `${kind}_${title}_blank`;
       const schema = library.object({ id: library.number(), age: library.number(), [name]: field });

@@ -60,7 +60,7 @@ test("a writer that does not declare a unique index obeys its options", async ()
   });
 });
 
-test("case is ignored beyond ASCII, in arrays and in dates", async () => {
+test("a case-insensitive index ignores case in non-ASCII text, in arrays and in dates", async () => {
   const indexes = {
     word: { fields: ["words[]"], ignoreCase: true, includeMissing: true },
   } as const;

@@ -25,7 +25,7 @@ function naturalOrder(a: Scalar, b: Scalar): number {
   return Number(a > b) - Number(a < b);
 }
 
-test("keys sort as their values do, decode exactly and have no braces", () => {
+test("encoded keys sort in the order of their values, decode exactly and contain no braces", () => {
   const pair = fc.tuple(scalar, scalar);
   const property = fc.property(pair, pair, fc.boolean(), (a, other, isTie) => {
     const b = isTie ? ([a[0], other[1]] as const) : other;
@@ -50,7 +50,7 @@ test.each([
   ["New York #1", "#s:New%20York%20%231"],
   ["{Zürich}", "#s:|7BZürich|7D"],
   [new Date(0), "#s:1970-01-01T00:00:00.000Z"],
-])("format 1 stores %j as %s", (value, part) => {
+])("key format 1 encodes %j as %s", (value, part) => {
   expect(encode([value])).toBe(part);
 });
 

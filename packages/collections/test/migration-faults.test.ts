@@ -23,7 +23,7 @@ async function withOldWriter(backend?: string) {
 }
 
 test.each([0, 1])(
-  "a new program's put reveals an unrepeatable migration (%i records of price 0)",
+  "a newer program's put detects a migration that is not idempotent (%i records with price 0)",
   async (count) => {
     const { db, old } = await withOldWriter();
     await old.putMany(range(count).map((id) => ({ id, price: 0 })));
@@ -40,7 +40,7 @@ test.each([
   ["DECODE_FAILED", null],
   ["DECODE_FAILED", "x".repeat(2000)],
   ["DUPLICATE", "U0"],
-])("a migration that fails on a late record changes nothing: %s", async (code, email) => {
+])("a migration that fails on one of the last records changes nothing: %s", async (code, email) => {
   const { db, dump, old } = await withOldWriter();
   await old.putMany(range(520).map((id) => ({ id, email: id === 510 ? email : `u${id}` })));
   const before = await dump();
@@ -55,7 +55,7 @@ test.each([
   expect(await dump()).toEqual(before);
 });
 
-test("an older record that cannot be migrated stops no query", async () => {
+test("an old record that cannot be migrated does not block queries", async () => {
   const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await old.putMany([{ id: -1 }, ...range(60).map((id) => ({ id, email: `U${id}` }))]);
@@ -72,7 +72,7 @@ test("an older record that cannot be migrated stops no query", async () => {
 });
 
 test.each(["store", "test server"])(
-  "the unique value of a record that is not yet migrated cannot be taken: %s",
+  "another record cannot take the unique value of a record that is not yet migrated: %s",
   async (name) => {
     const { db, dump, old } = await withOldWriter(name);
     const users = await openCollection(db, "c", LOGINS);
@@ -103,7 +103,7 @@ test("a read-only query over large unmigrated records is refused only if it woul
   expect(await count("u9", false)).toBe(1);
 });
 
-test("a new default is stored although the first records have a value, and only once", async () => {
+test("a new default is backfilled exactly once, even if the first records already have a value", async () => {
   const { db } = await withOldWriter();
   const indexes = { state: { fields: ["state"] }, city: { fields: ["at.city"] } } as const;
   const old = await openCollection(db, "c", { ...BARE, indexes });
@@ -126,7 +126,7 @@ test("a new default is stored although the first records have a value, and only 
   expect(onProgress).not.toHaveBeenCalled();
 });
 
-test("a migration that moves unique values is refused whole, and runs once the index is dropped", async () => {
+test("a migration that moves unique values between records is refused, and runs once the index is dropped", async () => {
   const { db, dump, old } = await withOldWriter();
   const options = { ...BARE, indexes: { no: { fields: ["no"], unique: true } } } as const;
   await (await openCollection(db, "c", options)).putMany(range(502).map((id) => ({ id, no: id })));
@@ -151,7 +151,7 @@ test("update without a schema corrects a record on which a migration fails", asy
   expect(await users.verify()).toMatchObject({ problems: [] });
 });
 
-test("a new index stores a nested default, but a transform needs a migration", async () => {
+test("a new index backfills a nested default, but a transform needs a migration", async () => {
   const { db, old } = await withOldWriter();
   await old.putMany([{ id: 1 }, { id: 2, at: { city: "Bern" } }, { id: 3, at: {} }]);
   const open = (city: z.ZodType<string>) =>
@@ -169,7 +169,7 @@ test("a new index stores a nested default, but a transform needs a migration", a
 });
 
 test.each([0, 1])(
-  "an index finds a generated default that get has shown: %i migrations",
+  "an index finds a generated default that get has returned (%i migrations)",
   async (count) => {
     const { db, old } = await withOldWriter();
     const schema = z.object({ id: z.number(), uid: z.string().default(() => crypto.randomUUID()) });
@@ -198,7 +198,7 @@ test("a read stores the values that a migration generates before it returns them
 const addToken: Migration = (one) => ({ token: crypto.randomUUID(), ...one });
 
 test.each<Migration>([addToken, (one) => ({ at: new Date(), ...one })])(
-  "a watch, and an update that changes nothing, show the value that is stored: %#",
+  "a watch and a no-op update both return the stored value: %#",
   async (migration) => {
     const { db, json, old } = await withOldWriter();
     const links = await openCollection(db, "c", { ...BARE, migrations: [migration] });
@@ -244,7 +244,7 @@ test("a watch shows each write of an older program in order, with the stored val
   expect(records).toMatchObject([{ n: 2, token }, { n: 3, token }, { n: 4 }]);
 });
 
-test("a read that stores a generated value does not show a later write", async () => {
+test("a read that stores a generated value does not return the result of a later write", async () => {
   const { db, old } = await withOldWriter();
   const links = await openCollection(db, "c", WITH_TOKEN);
   await old.putMany([1, 2].map((id) => ({ id, n: 0 })));
@@ -303,7 +303,7 @@ test("build() reads few records if the schema declares no indexed default", asyn
   expect(reads).toBeLessThan(20);
 });
 
-test("a reader that cannot store a generated value refuses the record", async () => {
+test("a read fails if it cannot store the record's generated value", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   const options = { ...BARE, migrations: [addToken] };
   const refusal = { code: "COLLECTION_DECODE_FAILED", key: 1 };
@@ -382,7 +382,7 @@ test("a new index includes a default that only the last of 1,501 records needs",
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
 });
 
-test("a declared default is indexed for later writes, and build() adds the records of 0.3.0", async () => {
+test("a declared default is indexed for later writes, and build() indexes records written by release 0.3.0", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);
   const tasks = await openCollection(db, "c", {

@@ -57,7 +57,7 @@ test.each([
     '"city":"+010000-01-01T00:00:00.000Z"',
     "outside the years",
   ],
-])("%s is refused, although the write leaves it unchanged", async (_, field, message) => {
+])("a put or migration of a record with %s is refused, even if that value is unchanged", async (_, field, message) => {
   const { db, orders } = await openShop(0);
   const text = `{"id":1,${field}}`;
   await db.put(RECORD, text);

@@ -78,7 +78,7 @@ test.each(["store", "test server"])(
   },
 );
 
-test("an interrupted migration resumes, and reaches each record once", async () => {
+test("an interrupted migration resumes, and migrates each record once", async () => {
   const { db } = await withOldWriter();
   const old = await openCollection(db, "items", BARE);
   await old.putMany(range(700).map((id) => ({ id, price: 1 })));
@@ -120,7 +120,7 @@ test.each(["store", "test server"])(
   },
 );
 
-test("a program that may only read refuses just the queries that would miss a record", async () => {
+test("a read-only program refuses only the queries that would miss an unmigrated record", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   const indexes = { ...SLUGS.indexes, title: { fields: ["title"] } } as const;
   {
@@ -231,7 +231,7 @@ test("a duplicate from an older program fails only the queries that it matches, 
   expect(await ids(notes.by.slug.list())).toEqual([2, 0, 1]);
 });
 
-test("an older program's build leaves an index to the program that has its migration", async () => {
+test("an older program's build() skips an index that needs a newer program's migration", async () => {
   const { db, old } = await withOldWriter();
   await old.put({ id: 1, title: "One" });
   const notes = await openCollection(db, "notes", { ...SLUGS, build: false });
@@ -241,7 +241,7 @@ test("an older program's build leaves an index to the program that has its migra
   expect(await notes.by.slug.count()).toBe(1);
 });
 
-test("rebuild finds an old record that a restore has brought back", async () => {
+test("rebuild finds an old-version record that was restored from a backup", async () => {
   const { db } = await withOldWriter();
   const notes = await openCollection(db, "notes", SLUGS);
   await db.put("notes#r#n:a1", '{"id":1,"title":"One"}');
@@ -250,7 +250,7 @@ test("rebuild finds an old record that a restore has brought back", async () => 
   expect(await notes.by.slug.get("one")).toMatchObject({ id: 1 });
 });
 
-test("a field with a default and an index ships in one deploy", async () => {
+test("a field with both a default and an index can be added in a single deploy", async () => {
   const { db, old } = await withOldWriter();
   await old.put({ id: 1, title: "before" });
   const options = { ...BY_ARCHIVED, schema: Archivable };

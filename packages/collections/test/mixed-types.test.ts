@@ -19,7 +19,7 @@ test.each([
   [1, { gte: "2024-a" }],
   [1, { lte: true }],
   ["a", { gte: 0, lt: 100 }],
-])("without a schema, an empty result for an absent type only warns: %o", async (value, query) => {
+])("without a schema, a query for a type that the index does not hold is empty and only warns: %o", async (value, query) => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   const { at } = await holding(value);
@@ -36,13 +36,13 @@ test.each([
   ["3", { lt: 5 }],
   ["a", { gt: 5 }],
 ])(
-  "a bound in another form, or one that matches another type, is refused: %o",
+  "a range bound in a different format, or one that matches another type, is refused: %o",
   async (value, query) => {
     await expect((await holding(value)).at.count(query)).rejects.toMatchObject(REFUSAL);
   },
 );
 
-test("a type that another variant declares can be queried, but deletes no other type", async () => {
+test("a type declared by another union variant can be queried, and deleting by it spares other types", async () => {
   const { db } = await holding(1);
   const schema = z.union([
     z.object({ id: z.number(), at: z.number() }),
@@ -53,7 +53,7 @@ test("a type that another variant declares can be queried, but deletes no other 
   await expect(at.deleteMany({ lt: "a" })).rejects.toMatchObject(REFUSAL);
 });
 
-test("a purge by date spares the numbers of a mixed index", async () => {
+test("deleting by date keeps the records that have numbers in a mixed-type index", async () => {
   const { at } = await holding(1.9e12, new Date(0));
   const lt = new Date(1000);
   await expect(at.deleteMany({ lt })).rejects.toMatchObject(REFUSAL);

@@ -34,7 +34,7 @@ test.each<[string, (next: () => number) => unknown]>([
     "Valibot",
     (next) => v.object({ id: v.optional(v.number(), next), state: v.optional(v.number(), next) }),
   ],
-])("a later start reads only the definition, and calls no default: %s", async (_, schemaOf) => {
+])("reopening a collection reads only its definition, and calls no default function: %s", async (_, schemaOf) => {
   const { db, calls } = await withNotedCalls();
   let last = 0;
   for (const start of [0, 1, 2]) {
@@ -57,7 +57,7 @@ test("a schema with undeclared defaults is tried on stored records only once per
   expect(calls).toEqual(["getEntry"]);
 });
 
-test("a default of an existing index is stored without build, and an older version does not undo that", async () => {
+test("a new default of an indexed field is stored without build, and an older program does not undo that", async () => {
   const { db } = await openStore();
   const older = await openCollection(db, "c", { ...BY_STATE, schema: Optional });
   await older.put({ id: 1 });
@@ -100,7 +100,7 @@ test.each<[string, number, () => unknown]>([
   ["random", 1, () => crypto.randomUUID()],
   ["time", 1, () => Date.now()],
   ["constant", 0, () => "same"],
-])("a %s default of old records gives %i warnings", async (_, count, generate) => {
+])("a %s default for existing records causes %i warnings", async (_, count, generate) => {
   const { db } = await openStore();
   await (await openCollection(db, "c", { key: "id" })).putMany(
     [1, 2].map((id) => ({ id, mail: {} })),

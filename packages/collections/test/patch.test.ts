@@ -21,7 +21,7 @@ async function open() {
   return { db, bare, users: await openCollection(db, "users", { key: "id", schema }) };
 }
 
-test("an older version keeps an unknown role in an update, and replaces it with a patch", async () => {
+test("an older program keeps an unknown `role` value in an update, but can replace it with a patch", async () => {
   const { bare, users } = await open();
   await users.update(1, (user) => user);
   expect(await bare.get(1)).toMatchObject({ role: "owner" });
@@ -54,13 +54,13 @@ test.each([
   [new FormData(), "FormData; convert it with Object.fromEntries()"],
   [Promise.resolve({}), "not a promise; await it first"],
   [null, "requires a plain object"],
-])("a patch of %o is refused", async (fields, message) => {
+])("the invalid patch %o is refused", async (fields, message) => {
   const { bare, users } = await open();
   await expect(users.patch(1, fields as never)).rejects.toThrow(message);
   expect(await bare.getMany([1, 2])).toEqual([ADA, undefined]);
 });
 
-test("a patch creates no record, and has the schema's types", async () => {
+test("a patch never creates a record, and is typed by the schema", async () => {
   const { users } = await open();
   expect(await users.patch(2, { name: "bob" })).toBeUndefined();
   expect(await users.count()).toBe(1);
@@ -68,7 +68,7 @@ test("a patch creates no record, and has the schema's types", async () => {
   await expect(users.patch(1, { nmae: "bob" })).rejects.toThrow(TypeError);
 });
 
-test("patches run in call order, with the values that they had at the call", async () => {
+test("patches run in call order, and use their arguments as they were at call time", async () => {
   const { users } = await open();
   const home = { city: "Chur" };
   const calls = [
@@ -102,7 +102,7 @@ test("a record is migrated once, whichever version patches it", async () => {
   expect(await newer.get(1)).toMatchObject({ name: "b" });
 });
 
-test("an index follows a field that the schema derives from a patched one", async () => {
+test("a patch updates the index of a field that the schema derives from the patched field", async () => {
   const { db } = await open();
   const sized = schema.transform((user) => ({ ...user, size: user.name.length }));
   const indexes = { size: { fields: ["size"] } } as const;

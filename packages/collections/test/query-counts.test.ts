@@ -28,7 +28,7 @@ const QUERIES = [false, true].flatMap((reverse) =>
   ),
 );
 
-test.each(QUERIES)("a count with pending entries agrees with a listing: %o", async (query) => {
+test.each(QUERIES)("count() agrees with list() while index entries are pending: %o", async (query) => {
   const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
   const source = {
     context: { keyLimit: { read } },

@@ -25,7 +25,7 @@ async function existing(records: object[], index?: object) {
 
 beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue().mockClear());
 
-test("an unnamed migration locks out older writers even if only late records are unsafe to repeat", async () => {
+test("an unnamed migration locks out older writers even if it is non-idempotent only on the last records", async () => {
   const { deploy } = await existing(range(200).map((id) => ({ id, off: id < 150 ? 0 : 4 })));
   const older = await deploy({ schema: z.object({ id: z.number(), off: z.number() }) });
   const up: Migration = (sale) => ({ currency: "EUR", ...sale, off: sale.off * 100 });
@@ -49,7 +49,7 @@ test.each([
         .optional(),
     }),
   ],
-])("an index has the default of %s", async (_, schema) => {
+])("an index includes the default value of %s", async (_, schema) => {
   const { deploy } = await existing([{ id: 1, a: {} }], { fields: ["a.plan"] });
   const indexes = { index: { fields: ["a.plan"] }, added: { fields: ["a.plan", "id"] } };
   const { by } = await deploy({ schema, indexes });

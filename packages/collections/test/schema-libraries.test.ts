@@ -56,7 +56,7 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
     expect(declaresField(schema, USER, ["address", "zip"])).toBe(false);
   });
 
-  test.each(["address city", "items [] sku"])("the schema at %s is found", (path) => {
+  test.each(["address city", "items [] sku"])("the sub-schema at the path %s is found", (path) => {
     const fields = schemasAt(schema, path.split(" "));
     expect(fields.map((field) => [outputOf(field, "a"), outputOf(field, 1)])).toEqual([
       ["a", undefined],
@@ -67,13 +67,13 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
     expect(defaultReaders(schema, ["plan"]).map((read) => read())).toEqual(["free"]);
   });
 
-  test("a field is checked alone only in a plain object of zod or Valibot", () => {
+  test("a field is validated on its own only in a plain zod or Valibot object schema", () => {
     expect(fieldSchema(schema, ["plan"]) !== undefined).toBe(library !== "ArkType");
     expect(fieldSchema(schema, ["address", "city"])).toBeUndefined();
   });
 });
 
-test.each(["zod 4", "zod/mini", "Valibot"] as const)("%s declares its defaults", (library) => {
+test.each(["zod 4", "zod/mini", "Valibot"] as const)("the defaults of %s can be determined from the schema", (library) => {
   const schema: StandardSchema = USERS[library];
   expect(hasKnownStructure(schema)).toBe(true);
   expect(declaresDefault(schema, ["plan"])).toBe(true);
@@ -81,7 +81,7 @@ test.each(["zod 4", "zod/mini", "Valibot"] as const)("%s declares its defaults",
   expect(isUntransformed(schema, ["items", "[]"])).toBe(true);
 });
 
-test.each(["zod 3", "ArkType"] as const)("%s does not declare its defaults", (library) => {
+test.each(["zod 3", "ArkType"] as const)("the defaults of %s cannot be determined from the schema", (library) => {
   expect(hasKnownStructure(USERS[library] as StandardSchema)).toBe(false);
 });
 

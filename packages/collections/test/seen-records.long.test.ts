@@ -3,7 +3,7 @@ import { yieldedRecords } from "../src/records/queries/seen-records.js";
 
 const COUNT = 1_100_000;
 
-test("an iteration remembers every record, and mistakes none for another", () => {
+test("an iteration tracks every record that it has yielded, and never confuses two records", () => {
   const seen = yieldedRecords(false);
   const countNew = (): number => {
     let count = 0;

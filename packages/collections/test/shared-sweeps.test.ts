@@ -61,7 +61,7 @@ test.each([0, 1])(
   },
 );
 
-test("each query gets a bad record once, even if another's onError hangs or throws", async () => {
+test("each query's onError gets an invalid record once, even if another query's onError hangs or throws", async () => {
   const { older, first, migration } = await deploy();
   await older.put({ id: -1, isBad: true });
   const onError = vi.fn();

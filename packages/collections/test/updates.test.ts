@@ -147,7 +147,7 @@ describe.each([
     expect(await changed(field, a, change)).toEqual(expected);
   });
 
-  test("refuses to lose what a fallback hides, or to pass it to another item", async () => {
+  test("refuses to drop a stored value that a fallback hides, or to move it to another array item", async () => {
     const caught = changed(z.array(z.number()).catch([]), [1, "2"], () => [3]);
     await expect(caught).rejects.toThrow("a[1]: update() would drop");
     const replaced = changed(z.array(member), [ada], () => [bob]);
@@ -195,7 +195,7 @@ describe.each([
     expect(stored).toEqual({ n: 2, news: false, unit: "EUR" });
   });
 
-  test("stores a field's new name beside its old one", async () => {
+  test("stores a renamed field under both its new and its old name", async () => {
     const stored = await changed(renaming, { old: "a", n: 1 }, (a) => ({ ...a, n: 2 }));
     expect(stored).toEqual({ old: "a", now: "a", n: 2 });
   });
@@ -335,7 +335,7 @@ test.each([openStore, connect])(
   },
 );
 
-test("update does not pass unknown fields to an item that looks the same", async () => {
+test("update does not copy unknown fields to another array item that looks identical", async () => {
   const schema = recordOf(z.array(z.object({ sku: z.string() })));
   const dropFirst = (colors: string[], pass: Change = structuredClone) =>
     inCollection(

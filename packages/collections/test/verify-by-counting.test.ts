@@ -109,14 +109,14 @@ test.each(["ABORTED", "CLOSED"])(
   },
 );
 
-test("a record that lacks a migration and its marker is reported", async () => {
+test("verify reports a record that is neither migrated nor marked for migration", async () => {
   const { db } = await openShop(5);
   const orders = await openCollection(db, "orders", { ...SHOP, migrations: [(order) => order] });
   await db.put(RECORD, JSON.stringify(orderOf(1)));
   expect((await orders.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
 });
 
-test("a record whose key exceeds a lowered limit is reported", async () => {
+test("verify reports a record whose key exceeds a lowered size limit", async () => {
   const { db, orders, ports } = await openShop(0);
   await orders.put({ id: "x".repeat(150) });
   await db.close();

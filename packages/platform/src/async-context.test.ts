@@ -15,12 +15,12 @@ test.each([
   ["refuses modules", "captured", { process: { getBuiltinModule: refuse }, AsyncLocalStorage }],
   ["refuses to enter a context", "current", { AsyncLocalStorage: { bind: () => refuse as never } }],
   ["has no async context", "current", {}],
-])("if the runtime %s, work runs in the %s context", (_, expected, runtime) => {
+])("if the runtime %s, a callback runs in the %s async context", (_, expected, runtime) => {
   const inContext = storage.run("captured", captureIn(runtime));
   expect(storage.run("current", () => inContext(() => storage.getStore()))).toBe(expected);
 });
 
-test("work that throws is not repeated", () => {
+test("a callback that throws is not run again", () => {
   const work = vi.fn(refuse);
   expect(() => captureContext()(work)).toThrow("refused");
   expect(work).toHaveBeenCalledOnce();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 
-test("every kind of field is read as it was written, while the buffer grows", () => {
+test("every field type round-trips through the byte writer and reader while the buffer grows", () => {
   const numbers = [0, 127, 128, 2 ** 31 - 1, 2 ** 31, Number.MAX_SAFE_INTEGER];
   const writer = new ByteWriter(1);
   writer.u32(0);

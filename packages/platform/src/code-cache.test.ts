@@ -62,7 +62,7 @@ describe.skipIf(process.platform === "win32")("the bytecode cache", () => {
     expect([await run(), await run()]).toEqual([COMPILED, CACHED]);
   });
 
-  it("is not used in a directory that others can write, or behind a link", async () => {
+  it("is not used in a directory that others can write, or that is reached through a symlink", async () => {
     const { run, root, directory, cacheFile } = setUp();
     await run();
     chmodSync(directory, 0o777);

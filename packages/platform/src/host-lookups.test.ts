@@ -25,7 +25,7 @@ function withServer(delayMs: number) {
   return { clock, server, lookups, resolve };
 }
 
-test("callers share the lookup of a name, and an IP address needs none", async () => {
+test("concurrent callers share one DNS lookup of a name, and an IP address needs no lookup", async () => {
   const { clock, server, lookups } = withServer(5_000);
   const all = Promise.all(["db", "db", "::1"].map((host) => lookups.resolve(host)));
   await clock.advanceAsync(5_000);
@@ -45,7 +45,7 @@ test("the result of a slow DNS lookup is cached, and refreshed in the background
 test.each([
   [1, 10],
   [20_000, 60_000],
-])("an answer that took %i ms expires after %i ms", async (delayMs, ageMs) => {
+])("a DNS result that took %i ms expires after %i ms", async (delayMs, ageMs) => {
   const { clock, server, resolve } = withServer(delayMs);
   await resolve();
   server.address = "10.0.0.2";
@@ -77,7 +77,7 @@ test("a slow DNS lookup is reported as a problem while it runs and for a minute 
   expect(lookups.problemOf("db")).toBeUndefined();
 });
 
-test("a lookup that never answers is repeated", async () => {
+test("a DNS lookup that never completes is retried", async () => {
   const { clock, lookups } = withServer(0);
   const lookup = vi
     .fn()

@@ -15,7 +15,7 @@ test.each([
   [/^sess/, SCAN, "the options of put() must be an object, such as { prefix }, not a RegExp"],
   [new Date(0), PUT, "the options of put() must be an object, not a Date"],
   [5, PUT, "the options of put() must be an object, not a number"],
-])("%j is refused with a suggestion", (given, known, message) => {
+])("checkOptions refuses the options %j with a suggestion", (given, known, message) => {
   expect(() => checkOptions(given, known, "put()")).toThrow(new TypeError(message));
 });
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { readTable, resolveTable } from "./option-table.js";
 
-test("defaults replace only what is undefined, and unknown members stay", () => {
+test("defaults replace only undefined options, and unknown properties are kept", () => {
   const table = { a: { default: 1 }, b: { default: 2 }, c: { default: 3 }, d: {} };
   const resolved = resolveTable(table, { a: undefined, b: null, c: 0, other: "x" });
   expect(resolved).toStrictEqual({ a: 1, b: null, c: 0, other: "x" });
@@ -16,7 +16,7 @@ test("given values and defaults are checked in the table's order, and absent opt
   ]);
 });
 
-test("readTable takes inherited members, treats null as absent, and drops unknown members", () => {
+test("readTable reads inherited properties, treats null as absent, and drops unknown properties", () => {
   const given = Object.assign(Object.create({ a: 5 }) as object, { b: null, other: "x" });
   expect(readTable({ a: { default: 1 }, b: { default: 2 } }, given)).toStrictEqual({ a: 5, b: 2 });
 });

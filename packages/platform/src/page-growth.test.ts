@@ -14,21 +14,21 @@ async function stepsOf(msOf: (pages: number, step: number) => number, pageBytes 
   return sizes;
 }
 
-test("the steps of a distant transfer double up to their limit", async () => {
+test("the pages per request of a high-latency transfer double up to their limit", async () => {
   expect(await stepsOf((pages) => 30 + pages)).toEqual([1, 1, 1, 2, 4, 8, 16, 16, 16, 16]);
 });
 
-test("steps stop growing once the round trip is a small part of them", async () => {
+test("requests stop growing once the round trip is a small part of their duration", async () => {
   expect((await stepsOf((pages) => 30 + 15 * pages)).at(-1)).toBe(8);
 });
 
-test("a near peer, a slow link and small pages stay at one page", async () => {
+test("requests stay at one page with a low-latency peer, a slow link or small pages", async () => {
   expect(Math.max(...(await stepsOf(() => 2)))).toBe(1);
   expect(Math.max(...(await stepsOf(() => 500)))).toBe(1);
   expect(Math.max(...(await stepsOf(() => 30, 1_000)))).toBe(1);
 });
 
-test("partly filled steps allow only what their rate can carry, and a failure starts over", async () => {
+test("partly filled requests grow only as far as their measured rate allows, and a failure resets the size", async () => {
   const time = { nowMs: 0 };
   const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 65_536, 64);
   for (let step = 0; step < 10; step += 1)
@@ -43,11 +43,11 @@ test("partly filled steps allow only what their rate can carry, and a failure st
   expect(growth.pages).toBe(1);
 });
 
-test("steps shrink when the link slows down", async () => {
+test("the pages per request decrease when the link slows down", async () => {
   expect((await stepsOf((_, step) => (step < 7 ? 30 : 900))).slice(6)).toEqual([16, 8, 4, 2]);
 });
 
-test("steps stay within a short timeout, and concurrent steps share a long one", async () => {
+test("requests are sized to fit a short timeout, and concurrent requests share a long one", async () => {
   const time = { nowMs: 0 };
   const growth = new PageGrowth({ monotonicMs: () => time.nowMs }, 65_536, 64);
   const run = async (pages: number) => {

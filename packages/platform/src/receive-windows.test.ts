@@ -60,7 +60,7 @@ function createReceiver(poolBytes = 64 * MIB, baseBytes = BASE) {
   return { world, windows, open };
 }
 
-test("a fast link gets a wide window at once, and a wider one when it uses that", () => {
+test("a fast link gets a large receive window at once, and a larger one when it fills that", () => {
   const { receive } = createReceiver().open();
   expect(receive(FAST)).toEqual({ stream: 2 * MIB, connection: 2 * MIB });
   expect(receive(20 * MIB)).toEqual({ stream: 8 * MIB, connection: 8 * MIB });
@@ -72,13 +72,13 @@ test("a slow link that begins with a burst gets a window of twice what it has de
   expect(receive(MIB, { msPerFrame: 125 }).connection).toBe(16 * FRAME.length);
 });
 
-test("a link that turns out to be slow gets no more than it carries in two seconds", () => {
+test("a link that turns out to be slow gets a window of at most two seconds of its throughput", () => {
   const { receive } = createReceiver().open();
   receive(FAST);
   expect(receive(MIB, { msPerFrame: 100 }).connection).toBe(20 * FRAME.length);
 });
 
-test("a link that carries less than a large base window in a second returns to that window", () => {
+test("a link that carries less than a large base window per second falls back to the base window", () => {
   const { receive } = createReceiver(64 * MIB, MIB / 2).open();
   expect(receive(FAST).connection).toBe(2 * MIB);
   expect(receive(MIB, { msPerFrame: 125 }).connection).toBe(MIB / 2);
@@ -91,7 +91,7 @@ test("a burst after a lost packet does not give a slow link a wide window", () =
   expect(receive(20 * MIB).connection).toBeGreaterThan(4 * MIB);
 });
 
-test("connections share the pool, and idle ones give their windows up", () => {
+test("connections share one pool of receive window memory, and idle ones release their windows", () => {
   const { world, open } = createReceiver(12 * MIB);
   const wide = Array.from({ length: 64 }, () => open().receive(FAST)).filter(
     ({ stream }) => stream > BASE,
@@ -102,7 +102,7 @@ test("connections share the pool, and idle ones give their windows up", () => {
   expect(wide[0]).toEqual({ stream: BASE, connection: BASE });
 });
 
-test("a busy receiver slows a connection to the base window, and a nearly full one further", () => {
+test("a busy receiver limits a connection to the base window, and a nearly full one to less", () => {
   const { world, open } = createReceiver();
   const { receive } = open();
   receive(FAST);
@@ -135,7 +135,7 @@ test("a sender that ignores the return to the base window is disconnected", asyn
   await once(session, "close");
 });
 
-test("unread streams pile up one wide window together, and all complete once they are read", async () => {
+test("unread streams together buffer at most one large window, and all complete once they are read", async () => {
   const { world, windows } = createReceiver(8 * MIB);
   const streams: Http2Stream[] = [];
   const server = createServer().on("stream", (stream) => {

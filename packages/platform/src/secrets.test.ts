@@ -11,6 +11,6 @@ test.each([
   ["http://root:sec", "http://root:(hidden)"],
   ["http://[::1]:7420/path", "http://[::1]:7420/path"],
   ["db:port", "db:port"],
-])("the address %s is shown as %s", (address, shown) => {
+])("the address %s is displayed without secrets as %s", (address, shown) => {
   expect(withoutCredentials(address)).toBe(shown);
 });

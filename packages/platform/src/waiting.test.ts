@@ -6,7 +6,7 @@ import { Deadline, unlessAborted, waitFor, within } from "./waiting.js";
 const never = new Promise<never>(() => undefined);
 
 test.each(["timer", "signal", "wake", "immediate wake"])(
-  "a wait that ends by %s leaves nothing behind",
+  "a wait that ends by %s leaves no timer or listener behind",
   async (cause) => {
     const clock = new ManualClock();
     const controller = new AbortController();

@@ -25,7 +25,7 @@ describe("numbers", () => {
     expect(() => uint64(above)).toThrow(outOfRange);
   });
 
-  test("±(2^53 - 1) are read as zigzag numbers, and nothing beyond", () => {
+  test("zigzag numbers up to ±(2^53 - 1) are decoded, and larger ones are refused", () => {
     for (const delta of [2 ** 53 - 1, 1 - 2 ** 53, -1, 63, -64, 64, 2 ** 31, -(2 ** 40) - 1]) {
       expect(
         IncrementRequest.decode(IncrementRequest.encode({ ...zero, delta }).finish()).delta,
@@ -35,7 +35,7 @@ describe("numbers", () => {
     expect(() => sint64(beyond)).toThrow(outOfRange);
   });
 
-  test("padded varints count, up to ten bytes and 2^64 - 1", () => {
+  test("padded varints are accepted, up to ten bytes and 2^64 - 1", () => {
     const padded = [0x81, ...Array.from({ length: 8 }, () => 0x80), 0x00];
     expect(uint64(bytes(...padded))).toBe(1);
     const eleven = [0x81, ...Array.from({ length: 9 }, () => 0x80), 0x00];
@@ -47,8 +47,8 @@ describe("numbers", () => {
   const zero = IncrementRequest.create();
 });
 
-describe("ownership", () => {
-  test("bytes fields view the input, as plain Uint8Arrays even of a Buffer", () => {
+describe("buffer ownership", () => {
+  test("decoded bytes fields are plain Uint8Array views of the input, even if that is a Buffer", () => {
     const input = Buffer.from(
       PutRequest.encode(PutRequest.create({ value: bytes(1, 2) })).finish(),
     );
@@ -62,8 +62,8 @@ describe("ownership", () => {
   });
 });
 
-describe("damage", () => {
-  test("a field that reaches past its message is refused, even where the bytes go on", () => {
+describe("malformed messages", () => {
+  test("a field that extends past the end of its message is refused, even if more bytes follow", () => {
     // operations[0] claims two bytes, but the put inside it claims three.
     const overlapping = bytes(0x0a, 2, 0x0a, 3, 0x0a, 1, 107);
     expect(() => BatchRequest.decode(overlapping)).toThrow(malformed);
@@ -80,11 +80,11 @@ describe("damage", () => {
     ["an unknown number of eleven bytes", [0x78, ...Array<number>(10).fill(0x80), 0]],
     ["a number above 2^64 - 1 in a group", [0x7b, 0x08, ...Array<number>(9).fill(0xff), 2, 0x7c]],
     ["the end of another group", [0x7b, 0x74]],
-  ])("%s is refused", (_, damaged) => {
+  ])("malformed input is refused: %s", (_, damaged) => {
     expect(() => PutRequest.decode(bytes(...damaged))).toThrow(malformed);
   });
 
-  test("fields of a newer version are stepped over, whatever their type", () => {
+  test("unknown fields from a newer version are skipped, whatever their wire type", () => {
     const unknown = [
       0xa0, 6, 1, 0xa1, 6, 1, 2, 3, 4, 5, 6, 7, 8, 0xa2, 6, 1, 9, 0xa5, 6, 1, 2, 3, 4,
     ];
@@ -98,7 +98,7 @@ describe("damage", () => {
     expect(PutRequest.decode(bytes(0x08, 5))).toEqual(PutRequest.create());
   });
 
-  test("a list of more elements than a message may have is refused", () => {
+  test("a repeated field with more elements than the limit is refused", () => {
     const atLimit = new Uint8Array(MAX_ELEMENTS * 2);
     for (let at = 0; at < atLimit.length; at += 2) atLimit[at] = 0x0a;
     expect(BatchRequest.decode(atLimit).operations.length).toBe(MAX_ELEMENTS);

@@ -4,7 +4,7 @@ import { MAX_ELEMENTS } from "./proto-error.js";
 
 const put = PutRequest.create({ key: Uint8Array.of(107) });
 
-describe("what cannot be encoded is refused", () => {
+describe("the encoder refuses", () => {
   test.each([-1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53])("%s as uint64", (ttlMs) => {
     expect(() => PutRequest.encode({ ...put, ttlMs })).toThrow(RangeError);
   });
@@ -16,13 +16,13 @@ describe("what cannot be encoded is refused", () => {
     expect(() => ReadOptions.encode(read)).toThrow(RangeError);
   });
 
-  test("text for bytes, and numbers for text", () => {
+  test("a string in a bytes field, and a number in a string field", () => {
     expect(() => PutRequest.encode({ ...put, key: "k" as never })).toThrow(TypeError);
     expect(() => PutRequest.encode({ ...put, key: Uint16Array.of(1) as never })).toThrow(TypeError);
     expect(() => PutRequest.encode({ ...put, keyspace: 7 as never })).toThrow(TypeError);
   });
 
-  test("more elements than the other side would read", () => {
+  test("more elements than the decoder would accept", () => {
     const operations = Array.from({ length: MAX_ELEMENTS + 1 }, () => ({ operation: undefined }));
     expect(() => BatchRequest.encode(BatchRequest.create({ operations }))).toThrow(
       expect.objectContaining({
@@ -32,15 +32,15 @@ describe("what cannot be encoded is refused", () => {
     );
   });
 
-  test("and leaves nothing behind in the next message", () => {
+  test("a value without leaving partial output in the next message", () => {
     const expected = [...PutRequest.encode(put).finish()];
     expect(() => PutRequest.encode({ ...put, ttlMs: -1 })).toThrow(RangeError);
     expect([...PutRequest.encode(put).finish()]).toEqual(expected);
   });
 });
 
-describe("messages do not touch each other", () => {
-  test("what one encode returned stays as it was after the next", () => {
+describe("encoded messages are independent of each other", () => {
+  test("the result of one encode is unchanged by the next", () => {
     const first = PutRequest.encode({ ...put, value: new Uint8Array(3000).fill(1) }).finish();
     const copy = Uint8Array.from(first);
     PutRequest.encode({ ...put, value: new Uint8Array(3000).fill(2) }).finish();
@@ -85,7 +85,7 @@ test("nested messages round-trip when their length prefix needs more than one by
   }
 });
 
-test("a lone surrogate becomes U+FFFD, as TextEncoder has it", () => {
+test("a lone surrogate is encoded as U+FFFD, as by TextEncoder", () => {
   const encoded = PutRequest.encode({ ...put, keyspace: "a\u{d800}b" }).finish();
   expect(PutRequest.decode(encoded).keyspace).toBe("a\u{fffd}b");
 });

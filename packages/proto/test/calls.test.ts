@@ -6,7 +6,7 @@ const [a, b] = [Uint8Array.of(1), Uint8Array.of(2)];
 const deletes = (...keys: Uint8Array[]) =>
   keys.map((key) => ({ operation: { $case: "delete" as const, value: { key } } }));
 
-test("every method of every service is in the table, under its service", () => {
+test("the call table lists every method under its service", () => {
   const served = Object.entries(SERVICES).flatMap(([service, { methods }]) =>
     Object.keys(methods).map((name) => [name, service]),
   );
@@ -14,7 +14,7 @@ test("every method of every service is in the table, under its service", () => {
   expect(Object.keys(METHODS)).toEqual(Object.keys(CALLS));
 });
 
-test("the table tells reads, writes, write ids and pipelined calls apart", () => {
+test("the call table marks which methods read, write, carry a write ID or can be pipelined", () => {
   expect(CALLS.get).toMatchObject({ kind: "read", hasWriteId: false, isPipelined: true });
   expect(CALLS.increment).toMatchObject({ kind: "write", hasWriteId: true, isPipelined: true });
   expect(CALLS.expire).toMatchObject({ kind: "write", hasWriteId: true, isPipelined: false });
@@ -22,7 +22,7 @@ test("the table tells reads, writes, write ids and pipelined calls apart", () =>
   expect(CALLS.scan).toMatchObject({ kind: "read", isUnary: false, isOnKeys: true });
 });
 
-test("the key of a request is the first one that it has", () => {
+test("a request's routing key is the first key that it contains", () => {
   expect(CALLS.batch.keyOf(BatchRequest.create({ operations: deletes(a, b) }))).toBe(a);
   expect(CALLS.txn.keyOf(TxnRequest.create({ compares: [{ key: a }], then: deletes(b) }))).toBe(a);
   expect(CALLS.txn.keyOf(TxnRequest.create({ otherwise: deletes(b) }))).toBe(b);

@@ -22,7 +22,7 @@ const definitions = [
   HealthDefinition,
 ];
 
-test("every service is described, with the methods that are served", () => {
+test("gRPC reflection describes every service, with the methods that are served", () => {
   expect(definitions.map(({ fullName }) => fullName)).toEqual([...SERVICE_NAMES]);
   for (const { fullName, methods } of definitions) {
     const described = registry.getService(fullName)?.methods.map(({ name, methodKind }) => ({
@@ -68,7 +68,7 @@ test("each caller owns its copy of the descriptors", () => {
   expect(fileDescriptorSet()[0]).toBe(0x0a);
 });
 
-test("each file is found by its name, and by what it declares", () => {
+test("reflection finds each .proto file by its name, and by the symbols that it declares", () => {
   const nameOf = (bytes: Uint8Array = new Uint8Array()) =>
     fromBinary(FileDescriptorProtoSchema, bytes).name;
   for (const { proto } of registry.files) expect(nameOf(describeFile(proto.name))).toBe(proto.name);

@@ -97,7 +97,7 @@ test.each<[object, RegExp]>([
   [{ successors: [1] }, /successors must be a function/],
   [{ options: { maxInflightMessages: 0 } }, /maxInflightMessages/],
   [{ options: { compaction: 100 } }, /options of compaction must be an object/],
-])("openGroup refuses case %# before it bootstraps the group", async (init, message) => {
+])("openGroup refuses invalid arguments before it bootstraps the group (case %#)", async (init, message) => {
   world = new HostWorld();
   const { wal } = await world.start(1);
   const opened = world.open(1, new JournalMachine(), { founders: FOUNDERS, ...init });
@@ -152,12 +152,12 @@ test.each([
   [async () => undefined, /apply\(\) returned undefined/],
   [() => bytes("a"), /apply\(\) returned a Uint8Array/],
   [() => ["a"], /each result of stateMachine.apply\(\) must be a Uint8Array/],
-])("a wrong result of apply stops the group with advice (%#)", async (apply, message) => {
+])("an invalid return value from apply stops the group with advice (%#)", async (apply, message) => {
   const group = await leading({ apply }, { onGroupFailed: () => {} });
   await expect(world.settled(group.propose(bytes("a")))).rejects.toThrow(message);
 });
 
-test("a state machine on disk must return its index", async () => {
+test("an on-disk state machine must return its applied index", async () => {
   world = new HostWorld();
   await world.start(1);
   const silent = Object.assign(new DiskJournalMachine(), { open: async () => undefined });
@@ -180,7 +180,7 @@ test("a restore that does not wait for its chunks causes a warning", async () =>
   expect(warn.mock.calls[0]?.[0]).toContain("restore() returned before it had read all chunks");
 });
 
-test("a log in memory and the inspection of a log check their arguments", async () => {
+test("the in-memory log and the log inspection functions validate their arguments", async () => {
   const storage = new MemoryStorage();
   const entry = { index: 1, term: 1, type: "normal", data: "a" };
   expect(() => new MemoryStorage(untyped({ voters: [1] }))).toThrow("foundingConfig()");
@@ -195,7 +195,7 @@ test("a log in memory and the inspection of a log check their arguments", async 
   await expect(dumpWal(files, "log", untyped(undefined))).rejects.toThrow("onRecord must be");
 });
 
-test("unknown options cause one warning each, which says what to write", async () => {
+test("each unknown option causes one warning that suggests a correction", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   const group = await leading({}, { onGroupFail: () => {} });
   for (const line of "ab") await world.settled(group.propose(bytes(line), untyped({ timeout: 5 })));

@@ -109,7 +109,7 @@ describe("a message", () => {
     });
   }
 
-  test("that acknowledges what the leader does not have is refused, and commits nothing", () => {
+  test("that acknowledges entries that the leader does not have is refused, and commits nothing", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.becomeLeader();
     const absurd = appendResponse({ from: 2, to: 1, term: 1, index: 99 });
@@ -144,7 +144,7 @@ describe("settings", () => {
     { id: 1, options: { maxUncommittedBytes: 0 } },
     { id: 1, options: { maxEntryBytes: -1 } },
     { id: 1, options: { priority: 0.1 } },
-  ])("%j are refused with a RangeError", (init) => {
+  ])("the invalid settings %j are refused with a RangeError", (init) => {
     expect(() => new TestNode(init)).toThrow(RangeError);
   });
 });

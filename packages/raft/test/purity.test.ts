@@ -94,7 +94,7 @@ test("the stubs for Date, Math.random and Promise throw when they are used", () 
   expect(() => withoutGlobals(() => new Promise(() => undefined))).toThrow("Promise was used");
 });
 
-test("no file of the core imports anything but its neighbours and two pure helpers", () => {
+test("the core imports only its own files and two pure helpers", () => {
   const files = readdirSync(CORE).filter(
     (name) => name.endsWith(".ts") && !name.endsWith(".test.ts"),
   );

@@ -65,12 +65,12 @@ describe("arguments", () => {
     [/^from must be a result of placeShards/, () => planReplicaMoves(wrong(ring), wrong(ring))],
     [/^to\[0\] must be an array/, () => planReplicaMoves([["a"]], wrong(["ab"]))],
     [/^to must be a Ring/, () => planRangeMoves(ring, wrong(NODES))],
-  ])("a wrong type is refused with %s", (message, call) => {
+  ])("an argument of the wrong type is refused with the message %s", (message, call) => {
     expect(call).toThrow(TypeError);
     expect(call).toThrow(message);
   });
 
-  test("a weight or load factor in a string is converted, with one warning", () => {
+  test("a weight or load factor given as a string is converted, with one warning", () => {
     const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     const place = (two: number) => {
       const weighted = ring.withNode({ id: "x", weight: two }).withNode({ id: "y", weight: two });
@@ -118,7 +118,7 @@ describe("hashTags: false", () => {
   const keys = Array.from({ length: 300 }, (_, page) => JSON.stringify({ on: { a: 1 }, page }));
   const spread = (place: (key: string) => unknown): number => new Set(keys.map(place)).size;
 
-  test("spreads keys with braces, also after nodes change", () => {
+  test("spreads keys that contain braces across nodes, also after nodes change", () => {
     const changed = whole.withNode({ id: "new" }).withoutNode("cache-0");
     const even = TokenRanges.even(8, WHOLE);
     expect(spread((key) => ring.ownerOf(key))).toBe(1);
@@ -136,7 +136,7 @@ describe("hashTags: false", () => {
     }
   });
 
-  test("moves no shard and no key without a tag", () => {
+  test("changes the placement of no shard, and of no key without a hash tag", () => {
     const shape = { shards: 16, replicas: 3 };
     expect(placeShards(whole, shape)).toEqual(placeShards(ring, shape));
     for (const key of ["", "a", "{}x", "}{"]) expect(whole.ownerOf(key)).toBe(ring.ownerOf(key));

@@ -28,7 +28,7 @@ test("a key has the same hash before and after the WebAssembly module has loaded
   expectSameHashes(hasher);
 });
 
-test("keys are hashed where there is no WebAssembly", async () => {
+test("keys can be hashed in a runtime without WebAssembly", async () => {
   vi.stubGlobal("WebAssembly", undefined);
   const hasher = new KeyHasher();
   expect(await hasher.load()).toBe(false);

@@ -11,7 +11,7 @@ const rings = nodes({ minLength: 0, maxLength: 5 }).map(
 );
 
 describe("a plan of token range moves", () => {
-  test("says of any token whether and where it moves", () => {
+  test("reports for any token whether it moves, and where to", () => {
     fc.assert(
       fc.property(rings, rings, fc.bigInt(0n, TOKEN_SPACE - 1n), (from, to, value) => {
         const plan = planRangeMoves(from, to);

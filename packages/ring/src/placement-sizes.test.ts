@@ -14,7 +14,7 @@ function totals(placement: Placement, sizes: readonly number[], ring: Ring): num
   );
 }
 
-test("one large shard weighs as much as two small ones", () => {
+test("placement counts one large shard as the same load as two small ones", () => {
   const [ring, sizes] = [ringOf(2), [1, 2, 1]];
   const previous = [["n0"], ["n0"], ["n1"]];
   const placement = placeShards(ring, { shards: 3, replicas: 1, sizes, previous, loadFactor: 1 });
@@ -47,7 +47,7 @@ test.each([4, 5, 6, 9, 12])(
   },
 );
 
-test("sizes must be one integer for each shard", () => {
+test("shard sizes must be given as one integer per shard", () => {
   const place = (sizes: number[]) => () =>
     placeShards(ringOf(2), { shards: 2, replicas: 1, sizes });
   expect(place([1])).toThrow(/1 entries, but there are 2 shards/);

@@ -74,7 +74,7 @@ describe("a placement", () => {
     );
   });
 
-  test("of 1,000 shards on 10 nodes in 5 zones gives none more than 1.1 times the mean", () => {
+  test("of 1,000 shards on 10 nodes in 5 zones gives no node more than 1.1 times the mean load", () => {
     const ring = new Ring(named(10, (at) => ({ zone: `z${at % 5}` })));
     const placement = placeShards(ring, { shards: 1000, replicas: 3 });
     expectEvenZones(placement, ring);
@@ -135,7 +135,7 @@ describe("a placement computed from a previous placement", () => {
     );
   });
 
-  test("gives a node that joins about its share, and moves nothing else", () => {
+  test("gives a joining node about its fair share, and moves no other replicas", () => {
     const before = new Ring(named(9), OPTIONS);
     const previous = placeShards(before, { shards, replicas });
     const after = before.withNode({ id: "joins" });

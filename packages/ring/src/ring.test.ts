@@ -129,7 +129,7 @@ describe("a ring", () => {
     );
   });
 
-  test("without nodes owns nothing", () => {
+  test("without nodes has no owner for any key", () => {
     expect(new Ring().ownerOf("a")).toBeUndefined();
     expect(new Ring().preferenceList("a", 3)).toEqual([]);
   });

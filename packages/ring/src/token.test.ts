@@ -64,7 +64,7 @@ describe("a token", () => {
     expect(tokenOf(key)).toBe(token);
   });
 
-  test("counts a lone surrogate as U+FFFD", () => {
+  test("is computed with a lone surrogate treated as U+FFFD", () => {
     expect(tokenOf("a\ud800b")).toBe(tokenOf("a\ufffdb"));
   });
 

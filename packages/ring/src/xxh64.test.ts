@@ -26,7 +26,7 @@ describe("xxh64", () => {
     );
   });
 
-  test("hashes a part of a buffer as if it were alone", () => {
+  test("gives a slice of a buffer the same hash as a separate copy of those bytes", () => {
     const bytes = fc.uint8Array({ minLength: 1, maxLength: 100 });
     fc.assert(
       fc.property(bytes, fc.nat(100), fc.nat(100), (input, one, other) => {

@@ -30,7 +30,7 @@ describe("linearizable histories", () => {
     expect(checkHistory([]).isLinearizable).toBe(true);
   });
 
-  test("sequential operations, each seeing the previous one's result", () => {
+  test("sequential operations that each see the previous result are accepted", () => {
     const operations = oneByOne(
       [get, { value: undefined }],
       [put("a"), {}],
@@ -64,7 +64,7 @@ describe("linearizable histories", () => {
     expect(checkHistory(history.operations()).isLinearizable).toBe(true);
   });
 
-  test("a call that is still in progress may have happened", () => {
+  test("a call that is still in progress may already have taken effect", () => {
     const history = new History();
     history.invoke("slow", "k", put("a"));
     history.invoke("slow", "k", get);
@@ -72,7 +72,7 @@ describe("linearizable histories", () => {
     expect(checkHistory(history.operations()).isLinearizable).toBe(true);
   });
 
-  test("keys are independent", () => {
+  test("operations on different keys are checked independently", () => {
     const history = new History();
     history.invoke("p", "a", put("1")).answered();
     history.invoke("p", "b", get).answered({ value: undefined });
@@ -145,7 +145,7 @@ describe("non-linearizable histories", () => {
   });
 });
 
-test("a counterexample is shown with its spans", () => {
+test("a counterexample is printed with the time spans of its operations", () => {
   const history = new History();
   history.invoke("client-1", "k", put("a")).answered();
   history.invoke("client-2", "k", put("unseen")).answered();

@@ -24,12 +24,12 @@ test.each<[string, Found, string[]]>([
   ["a refused write", [...GOOD, "refused"], ["not applied: refused"]],
   ["an invented key", [...GOOD, "invented"], ["not applied: invented"]],
   ["a doubled write", [...GOOD, "acknowledged"], ["exactly once: acknowledged"]],
-])("the ledger checks %s", (_, found, expected) => {
+])("the write ledger reports the expected violations for %s", (_, found, expected) => {
   const violations = [...ledger.violations(found)];
   expect(violations.map(([check, text]) => `${check}: ${text.split(" ")[0]}`)).toEqual(expected);
 });
 
-test("a read beside writes needs only the keys that were acknowledged before it", () => {
+test("a read concurrent with writes must contain only the keys that were acknowledged before it began", () => {
   const checks = (found: Found) => [...ledger.violations(found, ["acknowledged"])].map(([c]) => c);
   expect(checks(["acknowledged", "in flight"])).toEqual([]);
   expect(checks(["refused", "in flight", "in flight"])).toEqual([

@@ -80,17 +80,17 @@ test("a counterexample shows only the cycle, and explains each edge", () => {
   ]);
 });
 
-test("finds a slow reader that sees only the later of two independent writes", () => {
+test("the checker finds a slow reader that sees only the later of two independent writes", () => {
   const [reader, ...writes] = parse("x= y=1 ; x+1 ; y+1");
   const [anomaly] = checkListAppend([{ ...reader!, returnedAt: 9 }, ...writes]);
   expect(anomaly?.type).toBe("real-time order");
 });
 
-test("refuses a history whose elements are not unique", () => {
+test("the checker refuses a history whose elements are not unique", () => {
   expect(() => checkListAppend(parse("x+1 | x+1"))).toThrow("not unique");
 });
 
-test("finds a stale read at the end of a long history", () => {
+test("the checker finds a stale read at the end of a long history", () => {
   const history = parse(`x+1 ; ${"x=1 ;".repeat(15_000)} y+1 ; y= ; y=1`);
   expect(checkListAppend(history).map(({ transactions }) => transactions.length)).toEqual([2]);
 });
@@ -140,7 +140,7 @@ function randomHistory(random: TestRandom): ListTransaction[] {
   return history;
 }
 
-test("agrees with exhaustive search on random histories", () => {
+test("the list-append checker agrees with exhaustive search on random histories", () => {
   const first = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 30);
   const runs = Number(process.env["TITAN_RUNS"] ?? 2_000);
   const verdicts = new Set<boolean>();

@@ -88,7 +88,7 @@ test("a temporary directory exists until it is disposed of", async () => {
   expect(existsSync(directory)).toBe(false);
 });
 
-test("a wait returns its result, or fails with what it was waiting for", async () => {
+test("a wait returns its result, or fails with an error that says what it was waiting for", async () => {
   make();
   let looks = 0;
   const found = await waitUntil(() => (++looks === 3 ? "it" : undefined), { what: "it" });

@@ -16,7 +16,7 @@ const shape = { clients: 6, operations: 800, unknownPercent: 5, isCounter: false
 const timeout = 60_000 + runs * 2_000;
 
 test(
-  "histories of a register that works are linearizable, also where answers were lost",
+  "histories of a correct register are linearizable, even with lost responses",
   () => {
     for (let run = 0; run < runs; run += 1) {
       const isCounter = run % 2 === 1;
@@ -63,7 +63,7 @@ test(
   timeout,
 );
 
-test("a long history takes no more memory than a short one", () => {
+test("checking a long history takes no more memory than checking a short one", () => {
   const operations = simulate({ ...shape, operations: 4_000, seed, fault: "none" });
   expect(checkHistory(operations, { maxConfigurations: 20_000 }).isLinearizable).toBe(true);
 });

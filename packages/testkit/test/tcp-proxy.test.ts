@@ -98,7 +98,7 @@ test.each(["forth", "back"] as const)(
   },
 );
 
-test("delayed bytes come in order", async () => {
+test("the proxy delivers delayed bytes in order", async () => {
   const proxy = await proxyWith({ forth: { isBlocked: false, delayMs: 5 } });
   const dialler = new Dialler(proxy.address);
   for (const text of ["a", "b", "c"]) {
@@ -108,7 +108,7 @@ test("delayed bytes come in order", async () => {
   await waitUntil(() => dialler.received.replaceAll("!", "") === "abc", { what: "all, in order" });
 });
 
-test("delayed bytes are not there before their time", async () => {
+test("the proxy does not deliver delayed bytes before the delay has passed", async () => {
   const proxy = await proxyWith({ forth: { isBlocked: false, delayMs: 3_600_000 } });
   const dialler = new Dialler(proxy.address);
   dialler.socket.write("in an hour");
@@ -136,7 +136,7 @@ test("a blocked proxy applies backpressure to the sender and loses no data", asy
   });
 });
 
-test("severed connections are reset, and new ones may come", async () => {
+test("severed connections are reset, and new connections are still accepted", async () => {
   const proxy = await proxyWith({});
   const dialler = new Dialler(proxy.address);
   await dialler.ask("one");

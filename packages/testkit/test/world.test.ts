@@ -44,7 +44,7 @@ test.each([
   expect(world.violation?.checker).toBe("guard");
 });
 
-test("timers stand still while a machine sleeps, and not while a process is frozen", async () => {
+test("simulated timers stop while a machine sleeps, but not while a process is frozen", async () => {
   const timer = (name: string) => `setTimeout(() => tell("${name}"), 5_000)`;
   const { reported } = await run(["slept", "frozen", "killed"].map(timer), async (a, b, c) => {
     a.suspend();
@@ -65,7 +65,7 @@ const SERVER = `net.createServer((socket) => socket.on("data", (data) => tell(St
 const CLIENT = `const socket = net.connect({ host: "m0", port: 1 }).on("close", () => tell("closed"));
   setTimeout(() => { for (const text of "abcd") socket.write(Buffer.from(text)); }, 1_000)`;
 
-test("a connection delivers in order once its link is back", async () => {
+test("a simulated connection delivers data in order once its link is restored", async () => {
   const { reported } = await run([SERVER, CLIENT], async (server, client) => {
     const { world } = server;
     world.network.link(client, server).cuts = 1;
@@ -76,7 +76,7 @@ test("a connection delivers in order once its link is back", async () => {
   expect(reported).toEqual(["a", "b", "c", "d"].map((text) => [5, text]));
 });
 
-test("peers learn of a kill at once, and of a power cut only after the next boot", async () => {
+test("peers detect a killed process at once, but a power cut only after the next boot", async () => {
   const killed = await run([SERVER, CLIENT], async (server) => server.process!.kill());
   expect(killed.reported).toEqual([[0, "closed"]]);
   const cut = await run([SERVER, CLIENT], async (server) => {
@@ -87,7 +87,7 @@ test("peers learn of a kill at once, and of a power cut only after the next boot
   expect(cut.reported).toEqual([[20, "closed"]]);
 });
 
-test("the trace depends on the seed, and on nothing else", async () => {
+test("a simulation's trace depends only on its seed", async () => {
   const traceOf = async (seed: number) =>
     (await run([SERVER, CLIENT], undefined, seed)).world.trace;
   expect(await traceOf(1)).toBe(await traceOf(1));

@@ -66,7 +66,7 @@ test("decoding rejects truncated input, and accepts a bit flip only if the resul
   }
 });
 
-test("the encoders refuse what could not be decoded", () => {
+test("the encoders refuse values that could not be decoded again", () => {
   expect(() => encodeContext(new Map([["a", 0]]))).toThrow(RangeError);
   expect(() => encodeVersioned({ ...RECORD, context: EMPTY_CONTEXT }, same)).toThrow(/covered/);
   expect(() =>

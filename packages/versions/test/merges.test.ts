@@ -103,7 +103,7 @@ test("a register never holds a replaced value, with equal clocks or clocks an ho
   );
 });
 
-test("the later of two concurrent values wins", () => {
+test("a register keeps the later of two concurrent values", () => {
   expect(LWW.merge(LWW.set(undefined, 1, at(35)), LWW.set(undefined, 2, at(36))).value).toBe(2);
   const map = ORMap.merge(
     ORMap.set(undefined, "k", 2, at(36)),
@@ -112,7 +112,7 @@ test("the later of two concurrent values wins", () => {
   expect([ORMap.get(map, "k"), ORMap.entries(map)]).toEqual([2, [["k", 2]]]);
 });
 
-test("an element that both sides contain is gone if each removed the other's addition", () => {
+test("a merge removes a set element that both sides contain if each side removed the other's addition", () => {
   const [a, b] = [ORSet.add(undefined, "x"), ORSet.add(undefined, "x")];
   expect(ORSet.values(ORSet.merge(a, b))).toEqual(["x"]);
   const sides = [ORSet.merge(ORSet.remove(a, "x"), b), ORSet.merge(ORSet.remove(b, "x"), a)];
@@ -125,7 +125,7 @@ test("a map key that is removed and set again does not regain its old nested val
   expect(ORSet.values(ORMap.get(ORMap.merge(old, renewed), "k", ORSet.merge))).toEqual(["new"]);
 });
 
-test("elements are compared as JSON and listed in order of addition", () => {
+test("set elements are compared as JSON, and listed in the order in which they were added", () => {
   const elements = ["1", 1, null, { a: 1, b: { c: 2, d: 3 } }];
   const set = elements.reduce((old, element) => ORSet.add(old, element, at(5)), ORSet.empty());
   expect(ORSet.values(set)).toEqual(elements);
@@ -141,7 +141,7 @@ test("pruning drops only tombstones older than the cutoff, and saves 40 bytes fo
   expect(JSON.stringify(map).length - JSON.stringify(pruned).length).toBe(40);
 });
 
-test("values of another type, and elements that JSON would lose, are refused", () => {
+test("values of the wrong type, and elements that JSON cannot represent, are refused", () => {
   for (const other of [null, ["tea"], "{}", {}] as never[]) {
     expect(() => ORSet.add(other, "x")).toThrow(/not created by ORSet/);
     expect(() => ORMap.merge(ORMap.empty(), other)).toThrow(/not created by/);

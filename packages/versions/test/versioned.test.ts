@@ -133,7 +133,7 @@ test("merging versions in any order gives the same encoding, which decodes to th
   });
 });
 
-test("two interleaved clients of one replica leave two siblings and one counter", () => {
+test("two clients that interleave writes on one replica leave two siblings and one version vector entry", () => {
   let record: Versioned<number> = EMPTY;
   const seen = [EMPTY_CONTEXT, EMPTY_CONTEXT];
   for (let id = 0; id < 100; id++) {

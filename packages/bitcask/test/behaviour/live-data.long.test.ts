@@ -39,7 +39,7 @@ async function fill(db: Bitcask, prefix: string, ttlMs?: number): Promise<number
   return db.stats().keys - before;
 }
 
-test.each(["expired", "deleted"])("calls skip %s keys in blocks", async (kind) => {
+test.each(["expired", "deleted"])("scans, take() and deleteRange skip %s keys in blocks instead of reading each one", async (kind) => {
   using _sweep = vi.spyOn(ExpirySweep.prototype, "expect").mockReturnValue();
   const fixture = new StoreFixture();
   await using db = await fixture.open();

@@ -36,13 +36,13 @@ async function explore(steps: readonly Step[], first: BitcaskOptions, onRecovery
 
 describe(`a power cut loses no write and undoes no delete, TITAN_SEED=${SEED}`, () => {
   test.each(IS_THOROUGH ? CHANGES : CHANGES.slice(0, 1))(
-    "a crash during a change of compaction strategy from %s to %s is recovered with %s",
+    "during a change of compaction settings from %s to %s, when the store is reopened with %s",
     (first, second, third) =>
       explore(retuningWorkload(TUNINGS[second]), TUNINGS[first], TUNINGS[third]),
   );
 
   test.runIf(IS_THOROUGH).each(["levelled", "size-tiered"] as const)(
-    "a crash during %s compaction and merges loses no durable data",
+    "during %s compaction and data file merges",
     async (strategy) => {
       await explore(fixedWorkload(), TUNINGS[strategy]);
       await explore(backgroundMergeWorkload(), { ...TUNINGS[strategy], autoMerge: true });

@@ -20,7 +20,7 @@ function get(response: unknown, clock = new ManualClock()): Promise<unknown> {
   return new TitanClient({ url: "https://kv.example.com", fetch }, { clock }).get("k");
 }
 
-test("a body may be a Node.js stream", async () => {
+test("a custom fetch may return a response body that is a Node.js stream", async () => {
   expect(await get({ status: 200, headers, body: new PassThrough().end(FOUND) })).toBe("v");
 });
 
@@ -30,7 +30,7 @@ test("the Node.js stream of an error page is destroyed", async () => {
   expect(body.destroyed).toBe(true);
 });
 
-test("a body that stays open after its status is cancelled", async () => {
+test("a response body that stays open after its status has arrived is cancelled", async () => {
   const [clock, cancel] = [new ManualClock(), vi.fn()];
   const body = new ReadableStream({ start: (stream) => stream.enqueue(FOUND), cancel });
   expect(await get(new Response(body, { headers }), clock)).toBe("v");

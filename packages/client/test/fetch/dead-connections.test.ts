@@ -74,12 +74,12 @@ describe.each<[string, (client: TitanClient) => Promise<unknown>]>([
   );
 });
 
-test("a write survives a balancer that picks a frozen node four times", async () => {
+test("a write succeeds although a load balancer picks a frozen node four times", async () => {
   const { client } = await afterIdling(4, "frozen");
   expect(await settle([client.put("k", "v")])).toEqual(["ok"]);
 });
 
-test("a healthy pool is probed only before the first write without an id", async () => {
+test("a healthy connection pool is probed only before the first write without a write ID", async () => {
   const { client, pool } = await afterIdling(0, "silent");
   await client.admin.createKeyspace("a");
   await client.admin.createKeyspace("b");

@@ -56,7 +56,7 @@ function answered(
   return { client, sent, methods: () => sent.map((one) => one.url.split("/").at(-1)) };
 }
 
-test("a call is one request below the URL's path, with the deadline, token and headers", async () => {
+test("a call sends one HTTP request under the base URL's path, with the deadline, token and headers", async () => {
   const { client, sent } = answered([frames(STORED, OK)], {
     token: "t",
     headers: { "X-Gate": "g" },
@@ -183,7 +183,7 @@ test.each([
   },
 );
 
-test("requests opt out of caches", async () => {
+test("requests disable HTTP caching", async () => {
   const fetch = vi.fn(async (_to: string, _init: RequestInit) => frames(FOUND, OK));
   await answered([page(500)], { fetch }).client.get("k");
   expect(fetch.mock.calls[0]?.[1]).toMatchObject({ cache: "no-store", next: { internal: true } });
@@ -226,7 +226,7 @@ test.each([
   expect(await put.catch((error: unknown) => error)).toMatchObject({ outcome });
 });
 
-test("a primary's partial session is not extended on its promoted standby", async () => {
+test("a session that covers only some of a primary's shards is not extended on its promoted standby", async () => {
   let cluster = "primary";
   const extended: boolean[] = [];
   const fetch = async (to: string, { body }: RequestInit): Promise<Response> => {
@@ -319,7 +319,7 @@ describe.each([
   });
 });
 
-test("a refused token is replaced from its function, and a fixed one is not sent again", async () => {
+test("a rejected token is refreshed from the token function, and a rejected static token is not resent", async () => {
   const tokens = ["old", "new"];
   const responses = () => [refusal(16, "UNAUTHENTICATED"), frames(STORED, OK)];
   const { client, sent } = answered(responses(), { token: async () => tokens.shift()! });
@@ -334,12 +334,12 @@ test("a refused token is replaced from its function, and a fixed one is not sent
   });
 });
 
-test("an answer beyond maxMessageBytes is refused before it is read", async () => {
+test("a response larger than maxMessageBytes is refused before it is read", async () => {
   const { client } = answered([frames(Buffer.of(0, 255, 255, 255, 255))]);
   await expect(client.get("k")).rejects.toMatchObject({ code: "CLIENT_RESOURCE_EXHAUSTED" });
 });
 
-test("a call ends with its signal or with close(), even if fetch ignores that", async () => {
+test("an abort or close() ends a call, even if fetch ignores the abort signal", async () => {
   const client = new TitanClient({ url, timeoutMs: 300_000, fetch: () => new Promise(() => {}) });
   const stop = new AbortController();
   const calls = Promise.allSettled([client.get("k", { signal: stop.signal }), client.get("k")]);
@@ -351,7 +351,7 @@ test("a call ends with its signal or with close(), even if fetch ignores that", 
   ]);
 });
 
-test("arbitrary bytes in any chunks give an answer or an error that claims no outcome", async () => {
+test("arbitrary response bytes in any chunking give a result, or an error that claims no definite outcome", async () => {
   const bytes = fc.uint8Array({ maxLength: 24 });
   const details = bytes.map((some) =>
     trailer(`grpc-status:3\r\ngrpc-status-details-bin:${Buffer.from(some).toString("base64")}`),
@@ -398,11 +398,11 @@ test.each<[object | undefined, RegExp]>([
   [{ url, headers: new Headers() }, /plain object/],
   [{ url, headers: { a: "line\nbreak" } }, /does not allow/],
   [{ url, timeoutMs: 0 }, /timeoutMs/],
-])("the options %o are refused", (options, message) => {
+])("the fetch client refuses the invalid options %o", (options, message) => {
   expect(() => new TitanClient(options as never)).toThrow(message);
 });
 
-test("headers that describe the transfer of another request are left out", async () => {
+test("transfer-related headers copied from another request are not sent", async () => {
   const transfer = ["Content-Length", "Transfer-Encoding", "Keep-Alive", "Expect", "Upgrade"];
   const names = [...transfer, "Cookie"];
   const headers = Object.fromEntries(names.map((name) => [name, "3"]));
@@ -415,7 +415,7 @@ test.each([
   [{ code: "ERR_SSL_WRONG_VERSION_NUMBER" }, /does not speak TLS/],
   [{ code: "ERR_SSL_PACKET_LENGTH_TOO_LONG" }, /does not speak TLS/],
   [{ name: "HTTPParserError" }, /--api-addr/],
-])("a port with another protocol is explained: %o", async (fields, message) => {
+])("connecting to a port that speaks another protocol gives an explanatory error: %o", async (fields, message) => {
   const cause = Object.assign(new Error("unexpected bytes"), fields);
   const { client } = answered([new TypeError("fetch failed", { cause })]);
   await expect(client.get("k")).rejects.toThrow(message);

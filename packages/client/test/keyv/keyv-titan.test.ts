@@ -27,7 +27,7 @@ test("disconnect leaves a caller's client open, whatever its value type", async 
   expect(await adapter.client.increment("a", 2)).toMatchObject({ value: 3 });
 });
 
-test("namespaces share a client and are cleared and iterated each on its own", async () => {
+test("namespaces share a client, but are cleared and iterated separately", async () => {
   await using server = createTestServer();
   const client = server.client();
   const open = (namespace: string) => new Keyv({ store: new KeyvTitan(client), namespace });
@@ -70,7 +70,7 @@ test("invalid values and ttls are refused, and nothing is sent", async () => {
   await adapter.disconnect();
 });
 
-test("a failed read is emitted, since Keyv takes it for a missing key", async () => {
+test("a failed read is emitted as an error event, since Keyv would treat it as a missing key", async () => {
   const adapter = new KeyvTitan({ endpoints: ["127.0.0.1:1"], timeoutMs: 200 });
   const errors: unknown[] = [];
   const keyv = new Keyv({ store: adapter });

@@ -13,7 +13,7 @@ test("a snapshot renews itself for an hour", async () => {
   await expect(snapshot.get("k")).rejects.toMatchObject(LOST);
 });
 
-test("clear() ends snapshots", async () => {
+test("the test server's clear() invalidates open snapshots", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const snapshot = await server.client().snapshot();
   server.clear();

@@ -22,7 +22,7 @@ async function keysOf(of: TitanClient = client): Promise<string[]> {
   return keys;
 }
 
-describe("a server", () => {
+describe("the test server", () => {
   test("shows the same data to all clients, each in its own encoding", async () => {
     const json = server.client({ values: "json" });
     const bytes = server.client({ values: "bytes", keys: "bytes" });
@@ -33,7 +33,7 @@ describe("a server", () => {
     expect(found).toEqual([[1, 9]]);
   });
 
-  test("shares nothing with another one", async () => {
+  test("shares no state with another test server", async () => {
     await using other = createTestServer();
     await client.put("k", "here");
     expect(await other.client().get("k")).toBeUndefined();
@@ -49,7 +49,7 @@ describe("a server", () => {
     expect([...((await bytes.get("k")) ?? [])]).toEqual([1]);
   });
 
-  test("is reached by clients that a program makes itself, through its ports", async () => {
+  test("is reachable through its `ports` by clients that a program creates itself", async () => {
     const own = new TitanClient({ endpoints: [server.endpoint] }, server.ports);
     await own.put("k", "1");
     expect(await client.get("k")).toBe("1");
@@ -80,7 +80,7 @@ describe("a server", () => {
     expect(await failureOf(of.batch(puts))).toMatchObject({ reason: "BATCH_TOO_LARGE" });
   });
 
-  test("refuses options that it does not have", () => {
+  test("refuses unknown options", () => {
     expect(() => createTestServer({ shards: 0 })).toThrow(RangeError);
     expect(() => createTestServer({ nodes: 3 } as object)).toThrow('no option "nodes"');
   });
@@ -99,7 +99,7 @@ describe("a server", () => {
   });
 });
 
-describe("time", () => {
+describe("the test server's clock", () => {
   test("can be advanced, which expires keys", async () => {
     await client.put("k", "1", { ttlMs: 60_000 });
     await server.advance(30_000);
@@ -109,7 +109,7 @@ describe("time", () => {
     expect(await keysOf()).toEqual([]);
   });
 
-  test("that stands still makes TTLs exact", async () => {
+  test("can be frozen, which makes TTLs exact", async () => {
     await using still = createTestServer({ clock: "stopped" });
     const of = still.client();
     await of.put("k", "1", { ttlMs: 1_000 });
@@ -138,7 +138,7 @@ describe("time", () => {
     ]);
   });
 
-  test("renews a lock whose holder lives, and frees one whose holder does not", async () => {
+  test("lets a live holder renew its lock, and frees the lock of a dead holder", async () => {
     const lock = await client.lock("l", { ttlMs: 10_000 });
     await server.advance(3_600_000);
     expect(lock.signal.aborted).toBe(false);
@@ -166,7 +166,7 @@ describe("time", () => {
     }
   });
 
-  test("can come from a custom clock", async () => {
+  test("can be replaced by a custom clock", async () => {
     const time = { nowMs: 5 };
     const clock = { monotonicMs: () => time.nowMs, schedule: () => () => undefined };
     await using own = createTestServer({ clock });
@@ -201,7 +201,7 @@ describe("an injected failure", () => {
     expect(await keysOf()).toEqual(["k"]);
   });
 
-  test("has the code and the outcome that its reason has", async () => {
+  test("has the error code and outcome that correspond to its reason", async () => {
     server.failNext({ reason: "DISK_FULL", method: "increment" });
     expect(await failureOf(server.client(ONCE).increment("k"))).toMatchObject({
       code: "CLIENT_RESOURCE_EXHAUSTED",
@@ -237,7 +237,7 @@ describe("an injected failure", () => {
     await expect(async () => server.advance(0.5)).rejects.toThrow(RangeError);
   });
 
-  test("hits an exactly-once write once, and the write is applied once", async () => {
+  test("affects an exactly-once write once, and the write is applied once", async () => {
     const once = server.client({ exactlyOnce: true });
     server.failNext({ method: "increment", outcome: "applied" });
     server.failNext({ method: "increment", outcome: "unknown" });
@@ -256,7 +256,7 @@ describe("an injected failure", () => {
   });
 });
 
-describe("a server that is slow or gone", () => {
+describe("a test server that is slow or stopped", () => {
   test("responds late, and applies a write that timed out", async () => {
     server.delay(10_000);
     const ended = failureOf(client.put("k", "1", { timeoutMs: 1_000 }));
@@ -266,7 +266,7 @@ describe("a server that is slow or gone", () => {
     expect(await client.get("k")).toBe("1");
   });
 
-  test("cannot be reached while it is stopped, and knows everything when it is started again", async () => {
+  test("is unreachable while it is stopped, and has all its data after a restart", async () => {
     await client.put("k", "1");
     server.stop();
     server.stop();
@@ -280,7 +280,7 @@ describe("a server that is slow or gone", () => {
     expect(await patient).toBe("1");
   });
 
-  test("cuts off what is in progress when it stops", async () => {
+  test("aborts calls in progress when it stops", async () => {
     server.delay(10_000);
     const ended = failureOf(client.put("k", "1"));
     await server.advance(0);

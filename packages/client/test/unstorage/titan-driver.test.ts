@@ -11,7 +11,7 @@ function testClient() {
   return server.client();
 }
 
-test("a storage keeps values of all kinds, by keys with or without a base", async () => {
+test("the unstorage driver stores values of all kinds, with or without a base prefix", async () => {
   const client = testClient();
   const storage = createStorage({ driver: titanDriver({ client, base: "app" }) });
   await storage.setItem("user:ada", { born: 1815 });
@@ -137,7 +137,7 @@ test("an option that the driver ignores causes a warning", () => {
   ]);
 });
 
-test("a quorum keyspace serves everything but watches", async () => {
+test("the driver supports everything except watches on a quorum keyspace", async () => {
   await using server = createTestServer();
   await server.client().admin.createKeyspace("cache", { quorum: true });
   const driver = titanDriver({ client: server.client().keyspace("cache"), base: "app" });
@@ -152,7 +152,7 @@ test("a quorum keyspace serves everything but watches", async () => {
   expect(await storage.hasItem("a")).toBe(false);
 });
 
-test("clear deletes by range, and key by key only in a cluster that cannot", async () => {
+test("clear uses a range deletion, and deletes key by key only if the cluster does not support that", async () => {
   await using server = createTestServer();
   const driver = titanDriver({ client: server.client() });
   await driver.setItem("a", "1");

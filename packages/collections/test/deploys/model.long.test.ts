@@ -149,7 +149,7 @@ beforeAll(() => {
 });
 
 test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
-  "the rules of schema changes hold with seed %i",
+  "random schema changes satisfy the model's invariants with seed %i",
   async (seed) => {
     const world = new World(seed);
     const releases = planReleases(world.random);

@@ -25,7 +25,7 @@ test.each([
   [{ timeoutMs: "10" }, "timeoutMs must be"],
   [{ signal: new AbortController() }, "must be an AbortSignal"],
   [["ada"], "live()"],
-])("live(%o) is refused", async (query, message) => {
+])("live() refuses the invalid query %o", async (query, message) => {
   const { orders } = await openObserved();
   expect(() => orders.live(query as never)).toThrow(message);
 });
@@ -80,7 +80,7 @@ test("identical live queries share one read, but get separate result objects", a
   expect(await nextItems(first)).toEqual([{ ...ADA, tags: ["new", "paid"] }]);
 });
 
-test("a first page includes earlier writes whose events have not arrived", async () => {
+test("a live query's first page includes earlier writes whose watch events have not arrived", async () => {
   const { observed, orders } = await openObserved();
   await using first = orders.live();
   await first.next();
@@ -90,7 +90,7 @@ test("a first page includes earlier writes whose events have not arrived", async
   expect(await nextIds(second)).toEqual([1]);
 });
 
-test("a slow reader causes no reads, and then gets the current page", async () => {
+test("a live query does not read while its consumer is slow, and then delivers the current page", async () => {
   const { observed, orders } = await openObserved();
   await using view = orders.live();
   await view.next();
@@ -103,7 +103,7 @@ test("a slow reader causes no reads, and then gets the current page", async () =
   expect(await isPending(view.next())).toBe(true);
 });
 
-test("a record that changes while its first page is on the way is read again", async () => {
+test("a live query rereads a record that changes while the first page is being loaded", async () => {
   const { observed, orders } = await openObserved();
   await orders.put(ADA);
   observed.afterRead = vi.fn().mockImplementationOnce(async () => {
@@ -141,7 +141,7 @@ test("an undecodable record fails only the live queries that would show it", asy
   expect(await nextIds(low)).toEqual([1]);
 });
 
-test("each view's schema runs in the async context of its reader", async () => {
+test("each live query's schema runs in its consumer's async context", async () => {
   const { db, orders } = await openObserved();
   await orders.put(ADA);
   const storage = new AsyncLocalStorage<string>();
@@ -239,7 +239,7 @@ test("a live query survives a long outage, unless timeoutMs expires before its f
   expect(await waiting).toEqual([1]);
 });
 
-test("closing one handle of a shared store ends only its own views", async () => {
+test("closing one handle of a shared store ends only that handle's live queries", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-live-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   await using closed = await openShared(directory, { timeoutMs: 120_000 });
@@ -253,7 +253,7 @@ test("closing one handle of a shared store ends only its own views", async () =>
   expect(await nextIds(second)).toEqual([1]);
 });
 
-test("collections of one name in two keyspaces have their own watches", async () => {
+test("collections with the same name in two keyspaces use separate watches", async () => {
   const server = createTestServer({ clock: "stopped" });
   onTestFinished(() => server.close());
   const client = server.client();
@@ -266,7 +266,7 @@ test("collections of one name in two keyspaces have their own watches", async ()
   expect(await nextIds(second)).toEqual([1]);
 });
 
-test("views read once a second while a rate quota is exhausted, and then catch up", async () => {
+test("live queries read once a second while a rate quota is exhausted, and then catch up", async () => {
   const { observed, orders, pass } = await openObserved();
   const views = Array.from({ length: 20 }, (_, at) => orders.live({ limit: at + 1 }));
   await Promise.all(views.map(nextIds));
@@ -283,7 +283,7 @@ test("views read once a second while a rate quota is exhausted, and then catch u
   await Promise.all(views.map((view) => view.return()));
 });
 
-test("a view reads again after its connection was lost", async () => {
+test("a live query reads again after its connection was lost", async () => {
   const server = createTestServer();
   const observed = new ObservedStore(server.client({ timeoutMs: 120_000 }) as never);
   const view = (await openOrders(observed.db)).live();

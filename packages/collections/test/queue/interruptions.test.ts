@@ -106,7 +106,7 @@ test.each([1, 3])(
   },
 );
 
-test("a crash in one queue makes no dead letter in another", async () => {
+test("a crash caused by one queue's job creates no dead letter in another queue", async () => {
   const { add, open, start, advance, finish, log } = await setUp([0]);
   await (await open("other")).add(faulty);
   await add({ name: "healthy" });
@@ -252,7 +252,7 @@ test("a job is not recorded as isolated while a handler that lost its lease stil
   expect([worker.jobs(), await statesOf(db)]).toEqual([["job", 0], ["shared"]]);
 });
 
-test("of two claims with the same token, only one succeeds", async () => {
+test("only one of two job claims with the same token succeeds", async () => {
   const { db, settle } = await manualStore();
   await (await openQueue(db, "q")).add("job");
   const entries = await all(db.view({ values: "bytes" }).entries({ prefix: "q~queue{q}#job#" }));

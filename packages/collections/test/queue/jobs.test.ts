@@ -33,7 +33,7 @@ test("a schema types the jobs, converts them, and sets their defaults once", asy
   expect(jobs()).toEqual([first, first, second, second]);
 });
 
-test("schemas of other libraries check jobs too", async () => {
+test("jobs can be validated by schemas of other libraries", async () => {
   const { db } = await manualStore();
   for (const schema of [v.object({ n: v.number() }), type({ n: "number" })]) {
     const queue = await openQueue(db, "q", { schema });
@@ -43,7 +43,7 @@ test("schemas of other libraries check jobs too", async () => {
   }
 });
 
-test("a job is any JSON value, and one that would not read back is refused", async () => {
+test("a job can be any JSON value, and a value that would not round-trip is refused", async () => {
   const { db } = await manualStore();
   const queue = await openQueue(db, "q");
   const jobs = [null, 0, "", false, "\ud800", { a: ["😀"] }];
@@ -71,7 +71,7 @@ test("a job of a newer schema fails in an older worker, blocks no other, and kee
   expect((await drain(newer)).jobs()).toEqual([{ to: ["ada"], copy: true }]);
 });
 
-test("a dead letter describes whatever was thrown", async () => {
+test("a dead letter records a description of any thrown value", async () => {
   const { db } = await manualStore();
   const hostile = Object.defineProperty({}, "message", { get: fail(1) });
   const cases = [
@@ -126,7 +126,7 @@ test("queues and collections with similar names do not affect each other", async
   for (const queue of queues) expect((await drain(queue)).jobs()).toEqual([queue.name]);
 });
 
-test("format 1 is read and written as it is documented", async () => {
+test("a queue reads and writes storage format 1 as documented", async () => {
   const { db, clock } = await manualStore();
   await db.put("q~queue{q}#format", '{"format":1}');
   await db.put(`q~queue{q}#job#000000000000005#${ID}#0001#00c0ffee`, '{"n":1}');
@@ -156,13 +156,13 @@ test.each([
   expect(await all(db.values())).toEqual([value]);
 });
 
-test("an unordered store is refused and stays empty", async () => {
+test("a queue refuses an unordered store, and writes nothing to it", async () => {
   const { db } = await manualStore({ ordered: false });
   await expect(openQueue(db, "q")).rejects.toMatchObject({ code: "COLLECTION_UNSUPPORTED" });
   expect(await db.has("q~queue{q}#format")).toBe(false);
 });
 
-test("a transaction that is over, read-only or of another store adds nothing", async () => {
+test("no job is added through a transaction that has ended, is read-only or belongs to another store", async () => {
   const [{ db }, other] = [await manualStore(), await manualStore()];
   const queue = await openQueue(db, "q");
   const misused = { code: "BITCASK_TRANSACTION_MISUSED" };
@@ -175,7 +175,7 @@ test("a transaction that is over, read-only or of another store adds nothing", a
   expect([await queue.count(), await other.db.count()]).toEqual([0, 0]);
 });
 
-test("an error names the wrong argument", async () => {
+test("a queue's argument errors name the invalid argument", async () => {
   const { db } = await manualStore();
   const queue = await openQueue(db, "q");
   const refuses = async (call: (options: never) => unknown, wrong: Record<string, unknown[]>) => {

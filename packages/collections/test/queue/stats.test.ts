@@ -48,7 +48,7 @@ test("discard deletes one dead letter with its error, and never a job", async ()
   expect([await all(queue.deadLetters()), await db.count()]).toMatchObject([[{ id: kept }], 4]);
 });
 
-test("a program's own Queue needs neither stats nor discard", () => {
+test("a custom implementation of the Queue type needs neither stats nor discard", () => {
   expectTypeOf<keyof Queue>().toEqualTypeOf<
     "name" | "add" | "in" | "work" | "count" | "deadLetters" | "retry"
   >();

@@ -31,7 +31,7 @@ async function setUp(options: QueueOptions = {}, storeOptions = {}) {
   return { ...store, link, queue, direct: await openQueue(store.db, "q", settings) };
 }
 
-test("jobs start by due time, and then in the order of their calls", async () => {
+test("jobs start in order of due time, and then in the order in which they were added", async () => {
   const { queue, advance } = await setUp();
   for (const delayMs of [50, 0.5, 20]) await queue.add(`after ${delayMs}`, { delayMs });
   await Promise.all(range(20).map((job) => queue.add(job, { delayMs: -job })));
@@ -103,7 +103,7 @@ test("retries follow backoffMs, and onError gets each failure", async () => {
 test.each([
   [undefined, "a job failed"],
   [fail, "onError failed"],
-])("errors that nothing handles cause one warning (%#)", async (onError, text) => {
+])("unhandled worker errors cause one warning (%#)", async (onError, text) => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const { queue, settle } = await setUp({ backoffMs: [0] });
   await queue.add("job");
@@ -241,7 +241,7 @@ test("two workers that claim one job at the same moment run it once", async () =
   expect(workers.flatMap(({ jobs }) => jobs())).toEqual(["job"]);
 });
 
-test("foreign keys and undecodable values block nothing, and cause no polling", async () => {
+test("unrelated keys and undecodable values do not block a worker or make it poll", async () => {
   const { db, queue, link, advance } = await setUp({ backoffMs: [] });
   const put = (rest: string) =>
     db.view({ values: "bytes" }).put(Buffer.from(`q~queue{q}#${rest}`, "latin1"), Buffer.of(255));
@@ -276,7 +276,7 @@ test.each([1, 2])(
   },
 );
 
-test("a handler runs in the asynchronous context of its own call of work", async () => {
+test("a handler runs in the async context of the work() call that registered it", async () => {
   const { queue, settle } = await setUp();
   const context = new AsyncLocalStorage<string>();
   const seen = new Set<string>();
@@ -315,7 +315,7 @@ test.each([
   await expect(startWorker(queue).ended).rejects.toBe(failure);
 });
 
-test("deleting the keys of a collection leaves the queue of the same name", async () => {
+test("deleting a collection's keys does not affect the queue with the same name", async () => {
   const { db, direct } = await setUp();
   await direct.add("job");
   await db.deleteRange({ prefix: "q#" });

@@ -31,7 +31,7 @@ const NUMBERS = [
   "1e99999999999999999999 10e99999999999999999998",
 ].flatMap((group, rank) => group.split(" ").map((text) => ({ text, rank })));
 
-test("JSON numbers compare exactly, and in old log entries as doubles", () => {
+test("JSON numbers are compared exactly, except in old log entries, where they are compared as doubles", () => {
   for (const a of NUMBERS) {
     for (const b of NUMBERS) {
       const [x, y] = [Number(a.text), Number(b.text)];
@@ -157,7 +157,7 @@ test("serialized values that differ only in private fields are not equal", () =>
   expect(holds({ id: 1, tags: ["a", "b"] }, { tags: ["b", "a"], id: 1 })).toBe(true);
 });
 
-test("a view of a TitanStore can name the type of serialized values", () => {
+test("a view of a TitanStore accepts a type argument for serialized values", () => {
   const view = (db: TitanStore<string>, values: ValueSerializer<Date>) => db.view<Date>({ values });
   expectTypeOf(view).returns.toEqualTypeOf<TitanStore<Date, string, Date>>();
 });

@@ -43,7 +43,7 @@ test.each<[string, string, ImportOptions?]>([
   expect((await read(input, options)).pairs.join()).toBe(expected);
 });
 
-test("a named encoding is decoded", async () => {
+test("the import reader decodes an explicitly named encoding", async () => {
   const { pairs } = await read(Buffer.from('{"\xe9":"\x80"}', "latin1"), { encoding: "cp1252" });
   expect(pairs).toEqual([["é", "€"]]);
 });
@@ -76,7 +76,7 @@ test.each([
   ['{"key":"YQ==","value":"","mod_revision":1,"lease":7}', "lease is not imported"],
   ['{"header":{"revision":1},"kvs":[{"key":"YQ==","value":""}],"more":true}', "incomplete"],
   ['[{"key":"a","flags":42,"value":""}]', '"flags" is not imported'],
-])("%s gives a warning", async (input, text) => {
+])("the import reader warns about the input %s", async (input, text) => {
   expect((await read(input)).warnings).toEqual([expect.stringContaining(text)]);
 });
 
@@ -84,7 +84,7 @@ test.each([
   ["[", '["a","#"],'],
   ["{", '"a":"#",'],
   ['{"header":{"revision":1},"kvs":[', '{"key":"YQ==","value":"#"},'],
-])("%s is streamed, and its source is closed early", async (head, item) => {
+])("the import reader streams %s, and closes its source when stopped early", async (head, item) => {
   let chunks = 0;
   let isClosed = false;
   async function* source(): AsyncGenerator<Uint8Array> {
@@ -167,12 +167,12 @@ test.each([
   '{"key":"a","value":"\t"}',
   String.raw`{"key":"a","value":"\x41"}`,
   String.raw`{"key":"\ud800","value":"b"}`,
-])("%s has the same result whole and split across chunks", async (line) => {
+])("the import reader parses %s the same whether it arrives whole or in chunks", async (line) => {
   const input = `{"key":"k","value":"v"}\n${line}\r\n${line}\n\n{"key":"k","value":null}`;
   expect(await read(input).catch(String)).toEqual(await read(input, {}, 1).catch(String));
 });
 
-test("exported lines after the first skip the general scanner", async () => {
+test("the import reader parses exported lines after the first without the general JSON scanner", async () => {
   const scan = vi.spyOn(JsonScanner.prototype, "value");
   const input = '{"key":"k","value":"{\\"a\\":1}","expiresAtMs":1800000000000}\n'.repeat(100);
   const { pairs } = await read(input, { format: "jsonl" });
@@ -188,7 +188,7 @@ test("expiresAtMs takes precedence over ttlMs", async () => {
   expect(value).toMatchObject({ ttlMs: undefined, expiresAtMs: 7 });
 });
 
-test("a large value is validated and compacted without being built", async () => {
+test("a large JSON value is validated and minified without being parsed into objects", async () => {
   const items = '{ "a" : "\\" \\\\" },'.repeat(20_000);
   const parse = vi.spyOn(JSON, "parse");
   const { pairs } = await read(`{"k":[${items}1]}`);

@@ -22,7 +22,7 @@ test.each([
   expect(reader.warnings).toHaveLength(count);
 });
 
-test("more names than are looked up are no sign of an existing queue or collection", async () => {
+test("exceeding the limit of name lookups causes no warning about an existing queue or collection", async () => {
   const collections = new LiveCollections(async function* () {}, false);
   for (let at = 0; at < 10_002; at++) {
     await collections.note(Buffer.from(jobOf(`q${at}`)));

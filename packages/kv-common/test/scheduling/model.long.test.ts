@@ -143,7 +143,7 @@ async function checkNothingRemains(world: World) {
 }
 
 test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
-  "the rules of scheduling hold with seed %i",
+  "transaction scheduling satisfies the model's invariants with seed %i",
   async (seed) => {
     const world = new World(seed, settingsOf(seed));
     scheduleLoads(world);

@@ -64,7 +64,7 @@ test.each([
   },
 );
 
-test("steady calls on an overloaded pool finish, and delay no other", async () => {
+test("a steady load of calls on an overloaded connection pool completes, and delays no other calls", async () => {
   const { world, steady } = setUp();
   const slow = steady(3, 6_000, { work: pool(world, 5, 100) });
   const quick = steady(1, 6_000);

@@ -78,7 +78,7 @@ test("an external change to a file is detected after a write pause of far less t
   expect(append).toThrow(`${path} was removed or renamed while it was open`);
 });
 
-test("a truncation is found although unchecked writes have restored the size", () => {
+test("a truncation is detected even if later unchecked writes have restored the file's size", () => {
   append(1000);
   fs.truncateSync(path, 0);
   expect(() => append(5 / GAP_MS + 1)).toThrow(/truncated/);
@@ -166,7 +166,7 @@ test("required files are checked for truncation one at a time, and all together 
   expect(append).toThrow(`${old(38)} was truncated while it was open`);
 });
 
-test("a temporary file of the lock may be tidied away while it is written", async () => {
+test("the lock's temporary file may be deleted by a cleanup while it is being written", async () => {
   const aside = join(directory, "lock.0123456789abcdef.tmp");
   await file.close();
   file = await held.fileSystem.open(aside, "create-exclusive");

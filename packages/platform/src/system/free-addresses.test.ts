@@ -13,7 +13,7 @@ test("address pools never overlap, and avoid the system's ephemeral ports", asyn
   expect(Math.max(...addresses.map(portOf))).toBeLessThan(32_768);
 });
 
-test("a port on which something listens is left out", async () => {
+test("an address pool skips a port that is already in use", async () => {
   const pool = new AddressPool();
   const next = portOf((await pool.take(1))[0] ?? "") + 1;
   const server = createServer().listen(next, "127.0.0.1");

@@ -25,7 +25,7 @@ test("time never goes back when a test resets its clock, and then follows that c
   expect(monotonicMs()).toBeGreaterThanOrEqual(begun + 60_000 - 1);
 });
 
-test("work in slices continues when Node's own timers were replaced before it was loaded", async () => {
+test("time-sliced work continues even if Node's timers were replaced before the module was loaded", async () => {
   const replaced = vi.spyOn(timers, "setImmediate");
   vi.resetModules();
   const loaded = await import("./timers.js");

@@ -39,7 +39,7 @@ describe("MemoryFileSystem conforms to the FileSystem port", () => {
   });
 });
 
-describe("MemoryFileSystem with calls that take effect late conforms as well", () => {
+describe("MemoryFileSystem with delayed operations conforms to the FileSystem port", () => {
   fileSystemConformance({
     test,
     open: async () => {

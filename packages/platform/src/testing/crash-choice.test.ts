@@ -10,7 +10,7 @@ test("with nothing unsynced, a crash has only one possible result", () => {
   expect([...crashChoices([], new SeededRandom(1))]).toEqual([[]]);
 });
 
-test("a crash with few choices is tried once in every combination", () => {
+test("a crash with few possible outcomes is tried once for each combination", () => {
   const choices = [...crashChoices(decisions(2, 3, 2), new SeededRandom(1))];
 
   expect(choices).toHaveLength(12);
@@ -21,7 +21,7 @@ test("a crash with few choices is tried once in every combination", () => {
   }
 });
 
-test("a crash with many choices is tried with the extreme combinations and with random valid ones", () => {
+test("a crash with many possible outcomes is tried with the extreme combinations and random valid ones", () => {
   const many = decisions(...Array.from({ length: 20 }, () => 3));
   const choices = [...crashChoices(many, new SeededRandom(1), { samples: 10, extremes: 60 })];
 
@@ -35,7 +35,7 @@ test("a crash with many choices is tried with the extreme combinations and with 
   expect(choices.flat().every((answer) => answer >= 0 && answer < 3)).toBe(true);
 });
 
-test("the same seed gives the same choices", () => {
+test("the same seed gives the same crash outcomes", () => {
   const many = decisions(...Array.from({ length: 30 }, () => 2));
   const draw = (seed: number): string => [...crashChoices(many, new SeededRandom(seed))].join(";");
   expect(draw(5)).toBe(draw(5));

@@ -39,14 +39,14 @@ function diskWith(text: string): MemoryDisk {
 }
 
 describe("file contents after a power cut", () => {
-  test("synced bytes under a synced name always survive", () => {
+  test("synced bytes always survive if the file's directory entry was synced too", () => {
     const disk = diskWith("safe");
 
     expect(disk.crashDecisions()).toEqual([]);
     expect(outcomes(disk)).toEqual(["/file=safe"]);
   });
 
-  test("an unsynced append may be lost, grown but unwritten, or kept", () => {
+  test("an unsynced append may be lost, extend the file without its data, or be kept", () => {
     const disk = diskWith("ab");
     disk.file("/file").write(encoder.encode("cd"), 2);
 
@@ -60,7 +60,7 @@ describe("file contents after a power cut", () => {
     expect(outcomes(disk)).toEqual(["/file=new", "/file=old"]);
   });
 
-  test("one sector written twice holds the first, the second or neither, never the second alone", () => {
+  test("a sector written twice has the first write, both writes or neither, but never only the second", () => {
     const disk = diskWith("....");
     disk.file("/file").write(encoder.encode("1"), 0);
     disk.file("/file").write(encoder.encode("2"), 1);
@@ -68,7 +68,7 @@ describe("file contents after a power cut", () => {
     expect(outcomes(disk)).toEqual(["/file=....", "/file=1...", "/file=12.."]);
   });
 
-  test("a write across sectors tears at their boundary, either side first", () => {
+  test("a write across sectors can tear at the sector boundary, with either side surviving", () => {
     const disk = diskWith("-".repeat(1024));
     disk.file("/file").write(encoder.encode("xy"), 511);
 
@@ -181,7 +181,7 @@ describe("directory entries after a power cut", () => {
     expect(outcomes(disk)).toEqual(["", "/a=", "/a= /b=", "/b="]);
   });
 
-  test("an unsynced unlink may be undone; its bytes come back with it", () => {
+  test("an unsynced unlink may be undone, which restores the file with its contents", () => {
     const disk = diskWith("back");
     disk.unlink("/file");
 
@@ -189,7 +189,7 @@ describe("directory entries after a power cut", () => {
     expect(outcomes(disk)).toEqual(["", "/file=back"]);
   });
 
-  test("a link gives both names one file", () => {
+  test("after a hard link, both names refer to the same file", () => {
     const disk = diskWith("x");
     disk.link("/file", "/alias");
     disk.syncDirectory("/");

@@ -60,7 +60,7 @@ describe("power failures", () => {
 });
 
 describe("operations", () => {
-  test("each gets a number, a kind and its path, in the order of the calls", async () => {
+  test("each operation is recorded with a number, a kind and its path, in call order", async () => {
     const fileSystem = new MemoryFileSystem();
     const seen: string[] = [];
     fileSystem.onOperation = (operation) =>
@@ -145,7 +145,7 @@ describe("injected faults", () => {
     }
   });
 
-  test("a lying sync answers with success and makes nothing durable", async () => {
+  test("a sync that falsely reports success makes nothing durable", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await newFile(fileSystem);
     const fault = { type: "lying-sync" } as const;
@@ -172,7 +172,7 @@ describe("injected faults", () => {
     expect(new TextDecoder().decode(into)).toBe("012");
   });
 
-  test("a bit flipped at rest stays flipped, synced or not, over a crash", async () => {
+  test("a bit flipped on disk stays flipped after a crash, whether or not it was synced", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await newFile(fileSystem);
     await fileSystem.syncDirectory("/");
@@ -249,7 +249,7 @@ describe("limits", () => {
     expect(await handle.size()).toBe(0);
   });
 
-  test("a closed handle writes nothing, not even the part that a planted fault leaves", async () => {
+  test("a closed handle writes nothing, not even the partial write of an injected fault", async () => {
     const fileSystem = new MemoryFileSystem();
     const handle = await newFile(fileSystem);
     await handle.close();
@@ -258,7 +258,7 @@ describe("limits", () => {
     expect(textOf(fileSystem)).toBe("");
   });
 
-  test("one handle too many fails with EMFILE", async () => {
+  test("opening more handles than the limit fails with EMFILE", async () => {
     const fileSystem = new MemoryFileSystem({ maxOpenHandles: 1 });
     const handle = await newFile(fileSystem);
     await expect(fileSystem.open("/file", "read")).rejects.toMatchObject({ code: "EMFILE" });

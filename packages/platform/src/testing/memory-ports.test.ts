@@ -3,7 +3,7 @@ import { test } from "vitest";
 import { createMemoryPorts } from "./memory-ports.js";
 import { SeededRandom } from "./seeded-random.js";
 
-test("a file reads as a plain array does after writes and truncations across pages", async () => {
+test("an in-memory file matches a plain array after writes and truncations across pages", async () => {
   const random = new SeededRandom(1);
   const { fileSystem, clear } = createMemoryPorts(() => Promise.resolve());
   const file = await fileSystem.open("/file", "create-exclusive");

@@ -47,7 +47,7 @@ describe("the encoding of configuration changes", () => {
     );
   });
 
-  test("arbitrary bytes decode or are refused, and nothing else happens", () => {
+  test("decodes or refuses arbitrary bytes, without any other kind of failure", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.boolean(), (data, single) => {
         const type = single ? "single-config-change" : "config-change";
@@ -61,7 +61,7 @@ describe("the encoding of configuration changes", () => {
     );
   });
 
-  test("leaving a joint configuration takes no bytes, so no limit can refuse it", () => {
+  test("encodes leaving a joint configuration as zero bytes, so that no size limit can refuse it", () => {
     expect(encodeConfigChange(LEAVE_JOINT).data).toHaveLength(0);
     expect(decodeConfigChange(encodeConfigChange(LEAVE_JOINT))).toEqual(LEAVE_JOINT);
   });
@@ -81,7 +81,7 @@ describe("the encoding of configuration changes", () => {
     [[0, 1, 0, 0x80]],
     [[0, 1, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]],
     [[0, 0xff, 0xff, 0x7f]],
-  ])("%j is malformed", (bytes) => {
+  ])("rejects the malformed bytes %j", (bytes) => {
     const entry = { type: "config-change", data: new Uint8Array(bytes) } as const;
     expect(() => decodeConfigChange(entry)).toThrow(MALFORMED);
   });
@@ -93,8 +93,8 @@ describe("the encoding of configuration changes", () => {
   });
 });
 
-describe("the text form", () => {
-  test("reads what it writes", () => {
+describe("the text form of configuration changes", () => {
+  test("round-trips through formatting and parsing", () => {
     fc.assert(
       fc.property(fc.array(memberChange), (changes) => {
         const small = changes.filter(({ node }) => node < 10 ** 15);
@@ -103,7 +103,7 @@ describe("the text form", () => {
     );
   });
 
-  test.each(["x1", "v", "v1x", "v-1", "1", "v1,l2"])("%s is malformed", (text) => {
+  test.each(["x1", "v", "v1x", "v-1", "1", "v1,l2"])("rejects the malformed text %s", (text) => {
     expect(() => parseMemberChanges(text)).toThrow(MALFORMED);
   });
 });

@@ -33,7 +33,7 @@ describe("the window of inflight messages", () => {
     { through: 2, left: 3, bytes: 300 },
     { through: 4, left: 2, bytes: 200 },
     { through: 99, left: 0, bytes: 0 },
-  ])("frees all messages through $through", ({ through, left, bytes }) => {
+  ])("frees all messages up to and including index $through", ({ through, left, bytes }) => {
     const window = filled([1, 2, 4, 6, 8]);
     window.freeThrough(toLogIndex(through));
     expect(window).toMatchObject({ count: left, bytes });

@@ -31,7 +31,7 @@ const snapshotAt = (index: number, term: number) => ({
 });
 
 describe("storage in memory", () => {
-  test("knows terms within the log and at the point of compaction", () => {
+  test("returns the terms of entries in the log and at the compaction point", () => {
     const known = [2, 3, 4, 6, 7].map((index) => storage().term(toLogIndex(index)));
     expect(known).toEqual([undefined, 3, 4, 6, undefined]);
   });
@@ -56,7 +56,7 @@ describe("storage in memory", () => {
     { first: 4, news: [9, 9], after: [9, 9] },
     { first: 2, news: [2, 3, 9], after: [9] },
     { first: 1, news: [1, 2], after: [4, 5, 6] },
-  ])("appending $news from $first leaves $after", ({ first, news, after }) => {
+  ])("appending the entries $news at index $first leaves the log $after", ({ first, news, after }) => {
     const memory = storage();
     memory.append(entries(first, ...news));
     const last = toLogIndex(memory.lastIndex() + 1);

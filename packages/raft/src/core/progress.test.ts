@@ -15,7 +15,7 @@ function progress(init: { match?: number; next?: number; state?: Progress["state
   return one;
 }
 
-describe("progress", () => {
+describe("a follower's replication progress", () => {
   test("probing resumes from the match index, or after a snapshot that was sent", () => {
     const replicating = progress({ match: 1, next: 5, state: "replicate" });
     replicating.becomeProbe();
@@ -86,7 +86,7 @@ describe("progress", () => {
     expect(one.sentCommit).toBe(3);
   });
 
-  test("a copy shares nothing that a configuration change alters", () => {
+  test("a copy shares no state that a configuration change modifies", () => {
     const one = progress({ match: 3, next: 6, state: "replicate" });
     const copy = one.clone();
     copy.isLearner = true;

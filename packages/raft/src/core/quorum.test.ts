@@ -59,7 +59,7 @@ describe("a majority", () => {
     );
   });
 
-  test("never has two winners, since losing either half loses the election", () => {
+  test("never elects two winners, because losing either half of a joint configuration loses the election", () => {
     fc.assert(
       fc.property(voterSet, votes, (voters, cast) => {
         fc.pre(voters.size > 0);

@@ -181,7 +181,7 @@ describe("the log", () => {
     expect(() => log.appliedTo(toLogIndex(0), 0)).toThrow(broken);
   });
 
-  test("looks through unapplied entries page by page", () => {
+  test("scans unapplied entries page by page", () => {
     const { log } = logOf({ stable: [1, 1, 1, 1], limit: SIZE });
     log.commitTo(toLogIndex(3));
     log.appliedTo(toLogIndex(1), 0);

@@ -39,7 +39,7 @@ describe("the unstable log", () => {
     expect(unstable.term(toLogIndex(4))).toBeUndefined();
   });
 
-  test("answers from its entries, and for the index of its snapshot", () => {
+  test("returns terms for its entries, and for the index of its snapshot", () => {
     const unstable = log();
     unstable.restore(snapshot(3, 9));
     expect(unstable.lastIndex()).toBe(9);
@@ -51,7 +51,7 @@ describe("the unstable log", () => {
     expect(unstable.term(toLogIndex(11))).toBeUndefined();
   });
 
-  test("hands out entries and snapshot once", () => {
+  test("returns its entries and its snapshot for storage only once", () => {
     const unstable = log(1, 1);
     expect(unstable.nextEntries()).toHaveLength(2);
     unstable.acceptInProgress();
@@ -91,7 +91,7 @@ describe("the unstable log", () => {
     expect(terms(unstable)).toEqual([1]);
   });
 
-  test("forgets a snapshot once that one is stable", () => {
+  test("drops a snapshot once that snapshot is stable", () => {
     const unstable = log();
     unstable.restore(snapshot(1, 9));
     unstable.stableSnapshotTo(toLogIndex(8));

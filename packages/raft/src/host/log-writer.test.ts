@@ -95,7 +95,7 @@ test("a closed group's write is not retried after a full disk", async () => {
   expect(batches.map((updates) => updates.map(({ group }) => group))).toEqual([[1, 2], [2]]);
 });
 
-test("a full index blocks entries and later writes, but not votes or compaction", async () => {
+test("a full log index blocks entries and later writes, but not votes or compaction", async () => {
   const order: string[] = [];
   let isFull = true;
   class Log extends MemoryGroupLogs {

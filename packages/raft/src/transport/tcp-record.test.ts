@@ -55,7 +55,7 @@ test("records round-trip however the bytes are chunked", () => {
   );
 });
 
-test("arbitrary bytes never make a reader throw or invent a record", () => {
+test("arbitrary bytes never make a reader throw or return a spurious record", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 1 })), (pieces) => {
       expect(read(pieces.map((piece) => Buffer.from(piece))).found).toEqual([]);
@@ -71,7 +71,7 @@ test("a fragmented body is assembled once, into its own buffer", () => {
   expect(found).toEqual([{ kind: RECORD_KIND.frame, body: Buffer.from(body) }]);
 });
 
-test("a flipped bit anywhere is noticed, and nothing after it is handed on", () => {
+test("a flipped bit anywhere is detected, and no later record is delivered", () => {
   const records = ["first", "second"].map((text) => ({
     kind: RECORD_KIND.frame,
     body: Buffer.from(text),
@@ -96,7 +96,7 @@ test("memory for a body is allocated as it arrives, not from its declared length
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * 1024 * 1024);
 });
 
-test("a reader that is stopped leaves the rest of the bytes alone", () => {
+test("a stopped reader does not consume the remaining bytes", () => {
   const found: RecordKind[] = [];
   const reader: RecordReader = new RecordReader({
     maxBytes: () => 10,

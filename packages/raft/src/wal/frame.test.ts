@@ -43,7 +43,7 @@ describe("a frame", () => {
     expect(decodeFrame(frame, SALT)).toBe("commit digest");
   });
 
-  test("is refused under the salt of another segment", () => {
+  test("is refused when checked with another segment's salt", () => {
     expect(decodeFrame(frameOf(records), SALT + 1)).toBe("record header checksum");
   });
 

@@ -17,7 +17,7 @@ function play(script: string): string[] {
 }
 
 describe("the script format", () => {
-  test("arguments are words, pairs, and pairs with lists", () => {
+  test("arguments can be single words, key-value pairs, or keys with lists of values", () => {
     expect(parseCommandLine("add-nodes 3 voters=(1, 2,3) index=10 empty=()")).toEqual({
       command: "add-nodes",
       args: [
@@ -42,7 +42,7 @@ describe("the script format", () => {
     expect(() => parseScript("campaign 1\n")).toThrow("line 1");
   });
 
-  test("log lines are left out, indented ones too, and nothing else", () => {
+  test("log lines, including indented ones, are removed from the output, and all other lines are kept", () => {
     expect(withoutLogLines("INFO x\n  DEBUG y\n> 1 handling\n  WARNING")).toBe(
       "> 1 handling\n  WARNING",
     );
@@ -58,7 +58,7 @@ describe("the interaction driver", () => {
   const SETUP =
     "log-level none\n----\n\nadd-nodes 1 voters=(1) index=2\n----\n\ncampaign 1\n----\n\n";
 
-  test("level none silences everything but returned errors", () => {
+  test("the log level `none` suppresses all output except returned errors", () => {
     const printed = play(`${SETUP}stabilize\n----\n\nraft-state\n----\n\nstabilise\n----\n`);
     expect(printed).toEqual(["ok", "ok", "ok", "ok", "ok", "unknown command"]);
   });
@@ -104,22 +104,22 @@ describe("the interaction driver", () => {
     expect(printed.at(-1)).toBe(expected);
   });
 
-  test("each command on its own input line is played as well", () => {
+  test("commands on separate input lines are executed too", () => {
     const printed = play(`${SETUP}log-level debug\nstabilize log-level=none\nraft-state\n----\n`);
     expect(printed.at(-1)).toBe("1: StateLeader (Voter) Term:1 Lead:1\n");
   });
 });
 
-describe("commands of one directive", () => {
+describe("the commands of one directive", () => {
   const TWO = "add-nodes 2 voters=(1,2) index=2\n----\n\n";
 
-  test("continue after one that fails, with all its output", () => {
+  test("continue after a failing command, and keep all of its output", () => {
     const printed = play(`${TWO}raft-log 1\npropose 1 x\nraft-log 2\n----\n`).at(-1);
     const empty = "log is empty: first index=3, last index=2";
     expect(printed).toBe(`${empty}raft proposal dropped${empty}`);
   });
 
-  test("end with the first error when silenced", () => {
+  test("stop at the first error when output is suppressed", () => {
     const printed = play(`${TWO}log-level none\npropose 1 x\npropose 2\n----\n`).at(-1);
     expect(printed).toBe("raft proposal dropped");
   });
@@ -129,7 +129,7 @@ describe("commands of one directive", () => {
   });
 });
 
-test("recipients are served in the order in which they are named", () => {
+test("messages are delivered to recipients in the order in which they are named", () => {
   const steps = "campaign 1\n----\n\nprocess-ready 1\n----\n\ndeliver-msgs drop=(3) 2\n----\n";
   const printed = play(`add-nodes 3 voters=(1,2,3) index=2\n----\n\n${steps}`).at(-1);
   expect(printed).toMatch(/^dropped: 1->3 MsgVote .*\n1->2 MsgVote /);

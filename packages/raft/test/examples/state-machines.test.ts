@@ -11,7 +11,7 @@ import { DiskJournalMachine, JournalMachine } from "../host/support/journal-mach
 
 const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 
-describe("keys and values in memory", () => {
+describe("the in-memory key-value state machine example", () => {
   stateMachineConformance({
     test,
     open: () => ({
@@ -27,7 +27,7 @@ describe("keys and values in memory", () => {
   });
 });
 
-describe("a ledger on disk", () => {
+describe("the on-disk ledger state machine example", () => {
   let directory = "";
   let ledgers = 0;
 
@@ -66,7 +66,7 @@ describe("the conformance suite rejects a state machine", () => {
 
   const command = (number: number): Uint8Array => Buffer.from(`command ${number}`);
 
-  test("whose answers depend on the batch", async () => {
+  test("whose results depend on how commands are batched", async () => {
     class ByBatch extends JournalMachine {
       override apply(commands: Parameters<JournalMachine["apply"]>[0]) {
         void super.apply(commands);
@@ -85,7 +85,7 @@ describe("the conformance suite rejects a state machine", () => {
     );
   });
 
-  test("whose snapshot shows what was applied after it", async () => {
+  test("whose snapshot includes commands applied after it was taken", async () => {
     class Late extends JournalMachine {
       override *snapshot(): Generator<Uint8Array> {
         yield Buffer.from(JSON.stringify(this.lines));
@@ -106,7 +106,7 @@ describe("the conformance suite rejects a state machine", () => {
     }
   });
 
-  test("that claims more than it has synced", async () => {
+  test("that reports an applied index beyond what it has synced", async () => {
     class Boaster extends DiskJournalMachine {
       override sync(): Promise<number> {
         return Promise.resolve(this.index);

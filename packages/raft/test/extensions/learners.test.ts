@@ -77,7 +77,7 @@ describe("learners", () => {
     expect(cluster.node(3).config.voters).toEqual([1, 2, 3]);
   });
 
-  test("promotion makes a voter that can lead; demotion makes a learner again", () => {
+  test("a promoted learner can become leader, and a demoted voter becomes a learner again", () => {
     const cluster = withLearner();
     cluster.campaign(1);
     const change = (text: string): void => {

@@ -57,7 +57,7 @@ describe("configuration changes", () => {
     expect(refusal(() => proposeTo(node, "v4")).reason).toBe("no-commit-in-term");
   });
 
-  test("a change waits until the last one is applied, so that majorities overlap", () => {
+  test("a change waits until the previous change is applied, so that majorities overlap", () => {
     const node = new TestNode({ id: 1, options: STRICT });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -281,14 +281,14 @@ describe("configuration changes", () => {
     expect(sent[0]).toMatchObject({ to: 2, previous: at(1, 1) });
   });
 
-  test("the answer of a node that is not a member is refused", () => {
+  test("a response from a node that is not a member is refused", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.becomeLeader();
     const code = node.core.step(appendResponse({ from: 9, to: 1, term: 1, index: 1 }));
     expect(code).toBe("RAFT_PEER_NOT_FOUND");
   });
 
-  test("an entry that is no configuration change is refused before it enters the log", () => {
+  test("an entry that is not a valid configuration change is refused before it enters the log", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.becomeLeader();
     const { lastIndex } = node.core.status();

@@ -39,7 +39,7 @@ describe("pre-vote", () => {
     expect(cluster.node(3).core.status()).toMatchObject({ term: 1, role: "pre-candidate" });
   });
 
-  test("a node that returns with an old log is refused, so that it cannot depose the leader", () => {
+  test("a node that rejoins with an outdated log is denied pre-votes, so it cannot depose the leader", () => {
     const cluster = Cluster.of(3, PRE_VOTE);
     cluster.campaign(1);
     cluster.isolate(3);

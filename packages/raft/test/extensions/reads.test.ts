@@ -22,7 +22,7 @@ function positions(sent: readonly PeerMessage[]): number[] {
 }
 
 describe("reads", () => {
-  test.each([1, 2, 3])("a read at node %i of three returns the commit index", (id) => {
+  test.each([1, 2, 3])("a read at node %i of a three-node group returns the commit index", (id) => {
     const cluster = Cluster.of(3, SAFE);
     cluster.campaign(1);
     cluster.propose(1, "x");
@@ -50,7 +50,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test("a single voter that has restarted answers only after a commit of its own term", () => {
+  test("a restarted sole voter serves reads only after committing an entry in its own term", () => {
     const init = { id: 1, voters: [1], term: 1, log: [1, 1, 1], commit: 1, options: PAPER };
     const node = new TestNode(init);
     node.core.campaign();
@@ -163,7 +163,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([]);
   });
 
-  test("a new leader answers only after a commit in its term, since its commit index may lag", () => {
+  test("a new leader serves reads only after a commit in its term, since its commit index may lag", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1], commit: 1, options: PAPER });
     node.becomeLeader();
     node.core.readIndex(1);

@@ -51,7 +51,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(3).appliedTexts()).toEqual(["x"]);
   });
 
-  test("a member that needs a snapshot first takes over after it", () => {
+  test("a target that needs a snapshot becomes leader after it has received the snapshot", () => {
     const cluster = led();
     cluster.isolate(3);
     cluster.propose(1, "x");
@@ -64,7 +64,7 @@ describe("leadership transfer", () => {
     expect(cluster.leader()?.id).toBe(3);
   });
 
-  test("a follower forwards the request to the leader", () => {
+  test("a follower forwards a transfer request to the leader", () => {
     const cluster = led();
     transfer(cluster, 3, 2);
     expect(cluster.leader()?.id).toBe(3);

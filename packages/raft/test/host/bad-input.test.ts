@@ -46,7 +46,7 @@ async function expectUnharmed(leader: RaftGroup, term: number): Promise<void> {
   }
 }
 
-test("a message for a group that is not here is dropped and counted", async () => {
+test("a message for a group that the host does not have is dropped and counted", async () => {
   const leader = await three();
   const { term } = leader.status();
   const message = { type: "heartbeat-request", ...ENDS, term, readPosition: 0 } as const;
@@ -121,7 +121,7 @@ test.each([
       changes: [{ operation: "add-voter", node: STRANGER }],
     }),
   ],
-] as const)("a proposal in a frame is dropped: %s", async (_, entry) => {
+] as const)("a proposal that arrives in a network frame is dropped: %s", async (_, entry) => {
   const leader = await three();
   const { term, id, lastIndex } = leader.status();
   const ends = { from: STRANGER, to: id };
@@ -163,7 +163,7 @@ test.each([
   expect(joiner.status()).toMatchObject({ state: "running", config: { voters: [] } });
 });
 
-test("types of a newer release are skipped, and entries of an unknown type drop the frame", async () => {
+test("message types from a newer release are skipped, and a frame with an unknown entry type is dropped", async () => {
   const leader = await three();
   const { term } = leader.status();
   // Length 3, code 200, group 1, one byte.

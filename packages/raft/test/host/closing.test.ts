@@ -56,7 +56,7 @@ describe("a group that is closed during log compaction, and reopened", () => {
     expect(machine.lines).toHaveLength(count + 1);
   }
 
-  test("keeps the snapshot whose file was being made durable", async () => {
+  test("keeps a snapshot whose file was being synced", async () => {
     const { fileSystem } = world.machine(1);
     const sync = fileSystem.syncDirectory.bind(fileSystem);
     fileSystem.syncDirectory = async (directory) => {
@@ -66,7 +66,7 @@ describe("a group that is closed during log compaction, and reopened", () => {
     await expectAllAfterRestart(await commandsUntilDelayed());
   });
 
-  test("keeps the snapshot that was on its way into the log", async () => {
+  test("keeps a snapshot that was being recorded in the log", async () => {
     const { wal } = world.machine(1);
     const append = wal.append.bind(wal);
     wal.append = async (updates, options) => {

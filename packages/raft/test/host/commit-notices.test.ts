@@ -74,7 +74,7 @@ test("expecting commits does not keep a group from quiescing, and still applies 
   await world.until(() => machine.lines.length === 1, PROMPT_MS);
 });
 
-test("a change of members is announced at once", async () => {
+test("followers are notified immediately when a membership change commits", async () => {
   const { leader, follower } = await start();
   const changes = [{ operation: "add-learner", node: toNodeId(4) }] as const;
   const { index } = await world.settled(leader.changeConfig({ changes, transition: "auto" }));

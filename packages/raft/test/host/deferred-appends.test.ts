@@ -89,7 +89,7 @@ test("a large entry is not deferred", async () => {
   expect(sent).toContain(slow);
 });
 
-test("followers apply in batches, and the remainder after the notice delay", async () => {
+test("followers apply entries in batches, and the remainder after the commit notification delay", async () => {
   const { put, fast, linesAt } = await start(3, 4);
   const applied: number[] = [];
   for (const line of ["a", "b", "c", "d"]) {
@@ -100,7 +100,7 @@ test("followers apply in batches, and the remainder after the notice delay", asy
   await world.until(() => linesAt(fast[0]!).length === 6, 60);
 });
 
-test.each([-1, 0.5, Number.NaN])("a delay of %d is refused", async (minorityAppendDelayMs) => {
+test.each([-1, 0.5, Number.NaN])("an invalid append deferral delay of %d is refused", async (minorityAppendDelayMs) => {
   world = new HostWorld({ host: { minorityAppendDelayMs } });
   await expect(world.start(1)).rejects.toThrow(/minorityAppendDelayMs/);
 });

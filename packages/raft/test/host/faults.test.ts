@@ -23,7 +23,7 @@ async function threeJournals() {
 }
 
 describe("power cuts", () => {
-  test("what was acknowledged survives the crash of the leader", async () => {
+  test("acknowledged commands survive a crash of the leader", async () => {
     world = new HostWorld();
     const machines = await threeJournals();
     const leader = await world.leader();
@@ -35,7 +35,7 @@ describe("power cuts", () => {
     expect(machines.get(next.status().id)!.lines).toEqual(["kept"]);
   });
 
-  test("what was acknowledged survives the crash of all hosts at once", async () => {
+  test("acknowledged commands survive a simultaneous crash of all hosts", async () => {
     world = new HostWorld();
     await threeJournals();
     const leader = await world.leader();
@@ -133,7 +133,7 @@ describe("power cuts", () => {
 });
 
 describe("partitions", () => {
-  test("a leader in the minority commits nothing, and its proposals turn out not applied", async () => {
+  test("a leader in the minority commits nothing, and its proposals are later reported as not applied", async () => {
     world = new HostWorld();
     const machines = await threeJournals();
     const old = await world.leader();
@@ -206,7 +206,7 @@ describe("partitions", () => {
     expect(leader.status().reads).toBe(0);
   });
 
-  test("reads whose messages are lost are asked again", async () => {
+  test("reads whose messages are lost are retried", async () => {
     world = new HostWorld();
     await threeJournals();
     const leader = await world.leader();

@@ -98,7 +98,7 @@ test.each(
 );
 
 test.each([0, 1, 2])(
-  "a member that stayed up behind a partition stops (%i lost terms)",
+  "a member that stayed up behind a partition stops after the others are rolled back (%i lost terms)",
   async (lostTerms) => {
     const rollBack = await prepare(lostTerms, COMPACTING);
     world.network.loses = (from, to) => from === 3 || to === 3;

@@ -36,7 +36,7 @@ describe("a group whose messages would not fit a frame", () => {
     await world.open(1, new JournalMachine(), { founders, options: fitting });
   });
 
-  test("is refused for the host, too", async () => {
+  test("is also refused when the limits are set on the host", async () => {
     world = new HostWorld({ host: { maxFrameBytes: 64 * KIB } });
     world.network.maxFrameBytes = 64 * KIB - 1;
     await expect(world.start(1)).rejects.toMatchObject({

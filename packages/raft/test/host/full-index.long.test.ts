@@ -69,7 +69,7 @@ async function proposeAll(leader: RaftGroup, count: number): Promise<number> {
   return refusals;
 }
 
-describe("a full index", () => {
+describe("a host whose log index is full", () => {
   test("frees space by compacting the longest logs, and loses nothing", async () => {
     const events: string[] = [];
     const machines = await start(events);

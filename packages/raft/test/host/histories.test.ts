@@ -105,7 +105,7 @@ test.each([
   },
 );
 
-test("a member that joined by a snapshot knows its history after a restart", async () => {
+test("a member that joined from a snapshot still has its term history after a restart", async () => {
   const first = await found([1], [1], COMPACTING);
   await write(first, "a", "b", "c");
   const joined = await start(2, undefined);
@@ -122,7 +122,7 @@ test("a member that joined by a snapshot knows its history after a restart", asy
   expect(old.journal.lines).not.toContain("u");
 });
 
-test("a sole voter stops when a separately bootstrapped group adds it, and can join after removing its own", async () => {
+test("a sole voter stops when a separately bootstrapped group adds it, and can join after removing its own group", async () => {
   const one = await found([1]);
   const two = await start(2, [2]);
   await write([two], "two's");

@@ -43,7 +43,7 @@ test("waitForLeader resolves on every member, and the leader then accepts a chan
 test.each([
   [{ founders: { voters: [1, 2, 3] } }, /after 500 ms: it reaches 1 of the voters 1, 2, 3.*node 2/],
   [{}, /has not been added to the group; call addMember\(1\)/],
-])("RAFT_NO_LEADER says why: %j", async (init, why) => {
+])("a RAFT_NO_LEADER error explains why there is no leader: %j", async (init, why) => {
   world = new HostWorld();
   await world.start(1);
   const group = await world.open(1, journal(), init);
@@ -58,7 +58,7 @@ test.each([
   expect(() => group.transferLeadership(2)).toThrow("Use waitForLeader()");
 });
 
-test("closing a group ends a wait for a leader that has no timeout", async () => {
+test("closing a group ends a waitForLeader call that has no timeout", async () => {
   world = new HostWorld();
   await world.start(1);
   const waiting = (await world.open(1, journal())).waitForLeader({ timeoutMs: Infinity });
@@ -67,7 +67,7 @@ test("closing a group ends a wait for a leader that has no timeout", async () =>
   await ended;
 });
 
-test("observers and listeners of all members follow the leader", async () => {
+test("observers and listeners on all members are notified of leader changes", async () => {
   world = new HostWorld();
   const reported = new Map<number, CoreEvent>();
   for (const id of [1, 2, 3]) {
@@ -109,7 +109,7 @@ test("a sole voter serves calls made right after opening, and resigns at once", 
   expect(world.clock.monotonicMs() - startMs).toBeLessThan(ELECTION_MS / 2);
 });
 
-test("a group that has shrunk to one voter is read right after a restart", async () => {
+test("a group that has shrunk to one voter serves reads right after a restart", async () => {
   world = new HostWorld();
   await world.startGroup(2, journal);
   const leader = await world.leader();

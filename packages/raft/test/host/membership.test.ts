@@ -51,7 +51,7 @@ describe("members", () => {
     await world.until(() => machines.get(4)!.lines.length === 2);
   });
 
-  test("a change that a member has applied is known to it after a power cut", async () => {
+  test("a member still knows an applied membership change after a power cut", async () => {
     const machines = await start();
     const leader = await world.leader();
     await world.start(4);
@@ -83,7 +83,7 @@ describe("members", () => {
     ).rejects.toMatchObject({ code: "RAFT_CONFIG_CHANGE_REFUSED", reason: "config-moved" });
   });
 
-  test("a leader that removes itself hands over first: nobody waits for a timeout", async () => {
+  test("a leader that removes itself transfers leadership first, so no election timeout is needed", async () => {
     await start();
     const leader = await world.leader();
     const { id } = leader.status();
@@ -100,7 +100,7 @@ describe("members", () => {
     await world.settled(next.propose(bytes("goes on")));
   });
 
-  test("a leader can be closed while it waits to hand over", async () => {
+  test("a leader can be closed while it waits to transfer leadership", async () => {
     await start();
     const leader = await world.leader();
     const { id } = leader.status();
@@ -111,7 +111,7 @@ describe("members", () => {
     expect(leader.status().state).toBe("closed");
   });
 
-  test("replacing the leader through a joint configuration hands over as well", async () => {
+  test("replacing the leader through a joint configuration also transfers leadership", async () => {
     const machines = await start();
     const leader = await world.leader();
     const { id } = leader.status();
@@ -188,7 +188,7 @@ describe("a group that was removed from a host", () => {
     await world.run(5000);
   }
 
-  test("is not bootstrapped again, although the program still passes founders", async () => {
+  test("is not bootstrapped again, although the program still passes the initial members", async () => {
     await handOn();
     for (const id of [1, 2, 3]) {
       const { role, lastIndex, config } = world.host(id).group(1)!.status();
@@ -200,7 +200,7 @@ describe("a group that was removed from a host", () => {
     }
   });
 
-  test("comes back when its members add the host", async () => {
+  test("is recreated when its members add the host again", async () => {
     await handOn();
     const leader = await world.leader();
     await world.settled(leader.changeConfig(change("v1")));
@@ -210,7 +210,7 @@ describe("a group that was removed from a host", () => {
     expect(back.status().config.voters).toEqual([1, 4, 5, 6]);
   });
 
-  test("comes back also when the first message about its members is lost", async () => {
+  test("is recreated even if the first message about its membership is lost", async () => {
     await start();
     const leader = await world.leader();
     const gone = leader.status().id === 3 ? 2 : 3;

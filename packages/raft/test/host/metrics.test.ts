@@ -21,7 +21,7 @@ async function observed(observer: HostObserver, machine = new JournalMachine()) 
 }
 
 describe("a host's observer is notified", () => {
-  test("of each write to the log, what was in it and how it was written", async () => {
+  test("of each log write, with its contents and how it was written", async () => {
     const writes: LogWrite[] = [];
     const leader = await observed({ onWrite: (write) => writes.push(write) });
     writes.length = 0;
@@ -33,7 +33,7 @@ describe("a host's observer is notified", () => {
     expect(writes[0]!.ms).toBeGreaterThanOrEqual(0);
   });
 
-  test("of the proposals of each pass, with the time until they were applied", async () => {
+  test("of the proposals in each loop iteration, with the time until they were applied", async () => {
     const applied: [number, number, number][] = [];
     const leader = await observed({ onApplied: (...reported) => applied.push(reported) });
     applied.length = 0;

@@ -27,7 +27,7 @@ function sleepers(): number {
 }
 
 describe("an idle group", () => {
-  test("goes to sleep on all members, and then nothing is sent", async () => {
+  test("quiesces on all members, and then sends no messages", async () => {
     await asleep();
     let frames = 0;
     world.network.onFrame = () => {
@@ -38,7 +38,7 @@ describe("an idle group", () => {
     expect(sleepers()).toBe(3);
   });
 
-  test("wakes for a proposal, and sleeps again", async () => {
+  test("wakes for a proposal, and quiesces again", async () => {
     const { machines, leader } = await asleep();
     await world.settled(leader.propose(bytes("after")));
     await world.run(200);
@@ -114,7 +114,7 @@ describe("an idle group", () => {
     expect(sleepers()).toBe(0);
   });
 
-  test("whose members disagree about sleeping stays awake, and continues", async () => {
+  test("whose members disagree about quiescing stays active, and keeps working", async () => {
     world = new HostWorld();
     await world.startGroup(3, () => new JournalMachine());
     const leader = await world.leader();

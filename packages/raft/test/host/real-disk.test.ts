@@ -66,7 +66,7 @@ async function start() {
   return { machines, leader, close };
 }
 
-test("three hosts on a real disk keep what they acknowledged over a restart of all", async () => {
+test("three hosts on a real disk keep all acknowledged commands when all of them restart", async () => {
   const words = Array.from({ length: 500 }, (_, at) => `w${at}`);
   const first = await start();
   const before = await first.leader();

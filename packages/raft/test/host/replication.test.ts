@@ -34,7 +34,7 @@ describe("three hosts", () => {
     expect(machines.flatMap(({ lines }) => lines)).toEqual([]);
   });
 
-  test("a read at a follower sees what was acknowledged before", async () => {
+  test("a read at a follower sees all previously acknowledged commands", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new JournalMachine());
     const groups = await world.startGroup(3, (id) => machines[id - 1]!);
@@ -63,7 +63,7 @@ describe("three hosts", () => {
     for (const { lines } of machines) expect(lines).toEqual(words);
   });
 
-  test("on disk: the state machine is given each command once", async () => {
+  test("an on-disk state machine receives each command once", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new DiskJournalMachine());
     await world.startGroup(3, (id) => machines[id - 1]!);
@@ -74,7 +74,7 @@ describe("three hosts", () => {
   });
 });
 
-test("a group of one commits by itself", async () => {
+test("a single-member group commits on its own", async () => {
   world = new HostWorld();
   const machine = new JournalMachine();
   await world.startGroup(1, () => machine);
@@ -94,7 +94,7 @@ test("entries larger than the log's batches are refused when the group is opened
   await expect(opening).rejects.toThrow(/maxEntryBytes is 1048576/);
 });
 
-test("many entries that together are larger than the log's batches are written in several", async () => {
+test("entries that together exceed the log's batch size are written in several batches", async () => {
   world = new HostWorld();
   const machines = [1, 2, 3].map(() => new JournalMachine());
   await world.startGroup(3, (id) => machines[id - 1]!);

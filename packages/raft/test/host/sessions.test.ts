@@ -29,7 +29,7 @@ describe("a command of a session", () => {
     expect(machines[leader.status().id - 1]!.lines).toEqual(["once", "other"]);
   });
 
-  test("twice in one batch is applied once", async () => {
+  test("that occurs twice in one batch is applied once", async () => {
     world = new HostWorld();
     const machine = new JournalMachine();
     await world.startGroup(1, () => machine);
@@ -42,7 +42,7 @@ describe("a command of a session", () => {
     expect(machine.lines).toEqual(["once"]);
   });
 
-  test("is remembered by the next leader", async () => {
+  test("is still deduplicated by the next leader", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new JournalMachine());
     await world.startGroup(3, (id) => machines[id - 1]!);
@@ -57,7 +57,7 @@ describe("a command of a session", () => {
     expect(machines[next.status().id - 1]!.lines).toEqual(["once"]);
   });
 
-  test("is remembered by a member that was sent a snapshot", async () => {
+  test("is still deduplicated by a member that was restored from a snapshot", async () => {
     world = new HostWorld();
     const machines = [1, 2, 3].map(() => new JournalMachine());
     const options = { compaction: { everyEntries: 5, keepEntries: 1 } };
@@ -152,7 +152,7 @@ describe("a session", () => {
     });
   });
 
-  test("refuses invalid numbers at once", async () => {
+  test("refuses invalid sequence numbers immediately", async () => {
     const { leader } = await alone();
     const session = { client: 1, request: -1, answeredThrough: 0 };
     expect(() => leader.propose(bytes("x"), { session })).toThrow(RangeError);

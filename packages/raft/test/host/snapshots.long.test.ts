@@ -108,7 +108,7 @@ describe("snapshots", () => {
     await world.until(() => joined.status().config.learners.length === 1);
   });
 
-  test("a stream that breaks off is tried again, and leaves no file behind", async () => {
+  test("an interrupted snapshot stream is retried, and leaves no file behind", async () => {
     const failures: number[] = [];
     world = new HostWorld({
       host: { observer: { onSnapshotFailed: (group) => failures.push(group) } },

@@ -194,7 +194,7 @@ describe("limits", () => {
     for (const id of VOTERS) expect(rig.machines.get(`${id}/1`)!.lines).toEqual(words);
   });
 
-  test("proposals beyond the queue's bytes are refused, and nothing else is", async () => {
+  test("only the proposals that exceed the queue's byte limit are refused", async () => {
     await rig.start(1, { maxQueuedProposalBytes: 1000 });
     await rig.lead();
     const proposals = Array.from({ length: 20 }, () => rig.group(1).propose(bytes("x".repeat(99))));
@@ -225,7 +225,7 @@ describe("limits", () => {
     });
   });
 
-  test("frames beyond the inbox's bytes are dropped and counted", async () => {
+  test("frames that exceed the inbox's byte limit are dropped and counted", async () => {
     const drops: string[] = [];
     const observer: HostObserver = { onDropped: (_, reason) => drops.push(reason) };
     await rig.start(1, { maxInboxBytes: 100, observer });
@@ -251,7 +251,7 @@ describe("failures", () => {
     await rig.lead();
   });
 
-  test("a group whose state machine throws stops alone, with unknown outcomes", async () => {
+  test("a state machine that throws stops only its own group, whose proposals get unknown outcomes", async () => {
     const failed: number[] = [];
     await rig.start(2, { observer: { onGroupFailed: (group) => failed.push(group) } });
     await rig.lead();
@@ -289,7 +289,7 @@ describe("failures", () => {
     expect(failed).toEqual([2]);
   });
 
-  test("a log without space refuses proposals, keeps what it has, and continues when there is room", async () => {
+  test("a log on a full disk refuses proposals, keeps its entries, and continues once there is space", async () => {
     const space: boolean[] = [];
     await rig.start(1, { observer: { onSpace: (isShort) => space.push(isShort) } });
     await rig.lead();

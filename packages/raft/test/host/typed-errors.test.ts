@@ -93,7 +93,7 @@ describe("a log that cannot be read", () => {
     await expect(group.changeConfig(change)).rejects.toMatchObject(STOPPED);
   });
 
-  test("fails every proposal of the pass with a typed error", async () => {
+  test("fails every proposal of the current loop iteration with a typed error", async () => {
     const group = await unreadable();
     const calls = [group.propose(bytes("y")), group.propose(bytes("z"))];
     const failed = calls.map((call) => expect(call).rejects.toMatchObject(STOPPED));
@@ -103,7 +103,7 @@ describe("a log that cannot be read", () => {
   });
 });
 
-describe("opening and ending a group", () => {
+describe("opening or closing a group", () => {
   test.each([
     ["RAFT_WAL_DISK_FULL", "not-applied", "RAFT_HOST_NO_SPACE"],
     ["RAFT_WAL_TOO_MANY_FILES", "not-applied", "RAFT_HOST_OVERLOADED"],
@@ -111,7 +111,7 @@ describe("opening and ending a group", () => {
     ["RAFT_WAL_POISONED", "not-applied", "RAFT_HOST_LOG_FAILED"],
     ["RAFT_WAL_SYNC_FAILED", "unknown", "RAFT_HOST_LOG_FAILED"],
   ] as const)(
-    "on a log that says %s, %s, fails with a typed error",
+    "on a log that reports %s, %s, fails with a typed error",
     async (cause, outcome, code) => {
       world = new HostWorld();
       const log = new BrokenLog();

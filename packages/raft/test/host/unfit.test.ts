@@ -25,7 +25,7 @@ afterEach(async () => {
   await world.close();
 });
 
-describe("disks without space", () => {
+describe("full disks", () => {
   test("on all hosts still leave a leader for reads and for commands that free space", async () => {
     let free = LITTLE;
     world = new HostWorld({ freeBytes: () => free });
@@ -53,14 +53,14 @@ describe("disks without space", () => {
     expect(machines.get(next.status().id)!.lines).toEqual(["delete", "put"]);
   });
 
-  test("on a sole host do not cost it the leadership", async () => {
+  test("on the only host do not make it lose leadership", async () => {
     world = new HostWorld({ freeBytes: () => LITTLE });
     await world.startGroup(1, () => new JournalMachine());
     const leader = await world.leader();
     await world.settled(leader.propose(bytes("delete"), { freesSpace: true }));
   });
 
-  test("on all hosts but one move the leadership to that one", async () => {
+  test("on all hosts but one move leadership to the host that has space", async () => {
     const full = new Set<number>();
     world = new HostWorld({ freeBytes: (id) => (full.has(id) ? LITTLE : PLENTY) });
     await world.startGroup(3, () => new JournalMachine());
@@ -72,7 +72,7 @@ describe("disks without space", () => {
   });
 });
 
-describe("disks that take longer for a write than an election does", () => {
+describe("disks whose writes take longer than an election", () => {
   test("on all hosts slow the group down, and keep its leader", async () => {
     world = new HostWorld({ host: { tickMs: 50 } });
     await world.startGroup(3, () => new JournalMachine());

@@ -48,7 +48,7 @@ describe("safety (§5.4)", () => {
     },
   );
 
-  test("what was committed is in the log of every later leader, as in figure 8", () => {
+  test("committed entries are in the log of every later leader, as in figure 8", () => {
     const cluster = Cluster.of(5, PAPER);
     cluster.campaign(1);
     cluster.propose(1, "committed");

@@ -155,7 +155,7 @@ describe("flow control", () => {
     expect(follower(node)).toEqual(before);
   });
 
-  test("a heartbeat never tells a follower to commit what it may not have", () => {
+  test("a heartbeat never tells a follower to commit entries that it may not have", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -166,7 +166,7 @@ describe("flow control", () => {
     ]);
   });
 
-  test("a follower hears of a commit at once when it has the entries already", () => {
+  test("a follower that already has the entries is notified of their commit immediately", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], options: PAPER });
     node.becomeLeader();
     node.propose("x");
@@ -203,7 +203,7 @@ describe("uncommitted entries", () => {
     expect(proposals(node, 10)).toBe(2);
   });
 
-  test("with nothing uncommitted, one proposal of any size is taken", () => {
+  test("with no uncommitted entries, one proposal of any size is accepted", () => {
     const node = leader({ maxUncommittedBytes: 8 });
     node.propose("x".repeat(100));
     expect(() => node.core.propose(bytes("y"))).toThrow(

@@ -103,7 +103,7 @@ test("custom codecs preserve non-JSON values in results, rollbacks and snapshots
   expect(await cluster.execute(2, 2n)).toEqual(new Set([1n, 2n]));
 });
 
-test("more commands than a session holds are applied once each when the leader dies", async () => {
+test("commands beyond a session's capacity are each applied once when the leader dies", async () => {
   const cluster = new Cluster();
   const [leader, follower] = await cluster.found(3);
   const numbers = Array.from({ length: 300 }, (_, at) => at);
@@ -170,7 +170,7 @@ test("closing finishes the calls in flight if it can, and otherwise rejects them
   expect(cluster.member(second).status().state).toBe("closed");
 });
 
-test("listeners hear of changes, leaders and a failed disk", async () => {
+test("listeners are notified of state changes, leader changes and a disk failure", async () => {
   const events: unknown[] = [];
   const cluster = new Cluster({
     onChange: () => events.push("change"),

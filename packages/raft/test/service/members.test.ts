@@ -29,7 +29,7 @@ test("changing the `initial` option does not affect the replay of the log", asyn
   expect((await cluster.read(1)).items).toEqual(["a"]);
 });
 
-test("a member that was away during a join works with the new member", async () => {
+test("a member that was down while another joined works with the new member", async () => {
   const cluster = new Cluster();
   await cluster.found(3);
   cluster.node(3).crash(false);
@@ -55,7 +55,7 @@ test("a changed address is replicated, and all members can move at once", async 
   expect(await cluster.execute(2, "a")).toBe(1);
 });
 
-test("a joiner that cannot be reached does not stop a sole member, and can try again", async () => {
+test("an unreachable joining member does not block a sole member, and can retry the join", async () => {
   const cluster = new Cluster({ joinTimeoutMs: 1000 });
   await cluster.found(1);
   await expect(cluster.open(2, { address: "wrong:1" })).rejects.toThrow("catching up at wrong:1");
@@ -65,7 +65,7 @@ test("a joiner that cannot be reached does not stop a sole member, and can try a
   expect(await cluster.execute(2, "b")).toBe(2);
 });
 
-test("an ID cannot be used again with an empty directory", async () => {
+test("a member ID cannot be reused with an empty directory", async () => {
   const cluster = new Cluster();
   await cluster.found(3);
   const rejoin = (directory: string) => cluster.open(3, { join: "node1:1", directory });
@@ -138,7 +138,7 @@ test("successive leaders can leave the group, but the last member cannot", async
   await expect(cluster.settled(cluster.member(last).leave())).rejects.toThrow("the last member");
 });
 
-test("a removal must leave a running majority, and the removed member hears of it later", async () => {
+test("a removal must leave a running majority, and the removed member learns of it later", async () => {
   const cluster = new Cluster();
   const [leader, live, dead] = await cluster.found(3);
   const remove = (id: number) => cluster.settled(cluster.member(live).removeMember(id));

@@ -38,7 +38,7 @@ test.each<[object, string]>([
   [{ onChange: true }, "onChange must be a function"],
   [{ tls: true }, "tls needs cert and key"],
   [{ tls: { ca: "ca.pem", cert: "cert.pem", key: "key.pem" } }, "not their paths"],
-])("%j is refused: %s", (change, message) => {
+])("the invalid service options %j are refused: %s", (change, message) => {
   expect(() => resolveOptions({ ...VALID, ...change })).toThrow(message);
 });
 

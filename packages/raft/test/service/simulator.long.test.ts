@@ -19,6 +19,6 @@ test(
   15_000 * SEEDS,
 );
 
-test("a seed gives the same run twice", async () => {
+test("the service simulation gives the same run for the same seed", async () => {
   expect(await runServiceSeed(FROM)).toEqual(await runServiceSeed(FROM));
 }, 60_000);

@@ -83,7 +83,7 @@ test("a port, a directory or an ID in use is refused, and nothing stays open", a
   expect(await (await open(1, { directory })).execute("a")).toBe(1);
 }, 200_000);
 
-test("large commands are forwarded, and a large state reaches a joiner", async () => {
+test("large commands are forwarded, and a large state is transferred to a joining member", async () => {
   const { open } = await setUp();
   const options = {
     maxCommandBytes: 8 * 1024 * 1024,

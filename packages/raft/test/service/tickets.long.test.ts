@@ -88,7 +88,7 @@ interface Answer {
   readonly outcome?: string;
 }
 
-test("the example has at most 30 lines", () => {
+test("the ticket service example has at most 30 lines", () => {
   expect(SOURCE.trimEnd().split("\n").length).toBeLessThanOrEqual(30);
 });
 

@@ -24,7 +24,7 @@ test(
 test.each([
   [1_635_708_447, "a member without entries hears a leader, and then founds the group again"],
   [1381, "a member that has part of the survivor's log is elected"],
-])("seed %i: %s", async (seed) => {
+])("the bootstrap simulation finds no violation with seed %i: %s", async (seed) => {
   const { violation, scenario } = await runFoundings(seed);
   expect({ violation, scenario }).toEqual({ scenario: "emptied-beside-survivor" });
 });

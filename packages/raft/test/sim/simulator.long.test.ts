@@ -23,7 +23,7 @@ describe("a cluster keeps its guarantees when nodes, network and disks fail", ()
 });
 
 describe("a simulation run", () => {
-  test("is the same when its seed is the same", async () => {
+  test("is deterministic for a given seed", async () => {
     const first = await runSeed(FIRST_SEED);
     const second = await runSeed(FIRST_SEED);
     expect(second).toEqual(first);

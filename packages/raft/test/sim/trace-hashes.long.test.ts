@@ -14,7 +14,7 @@ import { runSeed } from "../../src/sim/index.js";
 const FILE = fileURLToPath(new URL("./trace-hashes.json", import.meta.url));
 const isRecording = process.env["TITAN_RECORD"] === "1";
 
-test("recorded seeds leave the traces that were recorded", async () => {
+test("simulations of the recorded seeds reproduce their recorded traces", async () => {
   const recorded = JSON.parse(readFileSync(FILE, "utf8")) as Record<string, string>;
   const seeds = Object.keys(recorded);
   expect(seeds.length).toBeGreaterThanOrEqual(10);

@@ -84,7 +84,7 @@ describe("asynchronous storage", () => {
     expect(node.core.status().commitIndex).toBe(commitIndex + 1);
   });
 
-  test("committed entries are not applied before they are stored here", () => {
+  test("committed entries are not applied before they are stored locally", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     const entries = entriesOf([1, 1]);
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries, commit: 2 }));
@@ -101,7 +101,7 @@ describe("asynchronous storage", () => {
     expect(node.core.ready().apply?.entries).toHaveLength(2);
   });
 
-  test("work is handed out once, and several writes may be in progress", () => {
+  test("each storage task is issued once, and several writes may be in progress", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries: entriesOf([1]) }));
     const first = nextAppend(node);
@@ -135,7 +135,7 @@ describe("asynchronous storage", () => {
     expect(node.core.ready().apply?.entries.map(({ term }) => term)).toEqual([1]);
   });
 
-  test("after a term change, the next write completion covers the ignored ones", () => {
+  test("after a term change, the next write completion also covers the completions that were ignored", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries: entriesOf([1]), commit: 1 }));
     const first = nextAppend(node);
@@ -178,7 +178,7 @@ describe("asynchronous storage", () => {
 });
 
 describe("restart", () => {
-  test("a node comes back with term, vote, log and configuration", () => {
+  test("a restarted node has its term, vote, log and configuration", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], options: PAPER });
     node.step(appendRequest({ from: 2, to: 1, term: 3, entries: entriesOf([1, 3]), commit: 1 }));
     const before = node.core.status();
@@ -187,7 +187,7 @@ describe("restart", () => {
     expect(node.core.hasReady).toBe(false);
   });
 
-  test("it resumes at the state machine's index, so that no entry is applied twice", () => {
+  test("a restarted node resumes at the state machine's index, so that no entry is applied twice", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1, 1, 1], commit: 3, options: PAPER });
     node.restart(2);
     node.drain();

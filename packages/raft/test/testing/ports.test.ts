@@ -13,7 +13,7 @@ import {
 } from "../../src/testing/index.js";
 import { NodeFileSystem, nodePorts } from "../../src/wal/index.js";
 
-describe("the file system of this machine", () => {
+describe("the real file system", () => {
   fileSystemConformance({
     test,
     open: async () => {
@@ -24,7 +24,7 @@ describe("the file system of this machine", () => {
   });
 });
 
-describe("the file system in memory", () => {
+describe("the in-memory file system", () => {
   fileSystemConformance({
     test,
     open: async () => {
@@ -35,7 +35,7 @@ describe("the file system in memory", () => {
   });
 });
 
-describe("the clock of this machine", () => {
+describe("the system clock", () => {
   const pass = async (milliseconds: number): Promise<void> => wait(milliseconds + 5);
   clockConformance({ test, open: () => ({ clock: nodePorts().clock, pass }) });
 });

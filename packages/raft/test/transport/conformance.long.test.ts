@@ -21,7 +21,7 @@ describe("MemoryNetwork conforms to the Transport port", () => {
   });
 });
 
-describe("LossyTransport without faults, over a network of virtual time, conforms as well", () => {
+describe("LossyTransport without faults, on a virtual-time network, conforms to the Transport port", () => {
   transportConformance({
     test,
     open: async () => {
@@ -41,7 +41,7 @@ describe("LossyTransport without faults, over a network of virtual time, conform
   });
 });
 
-describe("TcpTransport over the loopback device conforms as well", () => {
+describe("TcpTransport over loopback conforms to the Transport port", () => {
   const waitAMillisecond = async (): Promise<void> =>
     new Promise((resolve) => setTimeout(resolve, 1));
   transportConformance({

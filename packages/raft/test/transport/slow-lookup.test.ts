@@ -19,7 +19,7 @@ async function dialByName(host: string, answer: () => Promise<unknown>) {
 }
 
 test(
-  "a lookup that outlasts the handshake timeout only delays the connection",
+  "a DNS lookup that outlasts the handshake timeout only delays the connection",
   LONG_TIMEOUT,
   async () => {
     let answer = (): void => {};
@@ -35,7 +35,7 @@ test(
   },
 );
 
-test("a failed lookup is given as the reason why a peer is down", LONG_TIMEOUT, async () => {
+test("a failed DNS lookup is reported as the reason why a peer is down", LONG_TIMEOUT, async () => {
   const { a } = await dialByName("gone.test", () => Promise.reject(new Error("EAI_AGAIN")));
   await expect
     .poll(() => a.transport.whyDown(2), LONG_TIMEOUT)

@@ -58,7 +58,7 @@ describe("invalid handshakes are refused, reported and counted", () => {
     });
   }
 
-  test("a peer with another version receives ours", async () => {
+  test("a peer with a different protocol version is sent the local version", async () => {
     const node = await startNode();
     const peer = await RawPeer.dial(node.address);
     const hello = helloBytes({ version: 2 });
@@ -68,7 +68,7 @@ describe("invalid handshakes are refused, reported and counted", () => {
     expect(node.faults).toEqual(["wrong-version"]);
   });
 
-  test("another protocol is cut off after its first byte", async () => {
+  test("a connection that uses another protocol is closed after its first byte", async () => {
     const node = await startNode();
     const peer = await RawPeer.dial(node.address);
     peer.say(bytes("GET / HTTP/1.1\r\n"));
@@ -76,7 +76,7 @@ describe("invalid handshakes are refused, reported and counted", () => {
     expect([peer.received.length, node.faults]).toEqual([0, ["bad-magic"]]);
   });
 
-  test("every flipped bit of a hello is noticed", async () => {
+  test("any flipped bit in a hello message is detected", async () => {
     const node = await startNode();
     const hello = helloBytes();
     for (let bit = 0; bit < hello.length * 8; bit += 5) {

@@ -49,7 +49,7 @@ test("frames of one event loop iteration are sent in one write", async () => {
   expect(pieces).toBe(1);
 });
 
-describe("dialling again", () => {
+describe("reconnecting to a peer", () => {
   /** Virtual milliseconds between one try and the next, of a port where nobody answers for long. */
   async function pauses(isLucky: boolean): Promise<number[]> {
     const server = await RawServer.listen();
@@ -82,7 +82,7 @@ describe("dialling again", () => {
     }
   });
 
-  test("uses jitter, so that nodes do not dial in step", async () => {
+  test("uses jitter, so that nodes do not all reconnect at the same time", async () => {
     const found = await pauses(true);
     for (const [at, wantedMs] of [25, 50, 100, 200, 200].entries()) {
       expect(found[at]).toBeGreaterThanOrEqual(wantedMs);
@@ -197,7 +197,7 @@ describe("TLS", () => {
     tls: { ca, ...own, servername: "titan-test" },
   });
 
-  test("both ends show a certificate, and frames and streams go through", async () => {
+  test("both ends present a certificate, and frames and streams are delivered", async () => {
     const [a, b] = [await startNode(tlsOf(node1), 1), await startNode(tlsOf(node2), 2)];
     a.transport.setPeer(B, b.address);
     b.transport.setPeer(A, a.address);
@@ -241,7 +241,7 @@ describe("TLS", () => {
     await until(() => b.states.length === 1);
   });
 
-  test("an `authorize` that throws refuses, at both ends, and harms nothing else", async () => {
+  test("an `authorize` callback that throws refuses the connection, at either end, and affects nothing else", async () => {
     const authorize = (): boolean => {
       throw new Error("no such field");
     };

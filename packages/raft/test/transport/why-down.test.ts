@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { nodeHostPorts } from "../../src/index.js";
 import { TcpTransport } from "../../src/transport/index.js";
 
-test("a missing address and another cluster name are distinguished", async () => {
+test("the reason why a peer is down distinguishes a missing address from a different cluster name", async () => {
   const handler = { onFrame: () => {}, onPeerState: () => {}, onStream: async () => {} };
   const deps = { listen: "127.0.0.1:0", ports: nodeHostPorts() };
   let onFault = (): void => {};

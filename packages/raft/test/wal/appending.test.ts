@@ -109,7 +109,7 @@ describe("a batch", () => {
     await wal.close();
   });
 
-  test("finds room in the index again once a group is compacted, down to its last entries", async () => {
+  test("fits in the log index again once a group is compacted down to its last entries", async () => {
     const wal = await openWal(createWorld(), { maxIndexBytes: 1000, maxBatchBytes: 3500 });
     await wal.append([{ group: 1, entries: entryRange(1, 60, 1) }]);
     const more = [{ group: 2, entries: entryRange(1, 1, 1) }];
@@ -168,7 +168,7 @@ describe("a group's view of the log", () => {
     }
   });
 
-  test("caches cacheEntries entries, whatever was cut or overwritten before", async () => {
+  test("caches cacheEntries entries, regardless of earlier truncations and overwrites", async () => {
     const wal = await openWal(createWorld(), { cacheBytes: 1_000_000, cacheEntries: 8 });
     await wal.append([{ group: 1, entries: entryRange(1, 8, 1, 100) }]);
     const bytesOfEight = wal.stats().cachedBytes;

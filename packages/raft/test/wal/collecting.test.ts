@@ -77,7 +77,7 @@ describe("garbage collection", () => {
     await wal.close();
   });
 
-  test("permanently frees a removed group", async () => {
+  test("permanently frees the space of a removed group", async () => {
     const world = createWorld();
     const wal = await openWal(world);
     await wal.append([{ group: 5, hardState: vote, entries: entryRange(1, 5, 1) }]);
@@ -93,7 +93,7 @@ describe("garbage collection", () => {
     expect(again.storage(5).lastIndex()).toBe(2);
   });
 
-  test("runs by itself while the log is written, and keeps its size bounded", async () => {
+  test("runs automatically during writes, and keeps the log's size bounded", async () => {
     const world = createWorld();
     const wal = await openWal(world, { autoCollect: true });
     await wal.append([{ group: 9, hardState: vote }]);

@@ -74,7 +74,7 @@ describe("titan-raft-wal", () => {
   });
 
   test.each([[[]], [["verify"]], [["dump", "x", "--group", "0"]], [["mend", "x"]]])(
-    "answers %j with its usage and exits with 2",
+    "prints its usage and exits with 2 for the arguments %j",
     async (args) => {
       expect(await run(...args)).toMatchObject({
         code: 2,

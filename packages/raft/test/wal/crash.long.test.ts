@@ -57,7 +57,7 @@ async function record(seed: number) {
   return { points, states: states.map(describeState) };
 }
 
-describe("after a power cut at any change, a log holds all that was durable, and whole batches", () => {
+describe("after a power cut at any disk operation, a log has all durable data and only complete batches", () => {
   const first = testSeed();
   test.each([FOUND_BUG, ...Array.from({ length: RUNS }, (_, run) => first + run)])(
     "TITAN_SEED=%i",

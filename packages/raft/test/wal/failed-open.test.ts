@@ -23,7 +23,7 @@ test.each([
   }
 });
 
-test("a log survives a power cut although an earlier process made its directory and died", async () => {
+test("a log survives a power cut even if an earlier process created its directory and then died", async () => {
   const world = createWorld();
   await world.fileSystem.makeDirectory(DIRECTORY);
   const hardState = { term: toTerm(3), vote: toNodeId(2), commit: toLogIndex(0) };

@@ -102,7 +102,7 @@ describe("a failed write or sync", () => {
 test.each([
   ["open", "EMFILE"],
   ["syncDirectory", "ENFILE"],
-] as const)("a segment whose %s fails with %s is refused, and made later", async (call, code) => {
+] as const)("a segment whose %s fails with %s is refused, and is created later", async (call, code) => {
   const world = createWorld();
   const wal = await openWal(world);
   const failing = vi.spyOn(world.fileSystem, call);

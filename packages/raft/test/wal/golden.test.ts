@@ -48,7 +48,7 @@ test.runIf(process.env["TITAN_WRITE_GOLDEN"] === "1")("write the golden files", 
   writeFileSync(golden("txt"), `${text}\n`);
 });
 
-test("a log of version 1 is read as it was written", async () => {
+test("a golden log in format version 1 is read correctly", async () => {
   const fileSystem = new MemoryFileSystem();
   await fileSystem.makeDirectory(DIRECTORY);
   for (const [extension, name] of Object.entries(NAMES)) {
@@ -63,7 +63,7 @@ test("a log of version 1 is read as it was written", async () => {
   await wal.close();
 });
 
-test("this release writes version 1 byte for byte", async () => {
+test("this release writes format version 1 byte for byte as in the golden files", async () => {
   const { fileSystem } = await writeLog();
   const written = Buffer.from(fileSystem.contents(`${DIRECTORY}/${NAMES.wal}`));
   expect(written.equals(readFileSync(golden("wal")))).toBe(true);

@@ -49,7 +49,7 @@ test("acknowledged results and those of ended sessions free their space", () => 
   expect(isKnown(sessions, 3)).toBe(true);
 });
 
-test("a loaded table counts the size of its results", () => {
+test("a session table loaded from storage accounts for the size of its results", () => {
   const sessions = new SessionTable();
   sessions.load(answered(LIMIT).entries());
   sessions.open(LIMIT + 1);

@@ -185,7 +185,7 @@ describe("a frame", () => {
     );
   });
 
-  test("of any bytes at all never makes the decoder throw", () => {
+  test("made of arbitrary bytes never makes the decoder throw", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => decodeFrame(bytes, ENDS)).not.toThrow();
@@ -194,7 +194,7 @@ describe("a frame", () => {
     );
   });
 
-  test("of a newer release keeps the sections that are known", () => {
+  test("from a newer release is decoded with only its known sections", () => {
     const known = { group: 5, message: { type: "timeout-now", ...ENDS, term: toTerm(3) } } as const;
     const frame = encodeFrame([known]);
     // 3 bytes of a section with code 200, in front.
