@@ -251,7 +251,7 @@ describe("a lock", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test("is lost when another writer takes its key, or when the client closes", async () => {
+  test("is lost when its key is deleted or overwritten, or when the client closes", async () => {
     const store = new Store();
     const lock = await take(store, 1);
     store.remove();

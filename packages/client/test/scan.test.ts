@@ -246,7 +246,7 @@ describe("a scan whose stream is interrupted", () => {
   });
 
   test.each([undefined, 5, 10, 20])(
-    "a scan is not treated as complete if the server sends OK before the last page (limit: %s)",
+    "a scan resumes if the server ends the stream with OK before the last page (limit: %s)",
     async (limit) => {
       const pages = node.pages.bind(node);
       let streams = 0;

@@ -73,7 +73,7 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
   });
 });
 
-test.each(["zod 4", "zod/mini", "Valibot"] as const)("the defaults of %s can be determined from the schema", (library) => {
+test.each(["zod 4", "zod/mini", "Valibot"] as const)("the defaults of a %s schema can be determined from its structure", (library) => {
   const schema: StandardSchema = USERS[library];
   expect(hasKnownStructure(schema)).toBe(true);
   expect(declaresDefault(schema, ["plan"])).toBe(true);
@@ -81,7 +81,7 @@ test.each(["zod 4", "zod/mini", "Valibot"] as const)("the defaults of %s can be 
   expect(isUntransformed(schema, ["items", "[]"])).toBe(true);
 });
 
-test.each(["zod 3", "ArkType"] as const)("the defaults of %s cannot be determined from the schema", (library) => {
+test.each(["zod 3", "ArkType"] as const)("the defaults of a %s schema cannot be determined from its structure", (library) => {
   expect(hasKnownStructure(USERS[library] as StandardSchema)).toBe(false);
 });
 

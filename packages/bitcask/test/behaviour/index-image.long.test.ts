@@ -358,7 +358,7 @@ test("hint files are used instead of an image that would exceed the memory limit
   await again.close();
 });
 
-test("an encrypted store writes an encrypted index image, and accepts no other image", async () => {
+test("an encrypted store writes an encrypted index image, and ignores one that is corrupt or has another key", async () => {
   const encryption = { keyId: 3, key: (keyId: number) => Buffer.alloc(32, keyId) };
   const { source, seen } = await closedStore({ encryption });
   const bytes = Buffer.from(source.contents(`/data/store/${IMAGE}`));

@@ -40,7 +40,7 @@ async function assertSettles(rig: Rig): Promise<void> {
 describe(`a change of settings, TITAN_SEED=${seed}`, () => {
   const pairs = TUNING_NAMES.flatMap((from) => TUNING_NAMES.map((to) => [from, to] as const));
 
-  it.each(pairs)("a change of compaction settings from %s to %s takes effect and keeps all entries", async (from, to) => {
+  it.each(pairs)("from %s to %s takes effect and keeps all entries", async (from, to) => {
     const rig = await Rig.open({ tuning: TUNINGS[from] });
     await write(rig, 24);
     await assertSettles(rig);

@@ -84,7 +84,7 @@ test.each([
   ["[", '["a","#"],'],
   ["{", '"a":"#",'],
   ['{"header":{"revision":1},"kvs":[', '{"key":"YQ==","value":"#"},'],
-])("the import reader streams %s, and closes its source when stopped early", async (head, item) => {
+])("the import reader streams input that begins with %s, and closes its source when stopped early", async (head, item) => {
   let chunks = 0;
   let isClosed = false;
   async function* source(): AsyncGenerator<Uint8Array> {

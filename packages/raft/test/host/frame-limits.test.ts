@@ -36,7 +36,7 @@ describe("a group whose messages would not fit a frame", () => {
     await world.open(1, new JournalMachine(), { founders, options: fitting });
   });
 
-  test("is also refused when the limits are set on the host", async () => {
+  test("cannot start, because a host is refused if its frame limit exceeds the transport's", async () => {
     world = new HostWorld({ host: { maxFrameBytes: 64 * KIB } });
     world.network.maxFrameBytes = 64 * KIB - 1;
     await expect(world.start(1)).rejects.toMatchObject({

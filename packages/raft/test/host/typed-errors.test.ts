@@ -111,7 +111,7 @@ describe("opening or closing a group", () => {
     ["RAFT_WAL_POISONED", "not-applied", "RAFT_HOST_LOG_FAILED"],
     ["RAFT_WAL_SYNC_FAILED", "unknown", "RAFT_HOST_LOG_FAILED"],
   ] as const)(
-    "on a log that reports %s, %s, fails with a typed error",
+    "on a log that fails with %s and the outcome %s fails with a typed error",
     async (cause, outcome, code) => {
       world = new HostWorld();
       const log = new BrokenLog();
