@@ -18,14 +18,17 @@ function folderWith(files: Record<string, string>): string {
 }
 
 describe.each(["import", "require"])("through %s", (condition) => {
-  test.each(LIBRARIES)("$name exports every type that its public API references", ({ exports, repository }) => {
-    const entries = Object.values<Record<string, { types: string }>>(exports)
-      .flatMap((target) => target[condition]?.types ?? [])
-      .map((path) => join(ROOT, repository.directory, path));
-    expect(entries).not.toEqual([]);
-    const advice = "export these types from an index.ts, or mark the class member as @internal";
-    expect(unexportedTypes(entries), advice).toEqual([]);
-  });
+  test.each(LIBRARIES)(
+    "$name exports every type that its public API references",
+    ({ exports, repository }) => {
+      const entries = Object.values<Record<string, { types: string }>>(exports)
+        .flatMap((target) => target[condition]?.types ?? [])
+        .map((path) => join(ROOT, repository.directory, path));
+      expect(entries).not.toEqual([]);
+      const advice = "export these types from an index.ts, or mark the class member as @internal";
+      expect(unexportedTypes(entries), advice).toEqual([]);
+    },
+  );
 });
 
 test("the type export check follows members, base types, values and other files", () => {

@@ -124,9 +124,12 @@ function isThere(shell: string): boolean {
   return spawnSync(shell, ["--version"]).status === 0;
 }
 
-test.skipIf(!isThere("zsh"))("zsh accepts the completion script (skipped without zsh)", async () => {
-  expect(run("zsh", ["-f", "-n"], await script("zsh"))).toBe("");
-});
+test.skipIf(!isThere("zsh"))(
+  "zsh accepts the completion script (skipped without zsh)",
+  async () => {
+    expect(run("zsh", ["-f", "-n"], await script("zsh"))).toBe("");
+  },
+);
 
 test.skipIf(!isThere("fish"))(
   "fish offers commands and options (skipped without fish)",

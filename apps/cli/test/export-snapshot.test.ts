@@ -75,13 +75,16 @@ test.each([
   ["CLIENT_TIMEOUT", undefined],
   ["CLIENT_UNAVAILABLE", "NO_LEADER"],
   ["CLIENT_PERMISSION_DENIED", undefined],
-] as const)("an export succeeds without a snapshot if opening one fails with %s", async (code, reason) => {
-  const client = await changingStore(() => {});
-  client.failures.push({ code, reason, outcome: "not-applied", message: "no cut" });
-  const result = await titan(["export"], { client });
-  expect([result.code, result.stdout]).toEqual([0, linesOf("a1", "b1", "c1")]);
-  expect(result.stderr).toContain("not a snapshot, because its snapshot failed: no cut");
-});
+] as const)(
+  "an export succeeds without a snapshot if opening one fails with %s",
+  async (code, reason) => {
+    const client = await changingStore(() => {});
+    client.failures.push({ code, reason, outcome: "not-applied", message: "no cut" });
+    const result = await titan(["export"], { client });
+    expect([result.code, result.stdout]).toEqual([0, linesOf("a1", "b1", "c1")]);
+    expect(result.stderr).toContain("not a snapshot, because its snapshot failed: no cut");
+  },
+);
 
 test("an export that also fails without a snapshot reports only that failure", async () => {
   const client = testClient();

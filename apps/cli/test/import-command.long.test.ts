@@ -321,15 +321,21 @@ describe("the progress of an import", () => {
 test.each([
   ["{shop}mails", "{shop}mails~queue"],
   ["mails", "mails~queue{mails}"],
-])("importing jobs for the queue %s warns if that queue exists, also in a dry run", async (name, root) => {
-  const keys = [`${root}#format`, `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`];
-  const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
-  const client = testClient();
-  const warnings = async (...flags: string[]) =>
-    (await titan(["import", ...flags], { client, stdin })).stderr;
-  expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
-  for (const text of [await warnings("--dry-run"), await warnings()]) {
-    expect(text).toContain(`duplicate waiting ones: "${name}"`);
-    expect(text).toContain("--prefix 'NAME#'");
-  }
-});
+])(
+  "importing jobs for the queue %s warns if that queue exists, also in a dry run",
+  async (name, root) => {
+    const keys = [
+      `${root}#format`,
+      `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`,
+    ];
+    const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
+    const client = testClient();
+    const warnings = async (...flags: string[]) =>
+      (await titan(["import", ...flags], { client, stdin })).stderr;
+    expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
+    for (const text of [await warnings("--dry-run"), await warnings()]) {
+      expect(text).toContain(`duplicate waiting ones: "${name}"`);
+      expect(text).toContain("--prefix 'NAME#'");
+    }
+  },
+);

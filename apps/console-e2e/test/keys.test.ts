@@ -136,7 +136,10 @@ test("saves and downloads binary, Windows and large values unchanged", async ({ 
   expect(values.large.equals(await buffer(await download.createReadStream()))).toBe(true);
 });
 
-test("a key can be created with the form or with the CLI command that the form shows", async ({ tab, client }) => {
+test("a key can be created with the form or with the CLI command that the form shows", async ({
+  tab,
+  client,
+}) => {
   const [key, value] = ["-it's $HOME", '`echo a` \\n\n"b"'];
   await tab.signIn("keys?keyspace=sessions");
   await tab.button("New key").click();
@@ -158,7 +161,10 @@ test("a key can be created with the form or with the CLI command that the form s
   expect((await client.keyspace("sessions").getEntry("second"))?.ttlMs).toBeLessThanOrEqual(90_000);
 });
 
-test("resolving siblings in the console keeps a sibling that the user has not seen", async ({ tab, client }) => {
+test("resolving siblings in the console keeps a sibling that the user has not seen", async ({
+  tab,
+  client,
+}) => {
   const carts = client.quorum("carts");
   const { context } = await carts.get("cart-18");
   await addSiblings(client, "cart-18", ['["tea"]', '["milk"]']);

@@ -149,19 +149,22 @@ describe.each(
     return backend.close;
   });
 
-  test.each(Object.entries(FUNCTIONS))("each caller's async context is propagated to %s", async (title, use) => {
-    const name = `${title.replaceAll(/\W/g, "_")}.`;
-    const contextsOf = async (id: number): Promise<unknown[]> => {
-      const seen = new Set<unknown>();
-      const see = <T>(value: T): T => {
-        seen.add(context.getStore());
-        return value;
+  test.each(Object.entries(FUNCTIONS))(
+    "each caller's async context is propagated to %s",
+    async (title, use) => {
+      const name = `${title.replaceAll(/\W/g, "_")}.`;
+      const contextsOf = async (id: number): Promise<unknown[]> => {
+        const seen = new Set<unknown>();
+        const see = <T>(value: T): T => {
+          seen.add(context.getStore());
+          return value;
+        };
+        await context.run(id, () => use({ id, name, view, see }));
+        return [...seen];
       };
-      await context.run(id, () => use({ id, name, view, see }));
-      return [...seen];
-    };
-    expect(await Promise.all(CALLERS.map(contextsOf))).toEqual(CALLERS.map((id) => [id]));
-  });
+      expect(await Promise.all(CALLERS.map(contextsOf))).toEqual(CALLERS.map((id) => [id]));
+    },
+  );
 });
 
 test("a write that waits for queue space is compressed in its caller's async context", async () => {

@@ -233,32 +233,42 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   test.each([
     ["gains an id", { id: 1, name: "ada", role: "admin" }],
     ["shares a string with its replacement", { name: "bob", role: "admin" }],
-  ])("update does not guess which unknown fields belong to an array item that %s", async (_, next) => {
-    const item = z.object({ id: z.number().optional(), name: z.string(), role: z.string() });
-    await store('[{"name":"ada","role":"admin","phone":1}]');
-    const update = view(z.array(item)).update(key, () => [next], LONG_TIMEOUT);
-    await expect(update).rejects.toThrow("[0]: update() would drop");
-  });
+  ])(
+    "update does not guess which unknown fields belong to an array item that %s",
+    async (_, next) => {
+      const item = z.object({ id: z.number().optional(), name: z.string(), role: z.string() });
+      await store('[{"name":"ada","role":"admin","phone":1}]');
+      const update = view(z.array(item)).update(key, () => [next], LONG_TIMEOUT);
+      await expect(update).rejects.toThrow("[0]: update() would drop");
+    },
+  );
 
-  test.each(["id", "sku"])("update matches changed and moved array items by their %s", async (name) => {
-    const line = (label: string, n: number, x?: number) => ({ [name]: label, n, x });
-    const db = view(z.array(z.object({ [name]: z.string(), n: z.number() })));
-    await store(JSON.stringify([line("a", 1, 1), line("b", 1, 2), line("c", 1, 3)]));
-    await db.update(
-      key,
-      () => [line("c", 2), line("a", 2), line("b", 1), line("d", 1)],
-      LONG_TIMEOUT,
-    );
-    const kept = [line("c", 2, 3), line("a", 2, 1), line("b", 1, 2), line("d", 1)];
-    expect(await stored()).toBe(JSON.stringify(kept));
-    const replace = db.update(key, (old) => (old as object[]).with(0, line("e", 2)), LONG_TIMEOUT);
-    const isRefused = await replace.then(Boolean, () => "refused");
-    expect([isRefused, await stored()]).toEqual(
-      name === "id"
-        ? [true, JSON.stringify(kept.with(0, line("e", 2)))]
-        : ["refused", JSON.stringify(kept)],
-    );
-  });
+  test.each(["id", "sku"])(
+    "update matches changed and moved array items by their %s",
+    async (name) => {
+      const line = (label: string, n: number, x?: number) => ({ [name]: label, n, x });
+      const db = view(z.array(z.object({ [name]: z.string(), n: z.number() })));
+      await store(JSON.stringify([line("a", 1, 1), line("b", 1, 2), line("c", 1, 3)]));
+      await db.update(
+        key,
+        () => [line("c", 2), line("a", 2), line("b", 1), line("d", 1)],
+        LONG_TIMEOUT,
+      );
+      const kept = [line("c", 2, 3), line("a", 2, 1), line("b", 1, 2), line("d", 1)];
+      expect(await stored()).toBe(JSON.stringify(kept));
+      const replace = db.update(
+        key,
+        (old) => (old as object[]).with(0, line("e", 2)),
+        LONG_TIMEOUT,
+      );
+      const isRefused = await replace.then(Boolean, () => "refused");
+      expect([isRefused, await stored()]).toEqual(
+        name === "id"
+          ? [true, JSON.stringify(kept.with(0, line("e", 2)))]
+          : ["refused", JSON.stringify(kept)],
+      );
+    },
+  );
 
   test("fields that are not in the schema stay with their array items when the schema sorts the array", async () => {
     const items = z.array(z.object({ n: z.number(), o: z.object({}) }));

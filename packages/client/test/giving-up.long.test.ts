@@ -97,28 +97,31 @@ describe.each(Object.entries(CALLS))(
       { by: "abort", closes: false, exactlyOnce: true },
       { by: "abort", closes: true, exactlyOnce: false },
       { by: "close", closes: true, exactlyOnce: false },
-    ])("at whatever point the caller aborts or times out: %o", async ({ by, closes, exactlyOnce }) => {
-      for (let ms = 1; ms < 150; ms += 1) {
-        const { server, client, other, finish, taken } = setUp({ exactlyOnce });
-        const { clock } = server.ports;
-        const stop = new AbortController();
-        clock.schedule(ms, () => (by === "close" ? void client.close() : stop.abort()));
-        const limit = by === "timeout" ? { timeoutMs: ms } : { signal: stop.signal };
-        const failedAtMs = await finish(
-          call(client, limit, other).then(
-            () => undefined,
-            () => {
-              if (closes) void client.close();
-              return clock.monotonicMs();
-            },
-          ),
-        );
-        if (failedAtMs === undefined) return expect(ms).toBeGreaterThan(2 * STEP_MS);
-        expect(failedAtMs).toBeLessThanOrEqual(ms);
-        expect(await taken(), `after giving up at ${ms} ms`).toEqual(NOTHING);
-      }
-      expect.unreachable("the call never succeeded");
-    });
+    ])(
+      "at whatever point the caller aborts or times out: %o",
+      async ({ by, closes, exactlyOnce }) => {
+        for (let ms = 1; ms < 150; ms += 1) {
+          const { server, client, other, finish, taken } = setUp({ exactlyOnce });
+          const { clock } = server.ports;
+          const stop = new AbortController();
+          clock.schedule(ms, () => (by === "close" ? void client.close() : stop.abort()));
+          const limit = by === "timeout" ? { timeoutMs: ms } : { signal: stop.signal };
+          const failedAtMs = await finish(
+            call(client, limit, other).then(
+              () => undefined,
+              () => {
+                if (closes) void client.close();
+                return clock.monotonicMs();
+              },
+            ),
+          );
+          if (failedAtMs === undefined) return expect(ms).toBeGreaterThan(2 * STEP_MS);
+          expect(failedAtMs).toBeLessThanOrEqual(ms);
+          expect(await taken(), `after giving up at ${ms} ms`).toEqual(NOTHING);
+        }
+        expect.unreachable("the call never succeeded");
+      },
+    );
   },
 );
 

@@ -70,18 +70,21 @@ const CALLS = Object.entries<(db: Db, key: string) => Promise<unknown>>({
   "read-only transaction": (db, key) => db.transaction((tx) => tx.get(key), { readOnly: true }),
 });
 
-test.each(CALLS)("a keyspace that exceeds its quota delays no %s of another keyspace", async (_, call) => {
-  const { client, noisy } = await connect({ maxConcurrentCalls: 16 });
-  const refused = times(200, (at) => call(noisy, `k${at}`).catch(({ outcome }) => outcome));
-  await server.advance(500);
+test.each(CALLS)(
+  "a keyspace that exceeds its quota delays no %s of another keyspace",
+  async (_, call) => {
+    const { client, noisy } = await connect({ maxConcurrentCalls: 16 });
+    const refused = times(200, (at) => call(noisy, `k${at}`).catch(({ outcome }) => outcome));
+    await server.advance(500);
 
-  const startMs = nowMs();
-  await finish(call(client, "k"));
+    const startMs = nowMs();
+    await finish(call(client, "k"));
 
-  expect(nowMs()).toBe(startMs);
-  expect(new Set(await finish(refused))).toEqual(new Set(["not-applied"]));
-  await finish(client.close());
-});
+    expect(nowMs()).toBe(startMs);
+    expect(new Set(await finish(refused))).toEqual(new Set(["not-applied"]));
+    await finish(client.close());
+  },
+);
 
 test.each(CALLS.slice(2))(
   "a burst of calls completes despite a rate quota: %s",

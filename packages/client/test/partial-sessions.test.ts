@@ -80,14 +80,17 @@ test.each<[string, (view: TitanClient) => Promise<unknown>]>([
   ["delete", (view) => view.delete(UP)],
   ["batch", (view) => view.batch([{ type: "delete", key: UP }])],
   ["increment", (view) => view.increment(UP)],
-])("the first %s after a keyspace was recreated as a Raft keyspace has a write ID", async (_, write) => {
-  const { server, client, world } = start();
-  const { admin } = server.client();
-  await admin.createKeyspace("carts", { quorum: true });
-  const carts = client.view({ keyspace: "carts" });
-  await carts.put(UP, "v");
-  await admin.dropKeyspace("carts");
-  await admin.createKeyspace("carts");
-  await write(carts);
-  expect(world.withId).toEqual([false, true]);
-});
+])(
+  "the first %s after a keyspace was recreated as a Raft keyspace has a write ID",
+  async (_, write) => {
+    const { server, client, world } = start();
+    const { admin } = server.client();
+    await admin.createKeyspace("carts", { quorum: true });
+    const carts = client.view({ keyspace: "carts" });
+    await carts.put(UP, "v");
+    await admin.dropKeyspace("carts");
+    await admin.createKeyspace("carts");
+    await write(carts);
+    expect(world.withId).toEqual([false, true]);
+  },
+);

@@ -123,28 +123,31 @@ async function threeKeys(server: TestServer) {
   return { client, json: client.view({ values: "json" }), from: saved(watch) };
 }
 
-test.each([false, true])("an undecodable value does not block a watch's later events (initial: %s)", async (initial) => {
-  await using server = createTestServer({ clock: "stopped", shards: 1 });
-  const { json, from } = await threeKeys(server);
-  const start = initial ? { initial } : { from };
-  const strict = json.watch(start);
-  expect(await nextKey(strict)).toBe("a");
-  await expect(strict.next()).rejects.toMatchObject({ code: "CLIENT_DECODE_FAILED" });
-  expect(await nextKey(json.watch({ from: saved(strict) }))).toBe("c");
+test.each([false, true])(
+  "an undecodable value does not block a watch's later events (initial: %s)",
+  async (initial) => {
+    await using server = createTestServer({ clock: "stopped", shards: 1 });
+    const { json, from } = await threeKeys(server);
+    const start = initial ? { initial } : { from };
+    const strict = json.watch(start);
+    expect(await nextKey(strict)).toBe("a");
+    await expect(strict.next()).rejects.toMatchObject({ code: "CLIENT_DECODE_FAILED" });
+    expect(await nextKey(json.watch({ from: saved(strict) }))).toBe("c");
 
-  using warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
-  const invalid: string[] = [];
-  const tolerant = json.watch({
-    ...start,
-    onError: async ({ code }, { key, value }) => {
-      invalid.push(code, Buffer.concat([key, value]).toString());
-      throw new Error("broken handler");
-    },
-  });
-  expect([await nextKey(tolerant), await nextKey(tolerant)]).toEqual(["a", "c"]);
-  expect(invalid).toEqual(["CLIENT_DECODE_FAILED", "b{"]);
-  expect(warnings).toHaveBeenCalledOnce();
-});
+    using warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
+    const invalid: string[] = [];
+    const tolerant = json.watch({
+      ...start,
+      onError: async ({ code }, { key, value }) => {
+        invalid.push(code, Buffer.concat([key, value]).toString());
+        throw new Error("broken handler");
+      },
+    });
+    expect([await nextKey(tolerant), await nextKey(tolerant)]).toEqual(["a", "c"]);
+    expect(invalid).toEqual(["CLIENT_DECODE_FAILED", "b{"]);
+    expect(warnings).toHaveBeenCalledOnce();
+  },
+);
 
 test("a watch aborted during next() does not skip a buffered change when it resumes", async () => {
   await using server = createTestServer({ clock: "stopped", shards: 1 });

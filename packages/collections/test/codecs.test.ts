@@ -172,15 +172,18 @@ test("a put applies a Date-to-Date transform", async () => {
   expect([(await things.get(1)).a, (await view.get("k")).a]).toEqual([toDate(0), toDate(0)]);
 });
 
-test.each([z.coerce.number(), iso, millis])("a nested default function is called once: %#", async (a) => {
-  let count = 0;
-  const lines = z.array(z.object({ no: z.number().default(() => ++count) }));
-  const { things, view } = await open(withId({ a, lines }));
-  const record = { id: 1, a: date(1), lines: [{}] };
-  expect((await things.put(record)).lines).toEqual([{ no: 1 }]);
-  await view.put("k", record);
-  expect([(await view.get("k")).lines, count]).toEqual([[{ no: 2 }], 2]);
-});
+test.each([z.coerce.number(), iso, millis])(
+  "a nested default function is called once: %#",
+  async (a) => {
+    let count = 0;
+    const lines = z.array(z.object({ no: z.number().default(() => ++count) }));
+    const { things, view } = await open(withId({ a, lines }));
+    const record = { id: 1, a: date(1), lines: [{}] };
+    expect((await things.put(record)).lines).toEqual([{ no: 1 }]);
+    await view.put("k", record);
+    expect([(await view.get("k")).lines, count]).toEqual([[{ no: 2 }], 2]);
+  },
+);
 
 test("a lookup accepts the unnormalized input of a normalizing codec", async () => {
   const lower = (text: string) => text.toLowerCase();

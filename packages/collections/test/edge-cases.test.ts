@@ -252,14 +252,17 @@ test("a record is not deleted if its index entry exceeds a key limit that was si
 test.each([
   ["store", () => openStore({ maxKeyBytes: 100 })],
   ["server", connect],
-])("a record whose index entry exceeds the key size limit of a %s can be corrected", async (_, open) => {
-  const db = await open();
-  const old = await openCollection(db, "things", BARE);
-  await old.putMany([1, 2].map((id) => ({ id, a: "é".repeat(50) })));
-  const indexes = { ...BY_A.indexes, unique: UNIQUE_A.indexes.a };
-  const things = await openCollection(db, "things", { ...BARE, indexes, build: false });
-  await things.put({ id: 1, a: "short" });
-  await things.delete(2);
-  await things.build();
-  expect(await things.verify()).toMatchObject({ records: 1, entries: 2, problems: [] });
-});
+])(
+  "a record whose index entry exceeds the key size limit of a %s can be corrected",
+  async (_, open) => {
+    const db = await open();
+    const old = await openCollection(db, "things", BARE);
+    await old.putMany([1, 2].map((id) => ({ id, a: "é".repeat(50) })));
+    const indexes = { ...BY_A.indexes, unique: UNIQUE_A.indexes.a };
+    const things = await openCollection(db, "things", { ...BARE, indexes, build: false });
+    await things.put({ id: 1, a: "short" });
+    await things.delete(2);
+    await things.build();
+    expect(await things.verify()).toMatchObject({ records: 1, entries: 2, problems: [] });
+  },
+);

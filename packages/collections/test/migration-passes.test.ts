@@ -57,11 +57,14 @@ test.each([
     '"city":"+010000-01-01T00:00:00.000Z"',
     "outside the years",
   ],
-])("a put or migration of a record with %s is refused, even if that value is unchanged", async (_, field, message) => {
-  const { db, orders } = await openShop(0);
-  const text = `{"id":1,${field}}`;
-  await db.put(RECORD, text);
-  await expect(orders.put(JSON.parse(text))).rejects.toThrow(message);
-  await expect(openCollection(db, "orders", WITH_CURRENCY)).rejects.toThrow(message);
-  expect(await db.get(RECORD)).toBe(text);
-});
+])(
+  "a put or migration of a record with %s is refused, even if that value is unchanged",
+  async (_, field, message) => {
+    const { db, orders } = await openShop(0);
+    const text = `{"id":1,${field}}`;
+    await db.put(RECORD, text);
+    await expect(orders.put(JSON.parse(text))).rejects.toThrow(message);
+    await expect(openCollection(db, "orders", WITH_CURRENCY)).rejects.toThrow(message);
+    expect(await db.get(RECORD)).toBe(text);
+  },
+);

@@ -19,13 +19,16 @@ test.each([
   [1, { gte: "2024-a" }],
   [1, { lte: true }],
   ["a", { gte: 0, lt: 100 }],
-])("without a schema, a query for a type that the index does not hold is empty and only warns: %o", async (value, query) => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const { at } = await holding(value);
-  expect([await at.count(query), await at.deleteMany(query)]).toEqual([0, 0]);
-  expect(warn).toHaveBeenCalledOnce();
-});
+])(
+  "without a schema, a query for a type that the index does not hold is empty and only warns: %o",
+  async (value, query) => {
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const { at } = await holding(value);
+    expect([await at.count(query), await at.deleteMany(query)]).toEqual([0, 0]);
+    expect(warn).toHaveBeenCalledOnce();
+  },
+);
 
 test.each([
   [1, { gte: new Date(0) }],

@@ -34,18 +34,21 @@ test.each<[string, (next: () => number) => unknown]>([
     "Valibot",
     (next) => v.object({ id: v.optional(v.number(), next), state: v.optional(v.number(), next) }),
   ],
-])("reopening a collection reads only its definition, and calls no default function: %s", async (_, schemaOf) => {
-  const { db, calls } = await withNotedCalls();
-  let last = 0;
-  for (const start of [0, 1, 2]) {
-    calls.length = 0;
-    const options = { ...BY_STATE, migrations: [SAME], schema: schemaOf(() => ++last) };
-    const tickets = await openCollection(db, "c", options as typeof BY_STATE);
-    if (start > 0) expect(calls).toEqual(["getEntry"]);
-    expect(await tickets.insert({})).toEqual({ id: 2 * start + 1, state: 2 * start + 2 });
-    await tickets.by.state.list();
-  }
-});
+])(
+  "reopening a collection reads only its definition, and calls no default function: %s",
+  async (_, schemaOf) => {
+    const { db, calls } = await withNotedCalls();
+    let last = 0;
+    for (const start of [0, 1, 2]) {
+      calls.length = 0;
+      const options = { ...BY_STATE, migrations: [SAME], schema: schemaOf(() => ++last) };
+      const tickets = await openCollection(db, "c", options as typeof BY_STATE);
+      if (start > 0) expect(calls).toEqual(["getEntry"]);
+      expect(await tickets.insert({})).toEqual({ id: 2 * start + 1, state: 2 * start + 2 });
+      await tickets.by.state.list();
+    }
+  },
+);
 
 test("a schema with undeclared defaults is tried on stored records only once per process", async () => {
   const { db, calls } = await withNotedCalls();

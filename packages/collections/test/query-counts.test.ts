@@ -28,24 +28,27 @@ const QUERIES = [false, true].flatMap((reverse) =>
   ),
 );
 
-test.each(QUERIES)("count() agrees with list() while index entries are pending: %o", async (query) => {
-  const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
-  const source = {
-    context: { keyLimit: { read } },
-    plan: { prefix: "", base: "", from: "0", to: "9", bounds: [{ type: "" }], ...query },
-    start: "i",
-    pending: {
-      added: new Map(added.map((key) => [key, "id"])),
-      removed: new Set(["i1", "i4", "i5", "i7"]),
-    },
-  } as unknown as Source;
-  const listed: unknown[] = [];
-  const range = storedRange(source, query.after, Infinity);
-  for await (const { key } of entriesWith(source.pending, tx, range)) listed.push(key.slice(1));
-  const count = listed.slice(0, query.limit).length;
-  expect(await countInStore(source, tx)).toEqual({ count, ends: [listed[0]] });
-  const mistyped = { ...source, plan: { ...source.plan, bounds: [{ type: "#s:" }] } };
-  expect(await countInStore(mistyped as unknown as Source, tx)).toEqual(
-    count === query.limit ? undefined : { count, ends: [listed[0], listed.at(-1)] },
-  );
-});
+test.each(QUERIES)(
+  "count() agrees with list() while index entries are pending: %o",
+  async (query) => {
+    const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
+    const source = {
+      context: { keyLimit: { read } },
+      plan: { prefix: "", base: "", from: "0", to: "9", bounds: [{ type: "" }], ...query },
+      start: "i",
+      pending: {
+        added: new Map(added.map((key) => [key, "id"])),
+        removed: new Set(["i1", "i4", "i5", "i7"]),
+      },
+    } as unknown as Source;
+    const listed: unknown[] = [];
+    const range = storedRange(source, query.after, Infinity);
+    for await (const { key } of entriesWith(source.pending, tx, range)) listed.push(key.slice(1));
+    const count = listed.slice(0, query.limit).length;
+    expect(await countInStore(source, tx)).toEqual({ count, ends: [listed[0]] });
+    const mistyped = { ...source, plan: { ...source.plan, bounds: [{ type: "#s:" }] } };
+    expect(await countInStore(mistyped as unknown as Source, tx)).toEqual(
+      count === query.limit ? undefined : { count, ends: [listed[0], listed.at(-1)] },
+    );
+  },
+);

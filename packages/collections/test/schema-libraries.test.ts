@@ -73,17 +73,23 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
   });
 });
 
-test.each(["zod 4", "zod/mini", "Valibot"] as const)("the defaults of a %s schema can be determined from its structure", (library) => {
-  const schema: StandardSchema = USERS[library];
-  expect(hasKnownStructure(schema)).toBe(true);
-  expect(declaresDefault(schema, ["plan"])).toBe(true);
-  expect(declaresDefault(schema, ["address", "city"])).toBe(false);
-  expect(isUntransformed(schema, ["items", "[]"])).toBe(true);
-});
+test.each(["zod 4", "zod/mini", "Valibot"] as const)(
+  "the defaults of a %s schema can be determined from its structure",
+  (library) => {
+    const schema: StandardSchema = USERS[library];
+    expect(hasKnownStructure(schema)).toBe(true);
+    expect(declaresDefault(schema, ["plan"])).toBe(true);
+    expect(declaresDefault(schema, ["address", "city"])).toBe(false);
+    expect(isUntransformed(schema, ["items", "[]"])).toBe(true);
+  },
+);
 
-test.each(["zod 3", "ArkType"] as const)("the defaults of a %s schema cannot be determined from its structure", (library) => {
-  expect(hasKnownStructure(USERS[library] as StandardSchema)).toBe(false);
-});
+test.each(["zod 3", "ArkType"] as const)(
+  "the defaults of a %s schema cannot be determined from its structure",
+  (library) => {
+    expect(hasKnownStructure(USERS[library] as StandardSchema)).toBe(false);
+  },
+);
 
 test.each<[string, StandardSchema]>([
   ["zod 4", USERS["zod 4"].transform((user) => user)],

@@ -97,13 +97,16 @@ test.each<[object, RegExp]>([
   [{ successors: [1] }, /successors must be a function/],
   [{ options: { maxInflightMessages: 0 } }, /maxInflightMessages/],
   [{ options: { compaction: 100 } }, /options of compaction must be an object/],
-])("openGroup refuses invalid arguments before it bootstraps the group (case %#)", async (init, message) => {
-  world = new HostWorld();
-  const { wal } = await world.start(1);
-  const opened = world.open(1, new JournalMachine(), { founders: FOUNDERS, ...init });
-  await expect(opened).rejects.toThrow(message);
-  expect(wal.groupIds()).toEqual([]);
-});
+])(
+  "openGroup refuses invalid arguments before it bootstraps the group (case %#)",
+  async (init, message) => {
+    world = new HostWorld();
+    const { wal } = await world.start(1);
+    const opened = world.open(1, new JournalMachine(), { founders: FOUNDERS, ...init });
+    await expect(opened).rejects.toThrow(message);
+    expect(wal.groupIds()).toEqual([]);
+  },
+);
 
 test.each<[object, object, RegExp]>([
   [{ nodeId: "1" }, {}, /nodeId must be an integer.*the string "1"/],
@@ -152,10 +155,13 @@ test.each([
   [async () => undefined, /apply\(\) returned undefined/],
   [() => bytes("a"), /apply\(\) returned a Uint8Array/],
   [() => ["a"], /each result of stateMachine.apply\(\) must be a Uint8Array/],
-])("an invalid return value from apply stops the group with advice (%#)", async (apply, message) => {
-  const group = await leading({ apply }, { onGroupFailed: () => {} });
-  await expect(world.settled(group.propose(bytes("a")))).rejects.toThrow(message);
-});
+])(
+  "an invalid return value from apply stops the group with advice (%#)",
+  async (apply, message) => {
+    const group = await leading({ apply }, { onGroupFailed: () => {} });
+    await expect(world.settled(group.propose(bytes("a")))).rejects.toThrow(message);
+  },
+);
 
 test("an on-disk state machine must return its applied index", async () => {
   world = new HostWorld();

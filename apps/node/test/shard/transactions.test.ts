@@ -309,23 +309,28 @@ const SEEDS = Array.from(
   (_, at) => FIRST_SEED + at,
 );
 
-test.each(SEEDS)("crashes do not change transaction results, stored records or watch events (seed %i)", async (seed) => {
-  const random = new SeededRandom(seed);
-  const hasTtls = seed % 2 === 0;
-  const tickets: number[] = [];
-  let twin = await MachineFixture.open();
-  for (let atMs = 1; atMs <= 180; atMs += 1) {
-    const commands = [{ body: randomCommand(random, tickets, hasTtls), atMs, writeId: undefined }];
-    const [result] = await fixture.runAll(commands);
-    assert.deepEqual(await twin.runAll(commands), [result]);
-    if (commands[0]?.body.type === "prepare" && "ticket" in decodeResult(result!))
-      tickets.push(fixture.index);
-    if (atMs % 60 !== 0) continue;
-    // The replay is synchronous up to 63 commands.
-    twin.log.splice(0, twin.log.length - 60);
-    twin = await crashed(twin);
-    assert.deepEqual(twin.records(), fixture.records());
-    const from = atMs === 60 && !hasTtls ? 0 : twin.machine.history.floor;
-    assert.deepEqual(events(twin, from), events(fixture, from));
-  }
-});
+test.each(SEEDS)(
+  "crashes do not change transaction results, stored records or watch events (seed %i)",
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const hasTtls = seed % 2 === 0;
+    const tickets: number[] = [];
+    let twin = await MachineFixture.open();
+    for (let atMs = 1; atMs <= 180; atMs += 1) {
+      const commands = [
+        { body: randomCommand(random, tickets, hasTtls), atMs, writeId: undefined },
+      ];
+      const [result] = await fixture.runAll(commands);
+      assert.deepEqual(await twin.runAll(commands), [result]);
+      if (commands[0]?.body.type === "prepare" && "ticket" in decodeResult(result!))
+        tickets.push(fixture.index);
+      if (atMs % 60 !== 0) continue;
+      // The replay is synchronous up to 63 commands.
+      twin.log.splice(0, twin.log.length - 60);
+      twin = await crashed(twin);
+      assert.deepEqual(twin.records(), fixture.records());
+      const from = atMs === 60 && !hasTtls ? 0 : twin.machine.history.floor;
+      assert.deepEqual(events(twin, from), events(fixture, from));
+    }
+  },
+);

@@ -10,7 +10,9 @@ import { RoutingRig } from "./routing-rig.js";
 const MAX_ROUNDS = 5_000;
 const ACCOUNTS = Array.from({ length: 8 }, (_, at) => `account/${at}`);
 
-test("every kind of call works while one shard splits into four", { timeout: 600_000 }, async () => {
+test("every kind of call works while one shard splits into four", {
+  timeout: 600_000,
+}, async () => {
   const rig = await RoutingRig.start({ nodes: 3, requestTimeout: 60_000, electionTimeout: 3_000 });
   const connect = (id: string) => {
     const client = new TitanClient({ endpoints: [rig.cluster.endpoint(id)], timeoutMs: 60_000 });

@@ -29,12 +29,17 @@ beforeAll(async () => {
 test.each([
   ["quorum", { quorum: {} }, "quorum keyspaces"],
   ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
-])("a collection refuses to use a %s keyspace, and writes nothing to it", async (keyspace, options, text) => {
-  await client.admin.createKeyspace(keyspace, options);
-  const db = client.view({ keyspace });
-  await expect(openCollection(db, "users", { key: "id" })).rejects.toMatchObject(unsupported(text));
-  expect((await db.keys().next()).done).toBe(true);
-});
+])(
+  "a collection refuses to use a %s keyspace, and writes nothing to it",
+  async (keyspace, options, text) => {
+    await client.admin.createKeyspace(keyspace, options);
+    const db = client.view({ keyspace });
+    await expect(openCollection(db, "users", { key: "id" })).rejects.toMatchObject(
+      unsupported(text),
+    );
+    expect((await db.keys().next()).done).toBe(true);
+  },
+);
 
 test("a default TTL that is set later stops the writes of an open collection", async () => {
   await client.admin.createKeyspace("altered");

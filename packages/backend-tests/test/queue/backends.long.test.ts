@@ -98,11 +98,14 @@ describe("on a node", () => {
   test.each([
     ["quorum", { quorum: {} }, "quorum keyspaces"],
     ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
-  ])("a queue refuses to use the %s keyspace, and writes nothing to it", async (keyspace, options, text) => {
-    const db = await create(keyspace, options);
-    await expect(openQueue(db, "q")).rejects.toMatchObject(unsupported(text));
-    expect(await all(db.keys())).toEqual([]);
-  });
+  ])(
+    "a queue refuses to use the %s keyspace, and writes nothing to it",
+    async (keyspace, options, text) => {
+      const db = await create(keyspace, options);
+      await expect(openQueue(db, "q")).rejects.toMatchObject(unsupported(text));
+      expect(await all(db.keys())).toEqual([]);
+    },
+  );
 
   test("a default TTL that is set later stops producers and workers", async () => {
     const db = await create("altered");

@@ -40,16 +40,19 @@ test.each([
   [1, "second"],
   [2, "second"],
   [3, "first"],
-])("without hard links, a crash at rename %i leaves no object and does not block other writers", async (atRename, winner) => {
-  const { storage, read } = newStorage();
-  await new Promise<void>((onCrash) => {
-    Object.assign(crash, { atRename, onCrash });
-    void storage.create("k", Buffer.from("first"));
-  });
-  expect([await listNames(storage), await read()]).toEqual([[], undefined]);
-  expect(await storage.create("k", Buffer.from("second"))).toBe(winner === "second");
-  expect(await read()).toBe(winner);
-});
+])(
+  "without hard links, a crash at rename %i leaves no object and does not block other writers",
+  async (atRename, winner) => {
+    const { storage, read } = newStorage();
+    await new Promise<void>((onCrash) => {
+      Object.assign(crash, { atRename, onCrash });
+      void storage.create("k", Buffer.from("first"));
+    });
+    expect([await listNames(storage), await read()]).toEqual([[], undefined]);
+    expect(await storage.create("k", Buffer.from("second"))).toBe(winner === "second");
+    expect(await read()).toBe(winner);
+  },
+);
 
 test("without hard links, exactly one of several concurrent writers creates the object", async () => {
   const { directory, storage, read } = newStorage();

@@ -86,13 +86,16 @@ describe("an S3 request", () => {
     [{ status: 404, body: "<html>" }, 1, "BACKUP_IO", "check AWS_ENDPOINT_URL"],
     [failure(507, "XMinioStorageFull"), 1, "BACKUP_DISK_FULL", "s3://bucket/top/k"],
     [{ status: 307, headers: { location: "/elsewhere" } }, 1, "BACKUP_IO", "set AWS_REGION"],
-  ] as const)("that always gets the response %j is sent %i times", async (reply, attempts, code, message) => {
-    const mock = await MockS3.start();
-    mock.fault = () => reply;
-    const error = { code, message: expect.stringContaining(message) };
-    await expect(mock.storage().open("k")).rejects.toMatchObject(error);
-    expect(mock.calls).toHaveLength(attempts);
-  });
+  ] as const)(
+    "that always gets the response %j is sent %i times",
+    async (reply, attempts, code, message) => {
+      const mock = await MockS3.start();
+      mock.fault = () => reply;
+      const error = { code, message: expect.stringContaining(message) };
+      await expect(mock.storage().open("k")).rejects.toMatchObject(error);
+      expect(mock.calls).toHaveLength(attempts);
+    },
+  );
 
   test("is signed again with the store's time and region", async () => {
     const mock = await MockS3.start();

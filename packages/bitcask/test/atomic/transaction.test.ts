@@ -139,16 +139,19 @@ test.each<[TransactionRange, string, number]>([
   [{ prefix: "x" }, "x1", 2],
   [{ prefix: "x" }, "y", 1],
   [{ limit: 0 }, "a", 1],
-])("a transaction that reads the first entry of %j while %s is written takes %i attempts", async (range, key, attempts) => {
-  const { db } = await open();
-  await Promise.all([db.put("b", 0), db.put("d", 0)]);
-  const result = db.transaction(async (tx) => {
-    await tx.entries(range).next();
-    if (tx.attempt === 1) await db.put(key, 1);
-    return tx.attempt;
-  });
-  expect(await result).toBe(attempts);
-});
+])(
+  "a transaction that reads the first entry of %j while %s is written takes %i attempts",
+  async (range, key, attempts) => {
+    const { db } = await open();
+    await Promise.all([db.put("b", 0), db.put("d", 0)]);
+    const result = db.transaction(async (tx) => {
+      await tx.entries(range).next();
+      if (tx.attempt === 1) await db.put(key, 1);
+      return tx.attempt;
+    });
+    expect(await result).toBe(attempts);
+  },
+);
 
 test("an exception discards the writes, and is rethrown only if the reads are still current", async () => {
   const { db } = await open();

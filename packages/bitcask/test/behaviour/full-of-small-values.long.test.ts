@@ -36,16 +36,19 @@ async function filled(
   return db;
 }
 
-test.each(Object.entries(ORDERS))("on a full disk, clear() removes keys that are located %s", async (_, place) => {
-  const fixture = new StoreFixture();
-  const db = await filled(fixture, place);
-  await new KeyvBitcask(db).clear();
-  await db.put("new", new Uint8Array(3 * 1024 * 1024));
-  await db.close();
-  const again = await fixture.open();
-  expect(again.stats().keys).toBe(1);
-  await again.close();
-});
+test.each(Object.entries(ORDERS))(
+  "on a full disk, clear() removes keys that are located %s",
+  async (_, place) => {
+    const fixture = new StoreFixture();
+    const db = await filled(fixture, place);
+    await new KeyvBitcask(db).clear();
+    await db.put("new", new Uint8Array(3 * 1024 * 1024));
+    await db.close();
+    const again = await fixture.open();
+    expect(again.stats().keys).toBe(1);
+    await again.close();
+  },
+);
 
 test.each(Object.entries(ORDERS))(
   "on a full disk, deleting keys %s leaves enough space for the merge that further deletions need",

@@ -44,22 +44,25 @@ test.each([
   ["plain", {}],
   ["in several files", { dataFileMaxBytes: 1024 }],
   ["encrypted", { encryption: { keyId: 1, key: () => Buffer.alloc(32, 1) } }],
-])("writes made after the index image are replayed after a close, a kill or a power cut: %s", async (_, more) => {
-  for (const end of ["close", "kill", "cutPower"] as const) {
-    const options = { ...OPTIONS, ...more };
-    const { fixture, db, image, seen } = await withTail(options);
-    if (end === "close") await db.close();
-    else fixture[end]();
-    // An image is not synced. This is the power cut that it survives.
-    if (end === "cutPower") await fixture.write(IMAGE, image);
-    for (const readOnly of [true, false, false]) {
-      await using again = await fixture.open({ ...options, readOnly });
-      expect(again.stats().open).toMatchObject({ recordsScanned: 6, hintEntriesLoaded: 100 });
-      expect(shown(again)).toEqual(seen);
+])(
+  "writes made after the index image are replayed after a close, a kill or a power cut: %s",
+  async (_, more) => {
+    for (const end of ["close", "kill", "cutPower"] as const) {
+      const options = { ...OPTIONS, ...more };
+      const { fixture, db, image, seen } = await withTail(options);
+      if (end === "close") await db.close();
+      else fixture[end]();
+      // An image is not synced. This is the power cut that it survives.
+      if (end === "cutPower") await fixture.write(IMAGE, image);
+      for (const readOnly of [true, false, false]) {
+        await using again = await fixture.open({ ...options, readOnly });
+        expect(again.stats().open).toMatchObject({ recordsScanned: 6, hintEntriesLoaded: 100 });
+        expect(shown(again)).toEqual(seen);
+      }
+      expect((await fixture.read(IMAGE)).equals(image)).toBe(true);
     }
-    expect((await fixture.read(IMAGE)).equals(image)).toBe(true);
-  }
-});
+  },
+);
 
 test("replayed writes accumulate across reopenings until the index image is rewritten", async () => {
   const { fixture, db } = await withTail();

@@ -21,12 +21,15 @@ async function filled(count: number, options: Parameters<StoreFixture["open"]>[0
 const valuesOf = (db: Bitcask, reverse = false) =>
   Array.from(db.entriesSync({ reverse }), ({ value }) => text(value));
 
-test.each([false, true])("a scan reads adjacent records with one disk read (reverse: %s)", async (reverse) => {
-  const { db, reads } = await filled(1000, { valueCacheBytes: 0 });
-  const expected = times(1000, (index) => `{"n":${index}}`);
-  expect(valuesOf(db, reverse)).toEqual(reverse ? expected.reverse() : expected);
-  expect(reads.mock.calls.length).toBeLessThan(10);
-});
+test.each([false, true])(
+  "a scan reads adjacent records with one disk read (reverse: %s)",
+  async (reverse) => {
+    const { db, reads } = await filled(1000, { valueCacheBytes: 0 });
+    const expected = times(1000, (index) => `{"n":${index}}`);
+    expect(valuesOf(db, reverse)).toEqual(reverse ? expected.reverse() : expected);
+    expect(reads.mock.calls.length).toBeLessThan(10);
+  },
+);
 
 test("a read error beyond the end of a record does not fail the read of that record", async () => {
   const { db, reads, readSync } = await filled(50, { valueCacheBytes: 0 });

@@ -39,24 +39,27 @@ async function fill(db: Bitcask, prefix: string, ttlMs?: number): Promise<number
   return db.stats().keys - before;
 }
 
-test.each(["expired", "deleted"])("scans, take() and deleteRange skip %s keys in blocks instead of reading each one", async (kind) => {
-  using _sweep = vi.spyOn(ExpirySweep.prototype, "expect").mockReturnValue();
-  const fixture = new StoreFixture();
-  await using db = await fixture.open();
-  await db.putMany(jobs(COUNT), { ttlMs: 10 });
-  using view = db.snapshot();
-  if (kind === "expired") fixture.clock.advance(10);
-  else await db.deleteRange(JOBS);
-  const calls = async (): Promise<void> => {
-    expect([...db.keysSync(JOBS), ...db.entriesSync({ reverse: true })]).toEqual([]);
-    expect([await db.take(JOBS), await db.deleteRange(JOBS)]).toEqual([[], 0]);
-  };
-  await calls();
-  expect(await recordsRead(calls)).toBeLessThan(COUNT / 50);
-  await db.put("job:110000", "back");
-  expect(await db.view().take(JOBS)).toMatchObject([{ value: "back" }]);
-  expect([...view.keysSync()]).toHaveLength(COUNT);
-});
+test.each(["expired", "deleted"])(
+  "scans, take() and deleteRange skip %s keys in blocks instead of reading each one",
+  async (kind) => {
+    using _sweep = vi.spyOn(ExpirySweep.prototype, "expect").mockReturnValue();
+    const fixture = new StoreFixture();
+    await using db = await fixture.open();
+    await db.putMany(jobs(COUNT), { ttlMs: 10 });
+    using view = db.snapshot();
+    if (kind === "expired") fixture.clock.advance(10);
+    else await db.deleteRange(JOBS);
+    const calls = async (): Promise<void> => {
+      expect([...db.keysSync(JOBS), ...db.entriesSync({ reverse: true })]).toEqual([]);
+      expect([await db.take(JOBS), await db.deleteRange(JOBS)]).toEqual([[], 0]);
+    };
+    await calls();
+    expect(await recordsRead(calls)).toBeLessThan(COUNT / 50);
+    await db.put("job:110000", "back");
+    expect(await db.view().take(JOBS)).toMatchObject([{ value: "back" }]);
+    expect([...view.keysSync()]).toHaveLength(COUNT);
+  },
+);
 
 test(`scans and snapshots are right while blocks come and go (seed ${TITAN_SEED})`, async () => {
   const random = new SeededRandom(Number(TITAN_SEED));

@@ -71,14 +71,17 @@ test.each([
   ["Clock", "clock"],
   ["rng", "random"],
   ["processTable", "processes"],
-] as const)("an injected dependency misnamed %s is refused instead of falling back to the real one", async (name, meant) => {
-  const { fileSystem, clock, machine } = new StoreFixture();
-  const all = { fileSystem, clock, random: { nextInt: () => 0 }, processes: machine.start(1) };
-  const ports = { ...all, [meant]: undefined, [name]: all[meant] };
-  await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toThrow(
-    `ports has no option "${name}": use ${meant}`,
-  );
-});
+] as const)(
+  "an injected dependency misnamed %s is refused instead of falling back to the real one",
+  async (name, meant) => {
+    const { fileSystem, clock, machine } = new StoreFixture();
+    const all = { fileSystem, clock, random: { nextInt: () => 0 }, processes: machine.start(1) };
+    const ports = { ...all, [meant]: undefined, [name]: all[meant] };
+    await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toThrow(
+      `ports has no option "${name}": use ${meant}`,
+    );
+  },
+);
 
 test("the `ports` option accepts an object that the program also uses elsewhere", async () => {
   const { fileSystem, clock } = new StoreFixture();

@@ -42,12 +42,15 @@ test.each([false, true])(
   },
 );
 
-test.each([0, 1, 31, 32, 33])("a scan with a range or limit of %i keys returns exactly that many", async (count) => {
-  const { db } = await cached();
-  const gte = keyOf(5);
-  expect(await collect(db.values({ gte, lt: keyOf(5 + count) }))).toEqual(numbers(5, count));
-  expect(await collect(db.values({ gte, limit: count }))).toEqual(numbers(5, count));
-});
+test.each([0, 1, 31, 32, 33])(
+  "a scan with a range or limit of %i keys returns exactly that many",
+  async (count) => {
+    const { db } = await cached();
+    const gte = keyOf(5);
+    expect(await collect(db.values({ gte, lt: keyOf(5 + count) }))).toEqual(numbers(5, count));
+    expect(await collect(db.values({ gte, limit: count }))).toEqual(numbers(5, count));
+  },
+);
 
 test("a short scan sees the state at its first next(), and a snapshot's scan sees the snapshot's state", async () => {
   const { db, cursors } = await cached();

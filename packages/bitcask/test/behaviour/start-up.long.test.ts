@@ -42,13 +42,16 @@ async function run(file: string, options = "", prelude = "") {
 const ENCRYPTION = "encryption: { keyId: 1, key: new Uint8Array(32).fill(7) }";
 
 describe.each(["index.js", "index.cjs"])("%s", (file) => {
-  test.runIf(process.platform === "linux")("an unencrypted store does not load the crypto module", async () => {
-    const { value, loaded } = await run(file);
-    expect(value).toEqual([1]);
-    expect(loaded).toContain("NativeModule zlib");
-    expect(loaded).not.toContain("NativeModule internal/crypto/cipher");
-    expect(loaded).not.toContain("NativeModule internal/fs/streams");
-  });
+  test.runIf(process.platform === "linux")(
+    "an unencrypted store does not load the crypto module",
+    async () => {
+      const { value, loaded } = await run(file);
+      expect(value).toEqual([1]);
+      expect(loaded).toContain("NativeModule zlib");
+      expect(loaded).not.toContain("NativeModule internal/crypto/cipher");
+      expect(loaded).not.toContain("NativeModule internal/fs/streams");
+    },
+  );
 
   test("encryption works on a runtime without process.getBuiltinModule", async () => {
     const { value } = await run(file, ENCRYPTION, "delete process.getBuiltinModule;");

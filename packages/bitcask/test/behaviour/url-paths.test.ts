@@ -19,6 +19,9 @@ test.each([
   expect(warnings[0]).not.toContain("secret");
 });
 
-test.each(["C://data", "./http://localhost", "data:1"])("the path %s is not mistaken for a URL", (path) => {
-  expect(warningsFor(path)).toEqual([]);
-});
+test.each(["C://data", "./http://localhost", "data:1"])(
+  "the path %s is not mistaken for a URL",
+  (path) => {
+    expect(warningsFor(path)).toEqual([]);
+  },
+);

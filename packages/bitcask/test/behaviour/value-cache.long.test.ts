@@ -122,29 +122,36 @@ test("the default cache is kept while there are reads, and emptied under a write
   expect(db.stats().cache.bytes).toBe(0);
 });
 
-test.each(["deleted", "expired", "resized"])("%s values are freed from the cache's memory", async (fate) => {
-  const fixture = new StoreFixture();
-  await using db = await fixture.open({ valueCacheBytes: 16 * 1024 * 1024, sync: "never" });
-  const kept: string[] = [];
-  for (let step = 0; step < 1000; step++) {
-    // Every segment gets a few values that stay, so none becomes empty by itself.
-    const isKept = step % 10 === 0;
-    const key = fate === "resized" && !isKept ? "document" : `key:${step}`;
-    await db.put(key, key.padEnd(8000 + step), fate === "expired" && !isKept ? { ttlMs: 10 } : {});
-    db.getSync(key);
-    if (isKept) kept.push(key);
-    else if (fate === "deleted") await db.delete(key);
-    if (step % 50 < 49) continue;
-    fixture.clock.advance(5000);
-    await db.merge();
-  }
-  const { bytes, misses } = db.stats().cache;
-  expect(bytes).toBeLessThan(2 * 1024 * 1024);
-  expect(kept.map((key) => text(db.getSync(key))?.trimEnd())).toEqual(kept);
-  expect(db.stats().cache.misses).toBe(misses);
-  for (const key of kept) await db.delete(key);
-  expect(db.stats().cache.bytes).toBeLessThanOrEqual(256 * 1024);
-});
+test.each(["deleted", "expired", "resized"])(
+  "%s values are freed from the cache's memory",
+  async (fate) => {
+    const fixture = new StoreFixture();
+    await using db = await fixture.open({ valueCacheBytes: 16 * 1024 * 1024, sync: "never" });
+    const kept: string[] = [];
+    for (let step = 0; step < 1000; step++) {
+      // Every segment gets a few values that stay, so none becomes empty by itself.
+      const isKept = step % 10 === 0;
+      const key = fate === "resized" && !isKept ? "document" : `key:${step}`;
+      await db.put(
+        key,
+        key.padEnd(8000 + step),
+        fate === "expired" && !isKept ? { ttlMs: 10 } : {},
+      );
+      db.getSync(key);
+      if (isKept) kept.push(key);
+      else if (fate === "deleted") await db.delete(key);
+      if (step % 50 < 49) continue;
+      fixture.clock.advance(5000);
+      await db.merge();
+    }
+    const { bytes, misses } = db.stats().cache;
+    expect(bytes).toBeLessThan(2 * 1024 * 1024);
+    expect(kept.map((key) => text(db.getSync(key))?.trimEnd())).toEqual(kept);
+    expect(db.stats().cache.misses).toBe(misses);
+    for (const key of kept) await db.delete(key);
+    expect(db.stats().cache.bytes).toBeLessThanOrEqual(256 * 1024);
+  },
+);
 
 test("by default, documents are cached at their second read", async () => {
   const db = await new StoreFixture().open();

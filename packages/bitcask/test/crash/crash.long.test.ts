@@ -86,78 +86,81 @@ async function exploreRandom(
     .finally(() => report("random workload", seed, explorer.counts));
 }
 
-describe.each(INDEX_MODES)("%s index: a power cut at any disk operation, with any possible loss of unsynced data", (index) => {
-  const { base, bounds } = MODES[index];
+describe.each(INDEX_MODES)(
+  "%s index: a power cut at any disk operation, with any possible loss of unsynced data",
+  (index) => {
+    const { base, bounds } = MODES[index];
 
-  test("loses no durable write, undoes no delete, applies no partial batch and produces no spurious data", async () => {
-    const seed = seedFrom(process.env, 1);
-    const run = await recordRun(fixedWorkload(), base, seed);
-    if (index === "disk") run.indexWork.assertAtLeast(2);
-    // The workload reaches all that changes a disk; without that the enumeration would prove little.
-    for (const kind of ["create", "write", "sync", "rename", "unlink", "sync-directory"]) {
-      expect(run.changes.get(kind) ?? 0, `changes of kind ${kind}`).toBeGreaterThan(2);
-    }
-    const explorer = new Explorer(base, bounds, new SeededRandom(seed));
-    await explorer.explore(run).finally(() => report("fixed workload", seed, explorer.counts));
-
-    const changes = [...run.changes.values()].reduce((sum, count) => sum + count, 0);
-    expect(explorer.counts.points).toBe(changes + 1);
-    expect(explorer.counts.crashes).toBeGreaterThan(2 * changes);
-    expect(explorer.counts.images).toBeGreaterThan(changes);
-    expect(explorer.counts.nestedCrashes).toBeGreaterThan(changes);
-  });
-
-  test("never reveals that a merge dropped data that an older or unsynced record still needs", async () => {
-    const seed = seedFrom(process.env, 1);
-    const options = { ...base, autoMerge: true };
-    const run = await recordRun(backgroundMergeWorkload(), options, seed);
-    if (index === "disk") run.indexWork.assertAtLeast(2);
-    const explorer = new Explorer(options, bounds, new SeededRandom(seed));
-    await explorer.explore(run).finally(() => report("background merges", seed, explorer.counts));
-  });
-
-  test.runIf(IS_THOROUGH).each(OTHER_FORMS)(
-    "does not harm a store that is %s",
-    async (form) => {
+    test("loses no durable write, undoes no delete, applies no partial batch and produces no spurious data", async () => {
       const seed = seedFrom(process.env, 1);
-      const options = { ...base, ...FORMS[form] };
-      const explorer = new Explorer(options, QUICK_BOUNDS, new SeededRandom(seed));
-      const run = await recordRun(fixedWorkload(), options, seed);
+      const run = await recordRun(fixedWorkload(), base, seed);
       if (index === "disk") run.indexWork.assertAtLeast(2);
-      await explorer.explore(run).finally(() => report(form, seed, explorer.counts));
-    },
-    300_000,
-  );
-
-  test("does not harm a store under random workloads", async () => {
-    const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
-    await exploreRandom(index, seed, index === "disk" && !IS_THOROUGH ? 6 : 12, bounds);
-  });
-
-  test("is detected as data loss if the disk only pretends to sync", async () => {
-    for (const kind of ["sync", "sync-directory"] as const) {
-      const fault = { type: "lying-sync" } as const;
-      const rule = { kind, times: Number.POSITIVE_INFINITY, fault };
-      const run = await recordRun(fixedWorkload(), base, 1, [rule]);
-      if (index === "disk") run.indexWork.assertAtLeast(2);
-      const explorer = new Explorer(base, bounds, new SeededRandom(1));
-      await expect(explorer.explore(run)).rejects.toThrow(/power cut that leaves/);
-    }
-  });
-
-  test.runIf(SECONDS > 0)(
-    "does not harm a store in a random run that lasts TITAN_SECONDS",
-    async () => {
-      const first = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
-      const end = performance.now() + SECONDS * 1000;
-      const isOver = (): boolean => performance.now() > end;
-      for (let seed = first; !isOver(); seed += 1) {
-        await exploreRandom(index, seed, 15, SOAK_BOUNDS, isOver);
+      // The workload reaches all that changes a disk; without that the enumeration would prove little.
+      for (const kind of ["create", "write", "sync", "rename", "unlink", "sync-directory"]) {
+        expect(run.changes.get(kind) ?? 0, `changes of kind ${kind}`).toBeGreaterThan(2);
       }
-    },
-    0,
-  );
-});
+      const explorer = new Explorer(base, bounds, new SeededRandom(seed));
+      await explorer.explore(run).finally(() => report("fixed workload", seed, explorer.counts));
+
+      const changes = [...run.changes.values()].reduce((sum, count) => sum + count, 0);
+      expect(explorer.counts.points).toBe(changes + 1);
+      expect(explorer.counts.crashes).toBeGreaterThan(2 * changes);
+      expect(explorer.counts.images).toBeGreaterThan(changes);
+      expect(explorer.counts.nestedCrashes).toBeGreaterThan(changes);
+    });
+
+    test("never reveals that a merge dropped data that an older or unsynced record still needs", async () => {
+      const seed = seedFrom(process.env, 1);
+      const options = { ...base, autoMerge: true };
+      const run = await recordRun(backgroundMergeWorkload(), options, seed);
+      if (index === "disk") run.indexWork.assertAtLeast(2);
+      const explorer = new Explorer(options, bounds, new SeededRandom(seed));
+      await explorer.explore(run).finally(() => report("background merges", seed, explorer.counts));
+    });
+
+    test.runIf(IS_THOROUGH).each(OTHER_FORMS)(
+      "does not harm a store that is %s",
+      async (form) => {
+        const seed = seedFrom(process.env, 1);
+        const options = { ...base, ...FORMS[form] };
+        const explorer = new Explorer(options, QUICK_BOUNDS, new SeededRandom(seed));
+        const run = await recordRun(fixedWorkload(), options, seed);
+        if (index === "disk") run.indexWork.assertAtLeast(2);
+        await explorer.explore(run).finally(() => report(form, seed, explorer.counts));
+      },
+      300_000,
+    );
+
+    test("does not harm a store under random workloads", async () => {
+      const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+      await exploreRandom(index, seed, index === "disk" && !IS_THOROUGH ? 6 : 12, bounds);
+    });
+
+    test("is detected as data loss if the disk only pretends to sync", async () => {
+      for (const kind of ["sync", "sync-directory"] as const) {
+        const fault = { type: "lying-sync" } as const;
+        const rule = { kind, times: Number.POSITIVE_INFINITY, fault };
+        const run = await recordRun(fixedWorkload(), base, 1, [rule]);
+        if (index === "disk") run.indexWork.assertAtLeast(2);
+        const explorer = new Explorer(base, bounds, new SeededRandom(1));
+        await expect(explorer.explore(run)).rejects.toThrow(/power cut that leaves/);
+      }
+    });
+
+    test.runIf(SECONDS > 0)(
+      "does not harm a store in a random run that lasts TITAN_SECONDS",
+      async () => {
+        const first = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+        const end = performance.now() + SECONDS * 1000;
+        const isOver = (): boolean => performance.now() > end;
+        for (let seed = first; !isOver(); seed += 1) {
+          await exploreRandom(index, seed, 15, SOAK_BOUNDS, isOver);
+        }
+      },
+      0,
+    );
+  },
+);
 
 describe("a power cut", () => {
   test("loses nothing while the index is saved in the background", async () => {

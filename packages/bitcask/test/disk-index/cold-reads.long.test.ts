@@ -99,13 +99,16 @@ const CALLS: Record<string, (db: Bitcask, fixture: StoreFixture) => Promise<void
 };
 
 describe("on a cold disk", () => {
-  test.each(Object.keys(CALLS))("%s blocks the event loop only to sample the disk latency", async (name) => {
-    const { fixture, db, disk } = await coldStore();
-    await CALLS[name]?.(db, fixture);
-    expect(disk.pooledReads).toBeGreaterThan(60);
-    expect(disk.blockingReads).toBeLessThan(disk.pooledReads / 10);
-    await db.close();
-  });
+  test.each(Object.keys(CALLS))(
+    "%s blocks the event loop only to sample the disk latency",
+    async (name) => {
+      const { fixture, db, disk } = await coldStore();
+      await CALLS[name]?.(db, fixture);
+      expect(disk.pooledReads).toBeGreaterThan(60);
+      expect(disk.blockingReads).toBeLessThan(disk.pooledReads / 10);
+      await db.close();
+    },
+  );
 
   test("a large batch never blocks for many reads in a row", async () => {
     const { db, disk } = await coldStore({ deferCounts: false });

@@ -48,21 +48,24 @@ test("overwrites of neighbouring keys are counted in the background with shared 
   await db.close();
 });
 
-test.each([0, 2])("the store's statistics are correct after a crash that follows %i flushes", async (flushes) => {
-  const { fixture, db, recordBytes } = await reopened({ memtableEntries: 256 });
-  for (let round = 0; round < flushes; round++) await overwrite(db, 300 * (round + 1));
-  await overwrite(db, 200, "xy");
-  await idle(fixture);
-  await db.sync();
-  fixture.cutPower();
-  const again = await fixture.open(OPTIONS);
-  expect(again.stats()).toMatchObject({ keys: 2000, liveBytes: 2000 * recordBytes + 200 });
-  await again.close();
-  const { fileSystem, clock } = fixture;
-  expect(await verify(DIRECTORY, { ports: { fileSystem, clock } })).toMatchObject({
-    index: "sound",
-  });
-});
+test.each([0, 2])(
+  "the store's statistics are correct after a crash that follows %i flushes",
+  async (flushes) => {
+    const { fixture, db, recordBytes } = await reopened({ memtableEntries: 256 });
+    for (let round = 0; round < flushes; round++) await overwrite(db, 300 * (round + 1));
+    await overwrite(db, 200, "xy");
+    await idle(fixture);
+    await db.sync();
+    fixture.cutPower();
+    const again = await fixture.open(OPTIONS);
+    expect(again.stats()).toMatchObject({ keys: 2000, liveBytes: 2000 * recordBytes + 200 });
+    await again.close();
+    const { fileSystem, clock } = fixture;
+    expect(await verify(DIRECTORY, { ports: { fileSystem, clock } })).toMatchObject({
+      index: "sound",
+    });
+  },
+);
 
 test("a merge finds the garbage that has not been counted yet", async () => {
   const { db, recordBytes } = await reopened();

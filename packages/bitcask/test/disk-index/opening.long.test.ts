@@ -19,11 +19,14 @@ test.each([
   [{ index: "lsm" }, '"memory" or "disk"'],
   [{ indexMemory: 8 * MIB }, "use indexMemoryBytes"],
   [{ indexMemory: new IndexMemory(8 * MIB), indexMemoryBytes: 8 * MIB }, "cannot be combined"],
-])("the invalid index options %j are refused before anything is written", async (options: object, message) => {
-  const fixture = new StoreFixture();
-  await expect(fixture.open({ ...DISK, ...options })).rejects.toThrow(message);
-  expect(fixture.names()).toEqual([]);
-});
+])(
+  "the invalid index options %j are refused before anything is written",
+  async (options: object, message) => {
+    const fixture = new StoreFixture();
+    await expect(fixture.open({ ...DISK, ...options })).rejects.toThrow(message);
+    expect(fixture.names()).toEqual([]);
+  },
+);
 
 test("a store converts between memory and disk index with progress reports, and otherwise keeps its mode", async () => {
   const fixture = await filled({ index: "memory", dataFileMaxBytes: 16_384, minImagedKeys: 0 });

@@ -73,23 +73,26 @@ test("a ttl or prefix option that a wrapper passes through causes one warning ea
   await expect(db.put("c", "1", { ttl: 5, EX: 5 } as object)).rejects.toThrow('"EX"');
 });
 
-test.each([10, 100_000])("highWaterMarkBytes limits an iterator's batch size with values of %i bytes", async (size) => {
-  await using db = level();
-  const keys = Array.from("abcdefgh");
-  await db.batch(keys.map((key) => ({ type: "put", key, value: "é".repeat(size / 2) })));
-  const options = { highWaterMarkBytes: 2 * (size + 1), limit: 7 };
-  // The second round finds small values in the cache.
-  for (let round = 0; round < 2; round++) {
-    const iterator = db.iterator(options);
-    const batch = async (count: number) => (await iterator.nextv(count)).map(([key]) => key);
-    expect([await batch(9), await batch(1)]).toEqual([["a", "b", "c"], ["d"]]);
-    iterator.seek("b");
-    expect([await batch(9), await batch(9)]).toEqual([["b", "c", "d"], []]);
-    expect(await db.keys(options).all()).toEqual(keys.slice(0, 7));
-    await db.getMany(keys);
-  }
-  expect(await db.values().nextv(9)).toHaveLength(8);
-});
+test.each([10, 100_000])(
+  "highWaterMarkBytes limits an iterator's batch size with values of %i bytes",
+  async (size) => {
+    await using db = level();
+    const keys = Array.from("abcdefgh");
+    await db.batch(keys.map((key) => ({ type: "put", key, value: "é".repeat(size / 2) })));
+    const options = { highWaterMarkBytes: 2 * (size + 1), limit: 7 };
+    // The second round finds small values in the cache.
+    for (let round = 0; round < 2; round++) {
+      const iterator = db.iterator(options);
+      const batch = async (count: number) => (await iterator.nextv(count)).map(([key]) => key);
+      expect([await batch(9), await batch(1)]).toEqual([["a", "b", "c"], ["d"]]);
+      iterator.seek("b");
+      expect([await batch(9), await batch(9)]).toEqual([["b", "c", "d"], []]);
+      expect(await db.keys(options).all()).toEqual(keys.slice(0, 7));
+      await db.getMany(keys);
+    }
+    expect(await db.values().nextv(9)).toHaveLength(8);
+  },
+);
 
 test("text keeps a byte order mark and replaces invalid bytes, cached or not", async () => {
   await using db = level();

@@ -26,48 +26,54 @@ describe(`runs against a map, TITAN_SEED=${seed}`, () => {
     ],
     ["long keys", 12, {}, (random) => "k".repeat(LENGTHS[random.nextInt(6)] ?? 0) + binary(random)],
     ["full-size blocks", 18, { memtableEntries: 256 }, (random) => binary(random) + binary(random)],
-  ])("the disk index matches a reference model after every commit: %s", async (_, rounds, settings, drawKey) => {
-    const rig = await Rig.open(settings);
-    const { random, model } = rig;
-    rig.onProgress = () => assertHolds(rig.set, model);
-    let pinned = { set: rig.set.retain(), model: new Map(model) };
-    for (let round = 0; round < rounds; round++) {
-      const entries: Entries = new Map();
-      for (let count = random.nextInt(2 * rig.memtableEntries); count > 0; count--) {
-        entries.set(drawKey(random, round), random.nextInt(4) ? randomLocation(random) : undefined);
+  ])(
+    "the disk index matches a reference model after every commit: %s",
+    async (_, rounds, settings, drawKey) => {
+      const rig = await Rig.open(settings);
+      const { random, model } = rig;
+      rig.onProgress = () => assertHolds(rig.set, model);
+      let pinned = { set: rig.set.retain(), model: new Map(model) };
+      for (let round = 0; round < rounds; round++) {
+        const entries: Entries = new Map();
+        for (let count = random.nextInt(2 * rig.memtableEntries); count > 0; count--) {
+          entries.set(
+            drawKey(random, round),
+            random.nextInt(4) ? randomLocation(random) : undefined,
+          );
+        }
+        await rig.flush(entries);
+        const from = drawKey(random, round);
+        const isInclusive = round % 2 === 0;
+        const others = live(model).filter(([key]) => isInclusive || key !== from);
+        assert.deepEqual(get(rig.set, from), model.get(from));
+        assert.deepEqual(
+          scan(rig.set, false, from, isInclusive),
+          others.filter(([key]) => key >= from),
+        );
+        assert.deepEqual(
+          scan(rig.set, true, from, isInclusive),
+          others.filter(([key]) => key <= from).reverse(),
+        );
+        if (round % 8 !== 7) continue;
+        if (random.nextInt(2) === 0) await rig.tree.compact();
+        assertHolds(pinned.set, pinned.model);
+        pinned.set.release();
+        rig.cache.resize(random.nextInt(600_000));
+        if (random.nextInt(2) === 0) await rig.reopen();
+        pinned = { set: rig.set.retain(), model: new Map(model) };
       }
-      await rig.flush(entries);
-      const from = drawKey(random, round);
-      const isInclusive = round % 2 === 0;
-      const others = live(model).filter(([key]) => isInclusive || key !== from);
-      assert.deepEqual(get(rig.set, from), model.get(from));
-      assert.deepEqual(
-        scan(rig.set, false, from, isInclusive),
-        others.filter(([key]) => key >= from),
-      );
-      assert.deepEqual(
-        scan(rig.set, true, from, isInclusive),
-        others.filter(([key]) => key <= from).reverse(),
-      );
-      if (round % 8 !== 7) continue;
-      if (random.nextInt(2) === 0) await rig.tree.compact();
-      assertHolds(pinned.set, pinned.model);
       pinned.set.release();
-      rig.cache.resize(random.nextInt(600_000));
-      if (random.nextInt(2) === 0) await rig.reopen();
-      pinned = { set: rig.set.retain(), model: new Map(model) };
-    }
-    pinned.set.release();
-    await rig.tree.compactAll();
-    await rig.tree.compact();
-    await rig.set.verify();
-    await rig.tree.close();
-    const runs = rig.layout.flat(2);
-    expect(rig.errors).toEqual([]);
-    expect(runs.reduce((sum, run) => sum + run.entries, 0)).toBe(live(model).length);
-    expect(rig.disk.paths().filter((path) => path.endsWith(".run"))).toHaveLength(runs.length);
-    expect(rig.disk.openHandleCount).toBe(0);
-  });
+      await rig.tree.compactAll();
+      await rig.tree.compact();
+      await rig.set.verify();
+      await rig.tree.close();
+      const runs = rig.layout.flat(2);
+      expect(rig.errors).toEqual([]);
+      expect(runs.reduce((sum, run) => sum + run.entries, 0)).toBe(live(model).length);
+      expect(rig.disk.paths().filter((path) => path.endsWith(".run"))).toHaveLength(runs.length);
+      expect(rig.disk.openHandleCount).toBe(0);
+    },
+  );
 });
 
 describe("under disk faults, the sorted runs of a disk index", () => {

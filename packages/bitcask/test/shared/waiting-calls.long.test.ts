@@ -24,16 +24,19 @@ test.runIf(isLinux)("a call's timeoutMs overrides the store's shorter timeout", 
   expect(await plain).toMatchObject({ code: "BITCASK_TIMEOUT" });
 });
 
-test.runIf(isLinux)("a timeout error says so if the calling process itself was blocked", async () => {
-  const { directory, owner } = await startOwner();
-  const clock = new ManualClock();
-  const db = await open(directory, { ports: { clock } });
-  freeze(owner);
-  const put = db.put("a", "1", { timeoutMs: 300 });
-  clock.stall(900);
-  clock.advance(0);
-  await expect(put).rejects.toThrow("this process was blocked for 600 ms");
-});
+test.runIf(isLinux)(
+  "a timeout error says so if the calling process itself was blocked",
+  async () => {
+    const { directory, owner } = await startOwner();
+    const clock = new ManualClock();
+    const db = await open(directory, { ports: { clock } });
+    freeze(owner);
+    const put = db.put("a", "1", { timeoutMs: 300 });
+    clock.stall(900);
+    clock.advance(0);
+    await expect(put).rejects.toThrow("this process was blocked for 600 ms");
+  },
+);
 
 test.runIf(isLinux)(
   "a call resent to the next owner has its original bytes, even if the buffer has changed",

@@ -415,8 +415,11 @@ test.each([
   [{ code: "ERR_SSL_WRONG_VERSION_NUMBER" }, /does not speak TLS/],
   [{ code: "ERR_SSL_PACKET_LENGTH_TOO_LONG" }, /does not speak TLS/],
   [{ name: "HTTPParserError" }, /--api-addr/],
-])("connecting to a port that speaks another protocol gives an explanatory error: %o", async (fields, message) => {
-  const cause = Object.assign(new Error("unexpected bytes"), fields);
-  const { client } = answered([new TypeError("fetch failed", { cause })]);
-  await expect(client.get("k")).rejects.toThrow(message);
-});
+])(
+  "connecting to a port that speaks another protocol gives an explanatory error: %o",
+  async (fields, message) => {
+    const cause = Object.assign(new Error("unexpected bytes"), fields);
+    const { client } = answered([new TypeError("fetch failed", { cause })]);
+    await expect(client.get("k")).rejects.toThrow(message);
+  },
+);

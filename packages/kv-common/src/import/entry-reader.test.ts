@@ -84,23 +84,26 @@ test.each([
   ["[", '["a","#"],'],
   ["{", '"a":"#",'],
   ['{"header":{"revision":1},"kvs":[', '{"key":"YQ==","value":"#"},'],
-])("the import reader streams input that begins with %s, and closes its source when stopped early", async (head, item) => {
-  let chunks = 0;
-  let isClosed = false;
-  async function* source(): AsyncGenerator<Uint8Array> {
-    try {
-      yield Buffer.from(head);
-      while (++chunks < 100) yield Buffer.from(item.replace("#", "A".repeat(100_000)));
-    } finally {
-      isClosed = true;
+])(
+  "the import reader streams input that begins with %s, and closes its source when stopped early",
+  async (head, item) => {
+    let chunks = 0;
+    let isClosed = false;
+    async function* source(): AsyncGenerator<Uint8Array> {
+      try {
+        yield Buffer.from(head);
+        while (++chunks < 100) yield Buffer.from(item.replace("#", "A".repeat(100_000)));
+      } finally {
+        isClosed = true;
+      }
     }
-  }
-  const entries = new EntryReader().read(source());
-  expect((await entries.next()).done).toBe(false);
-  await entries.return(undefined);
-  expect(chunks).toBeLessThan(13);
-  expect(isClosed).toBe(true);
-});
+    const entries = new EntryReader().read(source());
+    expect((await entries.next()).done).toBe(false);
+    await entries.return(undefined);
+    expect(chunks).toBeLessThan(13);
+    expect(isClosed).toBe(true);
+  },
+);
 
 function randomFile(random: SeededRandom): { pairs: Pair[]; bytes: Buffer } {
   const pick = <Item>(items: readonly Item[]): Item => items[random.nextInt(items.length)] as Item;

@@ -56,13 +56,16 @@ describe("storage in memory", () => {
     { first: 4, news: [9, 9], after: [9, 9] },
     { first: 2, news: [2, 3, 9], after: [9] },
     { first: 1, news: [1, 2], after: [4, 5, 6] },
-  ])("appending the entries $news at index $first leaves the log $after", ({ first, news, after }) => {
-    const memory = storage();
-    memory.append(entries(first, ...news));
-    const last = toLogIndex(memory.lastIndex() + 1);
-    const all = memory.entries(memory.firstIndex(), last, Number.POSITIVE_INFINITY);
-    expect(all.map(({ term }) => term)).toEqual(after);
-  });
+  ])(
+    "appending the entries $news at index $first leaves the log $after",
+    ({ first, news, after }) => {
+      const memory = storage();
+      memory.append(entries(first, ...news));
+      const last = toLogIndex(memory.lastIndex() + 1);
+      const all = memory.entries(memory.firstIndex(), last, Number.POSITIVE_INFINITY);
+      expect(all.map(({ term }) => term)).toEqual(after);
+    },
+  );
 
   test("refuses an append that would leave a gap in the log", () => {
     expect(() => storage().append(entries(8, 8))).toThrow(

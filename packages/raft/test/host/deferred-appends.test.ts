@@ -100,7 +100,10 @@ test("followers apply entries in batches, and the remainder after the commit not
   await world.until(() => linesAt(fast[0]!).length === 6, 60);
 });
 
-test.each([-1, 0.5, Number.NaN])("a minorityAppendDelayMs of %d is refused", async (minorityAppendDelayMs) => {
-  world = new HostWorld({ host: { minorityAppendDelayMs } });
-  await expect(world.start(1)).rejects.toThrow(/minorityAppendDelayMs/);
-});
+test.each([-1, 0.5, Number.NaN])(
+  "a minorityAppendDelayMs of %d is refused",
+  async (minorityAppendDelayMs) => {
+    world = new HostWorld({ host: { minorityAppendDelayMs } });
+    await expect(world.start(1)).rejects.toThrow(/minorityAppendDelayMs/);
+  },
+);

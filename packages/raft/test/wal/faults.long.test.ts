@@ -102,26 +102,29 @@ describe("a failed write or sync", () => {
 test.each([
   ["open", "EMFILE"],
   ["syncDirectory", "ENFILE"],
-] as const)("a segment whose %s fails with %s is refused, and is created later", async (call, code) => {
-  const world = createWorld();
-  const wal = await openWal(world);
-  const failing = vi.spyOn(world.fileSystem, call);
-  failing.mockRejectedValue(Object.assign(new Error(code), { code }));
-  let from = 1;
-  const fill = async () => {
-    for (; from < 100; from += 4) {
-      await wal.append([{ group: 1, entries: entryRange(from, from + 3, 1, 60) }]);
-    }
-  };
-  await expect(fill()).rejects.toMatchObject({
-    code: "RAFT_WAL_TOO_MANY_FILES",
-    outcome: "not-applied",
-  });
-  failing.mockRestore();
-  await fill();
-  await wal.close();
-  expect((await openWal(world)).storage(1).lastIndex()).toBe(100);
-});
+] as const)(
+  "a segment whose %s fails with %s is refused, and is created later",
+  async (call, code) => {
+    const world = createWorld();
+    const wal = await openWal(world);
+    const failing = vi.spyOn(world.fileSystem, call);
+    failing.mockRejectedValue(Object.assign(new Error(code), { code }));
+    let from = 1;
+    const fill = async () => {
+      for (; from < 100; from += 4) {
+        await wal.append([{ group: 1, entries: entryRange(from, from + 3, 1, 60) }]);
+      }
+    };
+    await expect(fill()).rejects.toMatchObject({
+      code: "RAFT_WAL_TOO_MANY_FILES",
+      outcome: "not-applied",
+    });
+    failing.mockRestore();
+    await fill();
+    await wal.close();
+    expect((await openWal(world)).storage(1).lastIndex()).toBe(100);
+  },
+);
 
 describe("a full disk", () => {
   test("refuses batches that need another segment, and continues when there is room", async () => {

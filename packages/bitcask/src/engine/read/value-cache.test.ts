@@ -135,14 +135,17 @@ test("an insertion examines few entries, even when nearly all are in use", () =>
   expect(most).toBeLessThanOrEqual(5 * entriesPerSegment);
 });
 
-test.each([320, 321, 2049, 16_384, 16_385])("a cached value of %i bytes is returned as a copy", (size) => {
-  const cache = cacheOf(4 * 1024 * 1024);
-  const value = Uint8Array.from({ length: size }, (_, at) => 1 + (at % 251));
-  add(cache, 1, VALUE);
-  add(cache, 2, value);
-  get(cache, 2)?.fill(0);
-  expect(get(cache, 2)).toEqual(value);
-});
+test.each([320, 321, 2049, 16_384, 16_385])(
+  "a cached value of %i bytes is returned as a copy",
+  (size) => {
+    const cache = cacheOf(4 * 1024 * 1024);
+    const value = Uint8Array.from({ length: size }, (_, at) => 1 + (at % 251));
+    add(cache, 1, VALUE);
+    add(cache, 2, value);
+    get(cache, 2)?.fill(0);
+    expect(get(cache, 2)).toEqual(value);
+  },
+);
 
 test("oversized keys and values are not cached, and a tiny cache holds nothing", () => {
   const cache = cacheOf(16 * 1024);
