@@ -12,7 +12,7 @@ export const INDEX_BUGS = [
     file: "src/engine/merge/merge-step.ts",
     before: "if (created !== undefined) await this.#moveRecords(created);",
     after: "$& await this.#swap(undefined, this.#inputIds);",
-    foundBy: ["test/crash/crash.long.test.ts", "disk index.*lets a merge drop nothing"],
+    foundBy: ["test/crash/crash.long.test.ts", "disk index.*a merge dropped data"],
   },
   {
     name: "a relocation replaces a newer write",
@@ -33,7 +33,7 @@ export const INDEX_BUGS = [
     file: "src/index/disk/runs/reshaping.ts",
     before: ", ...depths",
     after: "",
-    foundBy: ["test/runs/strategies.long.test.ts", "from size-tiered to levelled$"],
+    foundBy: ["test/runs/strategies.long.test.ts", "from size-tiered to levelled takes effect"],
   },
   {
     name: "a damaged block reads as an absent key",
