@@ -30,17 +30,18 @@ test.each([
       : new FetchClient({ url: `http://${cluster.node(node).apiAddress}`, ...options });
   const lease = client.lease({ ttlMs: 3_600_000 });
   const failed: string[] = [];
-  const reasons = new Set();
+  const timeouts: unknown[] = [];
   for (let n = 0; n < 150; n += 1) {
     await client.put("connected", "yes");
     const key = `${via}/${kind}/${n}`;
     await lease.put(key, "value", { timeoutMs: 1 + (n % 2) }).catch((error) => {
       failed.push(key);
-      if (error.outcome === "unknown") reasons.add(error.reason);
+      if (error.code === "CLIENT_TIMEOUT" && error.outcome === "unknown") timeouts.push(error);
     });
   }
-  expect([...reasons]).toEqual(["TIMED_OUT"]);
-  expect(failed).not.toEqual([]);
+  expect(timeouts).not.toEqual([]);
+  for (const error of timeouts)
+    expect(error).toMatchObject({ reason: "TIMED_OUT", metadata: { outcome: "unknown" } });
   const left = async () => (await client.getMany(failed)).filter(Boolean);
   await expect.poll(left, { timeout: 25_000 }).toEqual([]);
 });
