@@ -7,6 +7,6 @@ export default preset({
     "test/coming-from.long.test.ts",
   ],
   restoreMocks: true,
-  // In `npm test`, these start last, when the other cores would be idle.
+  // Many of these tests wait for child processes, so no core has to be left free.
   maxWorkers: "100%",
 });

@@ -111,7 +111,8 @@ const SCRIPT_SETTINGS = {
   maxHintBytes: 1_000_000,
 };
 /**
- * Upgrade runs use only these: the first release has known bugs under other faults, and fewer calls.
+ * Upgrade runs use only these: the first release has known bugs under other faults, and
+ * supports fewer calls.
  */
 const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
 const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
@@ -436,7 +437,7 @@ function recoveryScenario(seed: number, random: TestRandom): Draft {
     settings: {
       ...settings,
       ...LONG_SETTINGS,
-      // Shards lag differently on a survivor if they have different leaders.
+      // With different leaders, the surviving node's replicas lag by different amounts.
       ...(isRescue && { replicationFactor: 3, leaderPlacement: "even" as const }),
     },
     ticks: LONG_TICKS,

@@ -3,7 +3,8 @@
  *
  *     size (u32), kind (u8), epoch (u32), sequence (u32), [method (u8), timeout (u32)], body
  *
- * Epoch and sequence name a call, so an answer to an earlier run of a process finds none.
+ * The epoch and the sequence number identify a call, so the answer to a call that was made before a
+ * restart matches no pending call.
  */
 import { MalformedBytes } from "@titan/platform";
 import { KV_ERRORS, KvError, type KvErrorCode } from "../model/kv/kv-error.js";

@@ -124,7 +124,8 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   /**
-   * The keys that `take` calls have reserved. @throws KvError `NOT_SERVING` if the machine is not open
+   * The keys that `take` calls have reserved.
+   * @throws KvError `NOT_SERVING` if the machine is not open
    */
   get holds(): ShardState["holds"] {
     return this.#lifecycle.require().state.holds;

@@ -249,7 +249,8 @@ export class Planner {
   }
 
   /**
-   * The span of a base, up to the cut of `atMs`. @throws BackupError if no cut can be restored from
+   * The span of a base, up to the cut of `atMs`.
+   * @throws BackupError if no cut can be restored from
    * it
    */
   async #span(entry: BaseEntry, atMs = Infinity): Promise<Span> {

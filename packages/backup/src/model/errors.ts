@@ -118,8 +118,8 @@ export function partlyRestored(connection: ClusterConnection, cause: unknown): u
 const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 
 /**
- * Runs `work`, and converts file and stream errors to `BackupError`s. @param action such as "read
- * /backups/a"
+ * Runs `work`, and converts file and stream errors to `BackupError`s.
+ * @param action such as "read /backups/a"
  */
 export async function io<Result>(action: string, work: () => Promise<Result>): Promise<Result> {
   try {

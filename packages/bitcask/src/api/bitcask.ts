@@ -174,7 +174,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * Removes `key`. @returns whether it existed after the writes that were called before this one
+   * Removes `key`.
+   * @returns whether it existed after the writes that were called before this one
    */
   delete(key: Uint8Array | string, options?: WriteOptions): Promise<boolean> {
     try {

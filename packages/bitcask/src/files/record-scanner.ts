@@ -69,7 +69,7 @@ export type RecordVisitor = (
 export interface ScanPauses {
   /** Bytes until the next pause, as of now. */
   readonly sliceBytes: number;
-  /** Called once at least so many `bytes` have been scanned since the last pause. */
+  /** Called after at least `sliceBytes` were scanned. `bytes` is the amount since the last pause. */
   pause(bytes: number): Promise<void>;
 }
 

@@ -85,8 +85,8 @@ export interface ClearRequest extends LevelRange, WriteRequest, SnapshotRequest 
  * hooks, events, encodings and explicit snapshots (`db.snapshot()`) included.
  *
  * Batches are atomic, also across a crash. Iterators see the database as it was when they were
- * made, seeks included. Writes take the store's durability (`"always"` unless `sync` says
- * otherwise) or their own by `{ sync }`. Errors have abstract-level's codes, the store's error as
+ * made, seeks included. Writes use the store's `sync` setting (`"always"` by default), unless
+ * they pass their own `{ sync }`. Errors have abstract-level's codes, the store's error as
  * `cause` and, for writes, `outcome`.
  */
 export class BitcaskLevel<KDefault = string, VDefault = string> extends AbstractLevel<
@@ -173,7 +173,8 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   /**
-   * The store's current statistics. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN`,
+   * The store's current statistics.
+   * @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN`,
    * `LEVEL_NOT_SUPPORTED`
    */
   stats(): BitcaskStats {

@@ -6,7 +6,7 @@
  *
  * 1. List the schema's effects, and group them by kind and field.
  * 2. Choose the groups whose stored state should be kept.
- * 3. Undo those groups, as far as the result still reads as `next` does.
+ * 3. Undo those groups, as long as the schema gives the same output for the result as for `next`.
  * 4. Refuse the update if a remaining effect would lose data that the function did not see.
  */
 import { isRecord } from "@titan/platform";
@@ -108,8 +108,8 @@ export function mergeUpdate(update: Update): unknown {
     // part of a fallback for the object around it.
     if (kind === "added") return !isIndexed && prober.ignoresAny(group.map(parentOf) as Group);
     // A replaced value keeps its stored form. A transform's output is stored instead if nothing
-    // else has changed, if the field is indexed, or if its item has moved to a place that may be. A
-    // fallback is never stored.
+    // else has changed, if the field is indexed, or if its item has moved to a place that may be
+    // indexed. A fallback is never stored.
     return !(isUnchanged || isIndexed || hasMoved) || prober.ignoresAny(group);
   };
   undo([...groups].filter(([, group]) => isWanted(group)).map(([name]) => name));

@@ -61,7 +61,8 @@ export class MachineWatch {
     const inner = this.#inner;
     const apply = (commands: readonly Command[]) => this.#apply(commands);
     const close = async (): Promise<void> => inner.close?.();
-    // As in the conformance suite, a function that reads live state must declare that.
+    // As in the conformance suite, a machine whose snapshot reads live state must say so with
+    // `snapshotIsCopy: false`. A generator always counts as reading live state.
     const snapshotIsCopy = inner.snapshotIsCopy !== false && !hasGenerator(inner);
     const shared = { apply, close, snapshotIsCopy };
     if (inner.kind === "in-memory") return { ...this.#inMemory(inner), ...shared };

@@ -14,12 +14,12 @@ export const MEMORY_SETTINGS = {
   maxMemory: setting(
     byteSize(MIN_MEMORY_BYTES, 1024 ** 5).optional(),
     "SIZE",
-    "Memory for the whole process, which sizes the index, caches and buffers. Calls with large values queue for their share of it. Near it, the node shrinks its caches and slows writes. [default: the machine's or container's memory]",
+    "Memory for the whole process, which sizes the index, caches and buffers. Calls with large values queue for their share of it. Near this limit, the node shrinks its caches and slows writes. [default: the machine's or container's memory]",
   ),
   index: setting(
     choice("memory", "disk").optional(),
     "MODE",
-    "Where the key index is kept: memory is fastest, and disk holds more keys than fit in memory. A change converts the node's data at startup. [default: the node's previous mode, at first memory]",
+    "Where the key index is kept: memory is fastest, and disk holds more keys than fit in memory. A change converts the node's data at startup. [default: the node's previous mode, or memory for a new node]",
   ),
   indexMemtableBytes: setting(
     byteSize(64 * 1024, 1024 * MiB).optional(),

@@ -45,7 +45,8 @@ export interface StoreView extends StoreReader {
 export interface ShardStore extends StoreReader {
   /**
    * Loads the index blocks of `keys` without blocking. No result depends on it, and it never rejects.
-   * Absent with a memory index. @returns undefined if there is nothing to wait for
+   * Absent with a memory index.
+   * @returns undefined if there is nothing to wait for
    */
   prefetch?(keys: readonly Uint8Array[]): Promise<void> | undefined;
   /** Applies the changes atomically. By default they are durable only after `sync`. */

@@ -21,8 +21,7 @@ const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: 
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
 export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  // The name of a port is also accepted as a top-level option, but it takes effect only inside
-  // `ports`.
+  // A port that is given in `ports` may also appear as a top-level option, where it has no effect.
   checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
   const resolved = resolveOptions({ ports: options.ports, encryption: options.encryption });
   const directory = absolutePath(resolved.fileSystem, path);

@@ -35,8 +35,8 @@ export interface ExaminedFile extends FileSecrets {
   readonly range: ByteRange;
   readonly hint: "sound" | "missing" | "damaged";
   /**
-   * Whether repair must copy the intact records to a new file, because this one is damaged or
-   * misnamed.
+   * Whether repair must copy the intact records to a new file, because this one is damaged,
+   * misnamed, or torn and not listed in the manifest.
    */
   readonly mustBeSalvaged: boolean;
 }

@@ -10,7 +10,10 @@
 import { type FileSystem, unlinkIfPresent } from "@titan/platform";
 
 export const UNSEALED_RECEIPTS = /^lock\.([0-9a-f]{16})$/;
-/** The owner's id, the next sequence number, and whether the holds have been restored. */
+/**
+ * The name has the owner's ID and the next sequence number. It ends with `.read` once the key
+ * reservations that `take()` recorded in the file have been restored.
+ */
 export const SEALED_RECEIPTS = /^receipts\.([0-9a-f]{16})\.(\d+)(\.read)?$/;
 
 export async function sealReceipts(

@@ -285,7 +285,8 @@ export class Recovery {
   }
 
   /**
-   * Loads the file's hint, if it is usable. @returns the position of the first record that it does
+   * Loads the file's hint, if it is usable.
+   * @returns the position of the first record that it does
    * not cover
    */
   async #loadHintOf(loader: RecordSink & HintReceiver, file: DataFile): Promise<number> {

@@ -119,7 +119,7 @@ export class KeyOrder {
     return false;
   }
 
-  /** Gives each record `id` from `end` on the number `numbers[id - end]`. */
+  /** Renumbers each record with `id >= end` to `numbers[id - end]`. */
   replaceFrom(end: number, numbers: Int32Array): void {
     for (const { ids, count } of this.#leaves) {
       for (let at = 0; at < count; at++) {
@@ -254,7 +254,7 @@ export class KeyOrder {
 
   /**
    * Copies the leaf for a save in progress. It must precede any reordering. Appending needs no
-   * copy, since it overwrites no saved record until then.
+   * copy, since it overwrites no record that the save reads.
    */
   #preserve(leaf: Leaf): void {
     this.#budget.frozen?.preserve(leaf.ids, 0, leaf.count);

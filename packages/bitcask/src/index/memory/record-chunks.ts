@@ -62,7 +62,8 @@ export class RecordChunks {
   }
 
   /**
-   * Doubles the first chunk until it is whole, then adds whole ones. @throws BitcaskError
+   * Doubles the first chunk until it is whole, then adds whole ones.
+   * @throws BitcaskError
    * `BITCASK_INDEX_FULL`
    */
   grow(): void {
@@ -89,7 +90,8 @@ export class RecordChunks {
   }
 
   /**
-   * Makes room for the records below `next`, which stay in the image. @throws BitcaskError
+   * Makes room for the records below `next`, which stay in the image.
+   * @throws BitcaskError
    * `BITCASK_INDEX_FULL`
    */
   restore(image: TableReader, next: number): void {

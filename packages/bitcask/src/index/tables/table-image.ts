@@ -58,7 +58,8 @@ export class TableReader {
   }
 
   /**
-   * Reads a number that sizes memory or a loop. @throws RangeError unless it is an integer from
+   * Reads a number that sizes memory or a loop.
+   * @throws RangeError unless it is an integer from
    * `least` to `most`
    */
   count(most: number, least = 0): number {

@@ -8,8 +8,8 @@ import {
 } from "node:zlib";
 
 /**
- * Compresses values. Results must not depend on the order of calls. Calls block, so a codec should
- * take only microseconds per kilobyte.
+ * Compresses values. `decompress` must return exactly the bytes that `compress` was given, whatever
+ * the order of calls. Calls block, so a codec should take only microseconds per kilobyte.
  */
 export interface Codec {
   /** Kept with each compressed value, 1 to 255. 1 to 63 are this package's; choose from 64 on, and
