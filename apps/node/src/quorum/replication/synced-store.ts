@@ -180,9 +180,7 @@ export class SyncedStore {
   readonly #deps: SyncedStoreDeps;
   readonly #observers = new Map<number | undefined, AreaObserver>();
   #engine: ShardStore | undefined;
-  /**
-   * The journal is loaded on first use, so that a damaged index fails a batch rather than `open`.
-   */
+  /** Loaded on first use, so that a damaged index fails a batch and not the opening. */
   #journal: Journal | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
@@ -364,10 +362,7 @@ export class SyncedStore {
     return this.#engine;
   }
 
-  /**
-   * Converts a read error. If a background sync has stopped the engine, a read may be the first to
-   * notice, so that failure is reported here too.
-   */
+  /** After a failed sync in the background, a read can be the first to find the engine stopped. */
   #readFailure(error: unknown): KvError | undefined {
     const known = toKvError(error);
     if (known?.code === "STORE_FAILED") this.#deps.onWriteFailed(error);
