@@ -29,7 +29,7 @@ test.each([
   ["a node that missed a split hands over the new shard", "--splits --seeds 1777 --jobs 1"],
   ["a snapshot whose cut uses up its time is no internal error", "--recovery --seeds 590 --jobs 1"],
   ["a base that a second follower finishes is not resumed", "--recovery --seeds 809 --jobs 1"],
-  ["a node that has just left is no copy of its cluster", "--recovery --seeds 847 --jobs 1"],
+  ["a node that has just left is not mistaken for a copy", "--recovery --seeds 847 --jobs 1"],
 ])("%s", async (_title, words) => {
   const { code, output } = await sim(words);
   expect(code, output).toBe(0);
