@@ -52,7 +52,7 @@ export type {
   KeyOr,
   KeyPut,
   KeysOption,
-  KeyValueStore,
+  KeyValueStore as CommonKeyValueStore,
   KeyWatchEvent as CommonKeyWatchEvent,
   OrderedRange,
   PutEntry as CommonPutEntry,

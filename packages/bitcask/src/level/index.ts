@@ -10,12 +10,17 @@ export type {
 
 // The types that the exports above refer to, so that programs can name them.
 
-export type { ClearRequest, LevelOperation, ReadRequest, WriteRequest } from "./bitcask-level.js";
+export type {
+  ClearRequest,
+  LevelOperation,
+  ReadRequest as LevelReadRequest,
+  WriteRequest,
+} from "./bitcask-level.js";
 export type {
   AnySnapshot,
   BitcaskLevelSnapshot,
   IteratorRequest,
-  SnapshotRequest,
+  SnapshotRequest as LevelSnapshotRequest,
 } from "./iterators.js";
 export type { BitcaskLevelErrorInit } from "./level-error.js";
 export type {

@@ -1,12 +1,12 @@
 // oxlint-disable import/no-default-export -- Nitro loads a driver by its default export.
 
 export type {
-  AnyStore,
-  CallSettings as DriverCallSettings,
-  DriverMethods,
-  DriverOptions,
-  Item as DriverItem,
-  WatchCallback,
+  AnyStore as BitcaskDriverStore,
+  CallSettings as BitcaskDriverCallSettings,
+  DriverMethods as BitcaskDriverMethods,
+  DriverOptions as BitcaskDriverBaseOptions,
+  Item as BitcaskDriverItem,
+  WatchCallback as BitcaskDriverWatchCallback,
 } from "@titan/kv-common/unstorage";
 export {
   type BitcaskDriver,

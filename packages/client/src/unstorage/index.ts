@@ -10,7 +10,7 @@ export type {
 } from "@titan/kv-common/unstorage";
 export type {
   AnyOptions as AnyDriverOptions,
-  OpenStore,
+  OpenStore as OpenDriverStore,
   OptionsWith as DriverOptionsWith,
   PortableDriver,
 } from "./titan-driver.js";

@@ -1,10 +1,10 @@
 // A replicated object: an initial state and a function that applies commands to it.
 
 export type {
-  Issue as SchemaIssue,
-  StandardSchema,
+  Issue as ServiceSchemaIssue,
+  StandardSchema as ServiceSchema,
   ValueCodec,
-  Verdict as SchemaResult,
+  Verdict as ServiceSchemaResult,
 } from "@titan/kv-common";
 export type { CallOptions } from "../host/raft-group.js";
 export type { Service, ServiceMember, ServiceStatus } from "./api.js";

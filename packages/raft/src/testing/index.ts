@@ -5,8 +5,8 @@ export type {
   FileHandle as ExtendedFileHandle,
   FileStat as ExtendedFileStat,
   FileSystem as ExtendedFileSystem,
-  Liveness,
-  Uptime,
+  Liveness as ProcessLiveness,
+  Uptime as ClockUptime,
 } from "@titan/platform";
 export type {
   ClockSubject as ExtendedClockSubject,
