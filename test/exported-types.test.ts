@@ -36,15 +36,15 @@ describe.each(["import", "require"])("through %s", (condition) => {
 /** Returns the names in the export lists of a bundled declaration file. */
 function exportedNames(path: string): string[] {
   const lists = readFileSync(path, "utf8").matchAll(/^export (?:type )?\{([^}]*)\}/gm);
-  return [...lists].flatMap(([, list]) => list.match(/[\w$]+(?=\s*(?:,|$))/g) ?? []);
+  return [...lists].flatMap(([, list = ""]) => list.match(/[\w$]+(?=\s*(?:,|$))/g) ?? []);
 }
 
 // A program with `export *` from both would otherwise stop compiling.
 test("entry points of two packages that shared no name in the last release still share none", () => {
-  const file = join(ROOT, "test", "released", `${readReleases().at(-1).commit}.json.gz`);
+  const file = join(ROOT, "test", "released", `${readReleases().at(-1)?.commit}.json.gz`);
   const released = JSON.parse(gunzipSync(readFileSync(file)).toString()).entries;
   const entries = LIBRARIES.flatMap(({ name, exports, repository }) =>
-    Object.entries<Record<string, { types: string }>>(exports).flatMap(([subpath, target]) => {
+    Object.entries<{ require?: { types: string } }>(exports).flatMap(([subpath, target]) => {
       const entry = name + subpath.slice(1);
       if (released[entry] === undefined || target.require === undefined) return [];
       const now = exportedNames(join(ROOT, repository.directory, target.require.types));

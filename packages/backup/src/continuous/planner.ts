@@ -250,8 +250,7 @@ export class Planner {
 
   /**
    * The span of a base, up to the cut of `atMs`.
-   * @throws BackupError if no cut can be restored from
-   * it
+   * @throws BackupError if no cut can be restored from it
    */
   async #span(entry: BaseEntry, atMs = Infinity): Promise<Span> {
     const store = this.#store;

@@ -34,8 +34,7 @@ export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): numbe
 
 /**
  * Raises the cluster's revisions. It is safe to repeat.
- * @returns a warning if tokens can still
- * decrease
+ * @returns a warning if tokens can still decrease
  */
 export async function raiseRevisions(
   calls: ClusterCalls,

@@ -446,7 +446,7 @@ function autoJoinConflict({ bootstrap, nodeId, peers, join }: Settings): string 
   return "--auto-join requires --node-id, and --peers or --join";
 }
 
-/** Without this check, the failed bind would suggest that another program has the port. */
+/** Finds two listeners on one port, whose failed bind would seem to blame another program. */
 function portConflict(settings: Settings): string | undefined {
   const { grpcAddr, raftAddr, httpAddr, consoleAddr, peers, join } = settings;
   const grpc = grpcAddr ?? (peers.length + join.length === 0 ? DEFAULT_GRPC_ADDR : undefined);

@@ -286,8 +286,7 @@ export class Recovery {
 
   /**
    * Loads the file's hint, if it is usable.
-   * @returns the position of the first record that it does
-   * not cover
+   * @returns the position of the first record that it does not cover
    */
   async #loadHintOf(loader: RecordSink & HintReceiver, file: DataFile): Promise<number> {
     const path = this.#fileSystem.join(this.#target.directory, hintFileName(file.id));

@@ -222,7 +222,7 @@ export class WriteQueue {
     });
   }
 
-  /** Keeps puts from taking the space that a deletion frees, until the result is called. */
+  /** Keeps puts out of the space that a deletion frees, until the returned function is called. */
   claimSpace(): () => void {
     this.#committer.spaceClaims += 1;
     return () => {
@@ -247,7 +247,7 @@ export class WriteQueue {
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
-    // Calls at a fence wait for a deletion, which may in turn wait for the merge that settles.
+    // Calls at a fence wait for a deletion, which may in turn wait for the merge that called this.
     await this.#submit("sync", NO_RECORDS, "always", this.fences.ranges.size > 0);
   }
 

@@ -63,8 +63,7 @@ export class RecordChunks {
 
   /**
    * Doubles the first chunk until it is whole, then adds whole ones.
-   * @throws BitcaskError
-   * `BITCASK_INDEX_FULL`
+   * @throws BitcaskError `BITCASK_INDEX_FULL`
    */
   grow(): void {
     this.#addCapacity();
@@ -91,8 +90,7 @@ export class RecordChunks {
 
   /**
    * Makes room for the records below `next`, which stay in the image.
-   * @throws BitcaskError
-   * `BITCASK_INDEX_FULL`
+   * @throws BitcaskError `BITCASK_INDEX_FULL`
    */
   restore(image: TableReader, next: number): void {
     // Record 0 is never used, so a table without others needs no chunk.

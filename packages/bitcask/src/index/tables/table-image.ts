@@ -59,8 +59,7 @@ export class TableReader {
 
   /**
    * Reads a number that sizes memory or a loop.
-   * @throws RangeError unless it is an integer from
-   * `least` to `most`
+   * @throws RangeError unless it is an integer from `least` to `most`
    */
   count(most: number, least = 0): number {
     const value = this.number();
