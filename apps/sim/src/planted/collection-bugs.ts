@@ -58,7 +58,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     file: `${QUEUE}/job-run.ts`,
     before: "this.#isHandling = true;",
     after:
-      "if (this.#plan.excused > 0) return void (await this.#move(() => [])); this.#isHandling = true;",
+      "if (this.#plan.interruptions > 0) return void (await this.#move(() => [])); this.#isHandling = true;",
     appliesTo: hasClockJump,
   },
   {

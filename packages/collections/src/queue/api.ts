@@ -21,6 +21,11 @@ export interface QueueOptions<T = unknown, W = T> extends CallOptions {
    * allows one attempt. @default [1_000, 10_000, 60_000]
    */
   readonly backoffMs?: readonly number[] | undefined;
+  /**
+   * With false, a job that throws is retried as if no earlier attempt had been interrupted by a crash
+   * or a lost lease. It can then run up to seven more times than `backoffMs` allows. @default true
+   */
+  readonly countInterruptions?: boolean | undefined;
 }
 
 export interface AddOptions extends RecordOptions {
@@ -31,7 +36,10 @@ export interface AddOptions extends RecordOptions {
 export interface JobContext {
   /** The ID that `add` returned. It is the same in every attempt, so it can be an idempotency key. */
   readonly id: string;
-  /** The number of this attempt, from 1. It includes interrupted attempts that do not count. */
+  /**
+   * The number of this attempt, from 1. It can exceed what `backoffMs` allows if the last attempt
+   * was interrupted while other jobs ran in its process, or with `countInterruptions: false`.
+   */
   readonly attempt: number;
   /** Fires when the lease is lost, so that another worker may run the job. A stop does not fire it. */
   readonly signal: AbortSignal;

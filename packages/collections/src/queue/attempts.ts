@@ -1,53 +1,68 @@
 /**
  * Decides from the key of a due job whether it runs again, runs alone, or becomes a dead letter.
  *
- * An attempt is *interrupted* if its lease expires. Unless the job was running alone, another job
- * may have crashed the worker, so the attempt is *excused*: it does not count towards the limit.
+ * Every claim counts towards the attempts that `backoffMs` allows. An attempt is *interrupted* if
+ * its lease expires. If that happens to the last attempt while other jobs run beside it, one of
+ * them may have crashed the worker. The job then gets an *extra* attempt, which runs alone.
+ *
+ * For example, eight jobs are interrupted in all four attempts, because one of them crashes the
+ * worker. Each then runs alone. The faulty job is interrupted again and becomes a dead letter. If
+ * one of the others throws, its four interruptions are *excused*, so it still has all its retries.
+ * With `countInterruptions: false`, interruptions are excused from the first attempt on.
  */
 import type { QueueContext } from "./queue-context.js";
-import { type JobFields, MAX_EXCUSED } from "./queue-keys.js";
+import { type JobFields, MAX_EXTRA_ATTEMPTS } from "./queue-keys.js";
 
 export const UNFINISHED = "the last attempt did not finish: its worker ended or lost its lease";
-/**
- * After this many excused attempts, a job runs alone. A single interruption is routine, as in a
- * deploy, and should not reduce the workers' concurrency.
- */
-const EXCUSED_BEFORE_ISOLATION = 2;
 
 export interface AttemptPlan {
-  /** How many of the earlier attempts do not count. */
-  readonly excused: number;
+  /** How many of the earlier attempts were interrupted. */
+  readonly interruptions: number;
+  /** Whether the job's key must record if it runs alone, which decides about an extra attempt. */
+  readonly recordsAlone: boolean;
   /**
    * How long other jobs wait for this attempt, in lease durations. It is 0 if the job need not run
    * alone.
    */
   readonly isolationLeases: number;
+  /** The pause before the next attempt if this one throws. If there is none, the job has failed. */
+  readonly pauseMs?: number | undefined;
   /** If it is set, the job becomes a dead letter with this error, without running. */
   readonly refusal?: string;
 }
 
-export function planAttempt({ backoffMs }: QueueContext, job: JobFields): AttemptPlan {
+export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan {
+  const { backoffMs, countInterruptions } = context;
   const allowed = backoffMs.length + 1;
-  const isExhausted = job.attempts - job.excused >= allowed;
+  const extras = job.attempts - allowed;
   // Release 0.5.0 stores no state. In that release, only an interruption can leave a job in the
   // queue with no attempts remaining.
-  const state = job.state ?? (isExhausted ? "shared" : "waiting");
-  const ordinary = { excused: job.excused, isolationLeases: 0 };
-  if (state === "waiting") {
-    if (!isExhausted) return ordinary;
-    const refusal = "the last attempt failed, and this worker's backoffMs allows no further one";
-    return { ...ordinary, refusal };
+  const state = job.state ?? (extras >= 0 ? "shared" : "waiting");
+  const isInterrupted = state !== "waiting";
+  const interruptions = Math.min(job.interruptions + (isInterrupted ? 1 : 0), MAX_EXTRA_ATTEMPTS);
+  // A program that allows no retries relies on its handler not being called again.
+  const allowsExtras = allowed > 1;
+  const hasExtraAttempt = extras > 0 || (extras === 0 && isInterrupted);
+  const counted = job.attempts - (hasExtraAttempt || !countInterruptions ? interruptions : 0);
+  if (extras < 0) {
+    const recordsAlone = allowsExtras && extras === -1;
+    return { interruptions, recordsAlone, isolationLeases: 0, pauseMs: backoffMs[counted] };
   }
 
-  // A program that allows no retries relies on its handler not being called again.
-  const isExcused = state === "shared" && allowed > 1 && job.excused < MAX_EXCUSED;
-  if (isExhausted && !isExcused) {
-    const doubt = state === "shared" ? ", possibly because of another job" : "";
-    return { ...ordinary, refusal: UNFINISHED + doubt };
+  if (!isInterrupted && counted >= allowed) {
+    return refuse("the last attempt failed, and this worker's backoffMs allows no further one");
   }
-  const excused = job.excused + (isExcused ? 1 : 0);
-  const isIsolated = excused >= EXCUSED_BEFORE_ISOLATION || job.attempts + 1 >= allowed;
-  // The isolation time doubles with each excused attempt, so that even a job that crashes late in
-  // its run is eventually alone when it crashes.
-  return { excused, isolationLeases: isIsolated ? 2 ** Math.max(0, excused - 1) : 0 };
+  if (state === "alone" || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) return refuse(UNFINISHED);
+  return {
+    interruptions,
+    recordsAlone: true,
+    // The isolation time doubles with each extra attempt, so that even a job that crashes late in
+    // its run is eventually alone when it crashes.
+    isolationLeases: isInterrupted ? 2 ** extras : 0,
+    pauseMs: extras + 1 < MAX_EXTRA_ATTEMPTS ? backoffMs[counted] : undefined,
+  };
+}
+
+export function refuse(refusal: string): AttemptPlan {
+  return { interruptions: 0, recordsAlone: false, isolationLeases: 0, refusal };
 }

@@ -5,6 +5,9 @@
  *
  * The wait is bounded: a job stops waiting for a running job once that has run for longer than the
  * `isolationMs` of both. So a handler that hangs, or that awaits another job, causes no deadlock.
+ *
+ * If the key of the running job says that it is alone, the next job also waits until that key is
+ * corrected. Otherwise a crash of the second job would be attributed to the first.
  */
 import { waitFor } from "@titan/platform";
 import type { QueueClock } from "./ports.js";
@@ -16,14 +19,11 @@ export interface IsolatedRun {
   readonly reserveEveryMs: number;
   /** Keeps other processes from waiting for the same job. @returns false if one has taken it */
   reserve(): Promise<boolean>;
-  /**
-   * Called when a worker is added to the process, after which `staysAlone` may no longer be true.
-   */
-  onWorkerAdded(): void;
+  /** Asks the run to store that it is no longer alone, and then to call `markShared`. */
+  share(): void;
 }
 
 interface WorkerSettings {
-  readonly concurrency: number;
   readonly leaseMs: number;
 }
 
@@ -54,6 +54,8 @@ export class Isolation {
   /** The waiting runs, at most one per worker, each with the function that wakes it. */
   readonly #waiting = new Map<IsolatedRun, () => void>();
   #isolated: { readonly run: IsolatedRun; readonly untilMs: number } | undefined;
+  /** The run whose key may say that it is alone, and the time at which it was asked to share. */
+  #alone: { readonly run: IsolatedRun; askedAtMs?: number } | undefined;
   /** Runs that have lost their lease. No job waits for them, but they can still crash the process. */
   readonly #aborted = new Set<IsolatedRun>();
   readonly #workers = new Set<WorkerSettings>();
@@ -65,7 +67,6 @@ export class Isolation {
   /** @returns a function that removes the worker */
   addWorker(worker: WorkerSettings): () => void {
     this.#workers.add(worker);
-    for (const run of [...this.#running.keys(), ...this.#aborted]) run.onWorkerAdded();
     return () => void this.#workers.delete(worker);
   }
 
@@ -115,16 +116,28 @@ export class Isolation {
     this.#running.delete(run);
     this.#waiting.delete(run);
     if (this.#isolated?.run === run) this.#isolated = undefined;
-    for (const wake of this.#waiting.values()) wake();
+    if (this.#alone?.run === run) this.#alone = undefined;
+    this.#wakeWaiting();
   }
 
-  /** Whether no other job is running, and none can start within `durationMs`. */
-  staysAlone(run: IsolatedRun, durationMs: number): boolean {
-    if (this.#running.size + this.#aborted.size > 1) return false;
-    const [worker] = this.#workers;
-    if (this.#workers.size === 1 && worker?.concurrency === 1) return true;
-    const isolated = this.#isolated;
-    return isolated?.run === run && isolated.untilMs >= this.#clock.monotonicMs() + durationMs;
+  /**
+   * Makes other jobs wait until `markShared` is called, so that the run can store that it is alone.
+   * @returns false if another job is running
+   */
+  markAlone(run: IsolatedRun): boolean {
+    if (!this.#running.has(run) || this.#running.size + this.#aborted.size > 1) return false;
+    this.#alone ??= { run };
+    return true;
+  }
+
+  markShared(run: IsolatedRun): void {
+    if (this.#alone?.run !== run) return;
+    this.#alone = undefined;
+    this.#wakeWaiting();
+  }
+
+  #wakeWaiting(): void {
+    for (const wake of this.#waiting.values()) wake();
   }
 
   /**
@@ -148,6 +161,7 @@ export class Isolation {
     if (run.isolationMs > 0) this.#isolated = { run, untilMs: nowMs + run.isolationMs };
   }
 
+  /** How long a run must wait. If only the key of a lone run is in its way, that run is told. */
   #delayMs({ isolationMs }: IsolatedRun): number {
     const nowMs = this.#clock.monotonicMs();
     let untilMs = this.#isolated?.untilMs ?? nowMs;
@@ -155,6 +169,11 @@ export class Isolation {
       for (const sinceMs of this.#running.values()) {
         untilMs = Math.max(untilMs, sinceMs + isolationMs);
       }
+    }
+    if (untilMs <= nowMs && this.#alone !== undefined) {
+      if (this.#alone.askedAtMs === undefined) this.#alone.run.share();
+      this.#alone.askedAtMs ??= nowMs;
+      untilMs = this.#alone.askedAtMs + this.shortestLeaseMs;
     }
     return Math.ceil(untilMs - nowMs);
   }

@@ -9,7 +9,7 @@
 import { classifyError, type Key, type StoredEntry } from "@titan/kv-common";
 import { waitFor } from "@titan/platform";
 import type { JobContext, JobHandler } from "./api.js";
-import { type AttemptPlan, planAttempt } from "./attempts.js";
+import { type AttemptPlan, planAttempt, refuse } from "./attempts.js";
 import { recordLateFailure, recordLateSuccess } from "./dead-letters.js";
 import {
   describeFailure,
@@ -43,6 +43,7 @@ export interface RunOwner {
 
 export class JobRun implements IsolatedRun {
   readonly id: string;
+  readonly isolationMs: number;
   readonly #context: QueueContext;
   readonly #owner: RunOwner;
   readonly #value: Uint8Array;
@@ -50,11 +51,6 @@ export class JobRun implements IsolatedRun {
   readonly #plan: AttemptPlan;
   /** The job's status before this attempt. `reserve` keeps it in the key of an interrupted job. */
   readonly #interrupted: JobStatus;
-  /**
-   * While the job runs alone, isolation and renewal times are based on this duration instead of
-   * `leaseMs`.
-   */
-  readonly #isolationUnitMs: number;
   readonly #lost = new AbortController();
   #key: Key;
   /** The key of a claim or renewal whose outcome may not be known yet. */
@@ -63,6 +59,8 @@ export class JobRun implements IsolatedRun {
   #leasedAtMs = 0;
   #reservedAtMs = Number.NEGATIVE_INFINITY;
   #isStoredAsAlone = false;
+  /** Whether another job has asked to run beside this one. */
+  #mustShare = false;
   #isHandling = false;
   #hasHandled = false;
   #wakeRenewals: (() => void) | undefined;
@@ -77,16 +75,16 @@ export class JobRun implements IsolatedRun {
     this.#attempt = (fields?.attempts ?? 0) + 1;
     this.#plan =
       fields === undefined
-        ? { excused: 0, isolationLeases: 0, refusal: `${text} is not the key of a job` }
+        ? refuse(`${text} is not the key of a job`)
         : planAttempt(context, fields);
     this.#key = fields === undefined ? entry.key : text;
-    this.#interrupted = { state: fields?.state ?? "shared", excused: fields?.excused ?? 0 };
-    this.#isolationUnitMs =
-      this.#plan.isolationLeases > 0 ? context.isolation.shortestLeaseMs : context.leaseMs;
-  }
-
-  get isolationMs(): number {
-    return this.#plan.isolationLeases * this.#isolationUnitMs;
+    this.#interrupted = {
+      state: fields?.state ?? "shared",
+      interruptions: fields?.interruptions ?? 0,
+    };
+    const { isolationLeases } = this.#plan;
+    this.isolationMs =
+      isolationLeases > 0 ? isolationLeases * context.isolation.shortestLeaseMs : 0;
   }
 
   get reserveEveryMs(): number {
@@ -109,8 +107,9 @@ export class JobRun implements IsolatedRun {
     return true;
   }
 
-  onWorkerAdded(): void {
-    if (this.#isStoredAsAlone) this.#wakeRenewals?.();
+  share(): void {
+    this.#mustShare = true;
+    this.#wakeRenewals?.();
   }
 
   /** Whether `key` is a key that this run holds or is about to write for its job. */
@@ -151,11 +150,10 @@ export class JobRun implements IsolatedRun {
   /** @returns false if the job's key was gone */
   #storeOutcome(outcome: PromiseSettledResult<void>): Promise<boolean> {
     if (outcome.status === "fulfilled") return this.#move(() => []);
-    const { backoffMs, keys } = this.#context;
-    const { excused } = this.#plan;
-    const pauseMs = backoffMs[this.#attempt - excused - 1];
+    const { interruptions, pauseMs } = this.#plan;
     if (pauseMs === undefined) return this.#bury(describeFailure(outcome.reason), this.#attempt);
-    const key = keys.newJobKey(this.id, this.#attempt, pauseMs, { state: "waiting", excused });
+    const status = { state: "waiting", interruptions } as const;
+    const key = this.#context.keys.newJobKey(this.id, this.#attempt, pauseMs, status);
     return this.#move(() => [{ key, value: this.#value }]);
   }
 
@@ -185,11 +183,9 @@ export class JobRun implements IsolatedRun {
       this.#wakeRenewals = wake;
     };
     while (this.#isHandling) {
-      // If the key says "alone" but the job may no longer be, renew without waiting to correct the
-      // key.
-      if (!this.#isStoredAsAlone || this.#staysAlone()) {
-        const periodMs = this.#isStoredAsAlone ? this.#isolationUnitMs : leaseMs;
-        await waitFor(clock, untilAge(periodMs / RENEWALS_PER_LEASE), undefined, listen, true);
+      // Another job waits until the key no longer says "alone", so renew at once in that case.
+      if (!this.#isStoredAsAlone || !this.#mustShare) {
+        await waitFor(clock, untilAge(leaseMs / RENEWALS_PER_LEASE), undefined, listen, true);
       }
       if (!this.#isHandling) break;
       const cancelExpiry = clock.schedule(untilAge(leaseMs), () => this.#onLeaseLost());
@@ -216,32 +212,28 @@ export class JobRun implements IsolatedRun {
     this.#owner.report(error, { id: this.id, attempt: this.#attempt });
   }
 
-  /** Whether the job will be alone in the process until the next renewal is stored. */
-  #staysAlone(): boolean {
-    return this.#context.isolation.staysAlone(this, this.#isolationUnitMs / 2);
-  }
-
   #leaseAgeMs(): number {
     return this.#context.clock.monotonicMs() - this.#leasedAtMs;
   }
 
   /** Claims the job or renews its lease. @returns false if another worker has taken the job */
   async #lease(): Promise<boolean> {
-    const { clock, keys, leaseMs } = this.#context;
-    const { excused } = this.#plan;
+    const { clock, isolation, keys, leaseMs } = this.#context;
+    const { interruptions, recordsAlone } = this.#plan;
     let startedMs = 0;
     let key = "";
     const leaseFromNow = (): Move["to"] => {
       startedMs = clock.monotonicMs();
-      this.#isStoredAsAlone = this.#staysAlone();
+      this.#isStoredAsAlone = recordsAlone && !this.#mustShare && isolation.markAlone(this);
       const state = this.#isStoredAsAlone ? "alone" : "shared";
-      key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, excused });
+      key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, interruptions });
       this.#nextKey = key;
       return [{ key, value: this.#value }];
     };
     if (!(await this.#move(leaseFromNow))) return false;
     this.#key = key;
     this.#leasedAtMs = startedMs;
+    if (!this.#isStoredAsAlone) isolation.markShared(this);
     return true;
   }
 
@@ -258,8 +250,7 @@ export class JobRun implements IsolatedRun {
    * text is shortened, and omitted if it still does not fit.
    */
   async #bury(error: string, attempts: number): Promise<boolean> {
-    const counted = attempts - this.#plan.excused;
-    const letter = { key: this.#context.keys.newDeadKey(this.id, counted), value: this.#value };
+    const letter = { key: this.#context.keys.newDeadKey(this.id, attempts), value: this.#value };
     for (const text of [error, shorten(error, SHORT_ERROR_LENGTH)]) {
       const note = { key: letter.key + ERROR_SUFFIX, value: encoder.encode(text) };
       try {

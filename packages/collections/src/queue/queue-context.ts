@@ -20,6 +20,7 @@ export interface QueueContext {
   readonly defaultTtl: DefaultTtlCheck;
   readonly leaseMs: number;
   readonly backoffMs: readonly number[];
+  readonly countInterruptions: boolean;
 }
 
 /** @param stored the value of the queue's format key */

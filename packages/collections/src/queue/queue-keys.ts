@@ -15,17 +15,20 @@ import type { QueuePorts } from "./ports.js";
 export const FORMAT_VERSION = 1;
 export const ERROR_SUFFIX = "#error";
 export const JOB_ID: RegExp = /^[\da-f]{32}$/;
-export const MAX_EXCUSED = 7;
+/** How many extra attempts a job can get (see `attempts.ts`), and so how many interruptions count. */
+export const MAX_EXTRA_ATTEMPTS = 7;
 
 const JOB_FIELDS = /^(?<time>\d{15})#(?<id>[\da-f]{32})#(?<attempts>\d{4})#[\da-f]{8}$/;
 const DEAD_FIELDS = /^(?<id>[\da-f]{32})#(?<time>\d{15})#(?<attempts>\d{4})$/;
 /**
  * When a worker writes a key, the first four digits of its token are this marker, the job's state
- * and the number of excused attempts. The other four are random.
+ * and the number of interruptions. The other four are random.
  */
 const MARKER = "e5";
 const STATES = ["waiting", "shared", "alone"] as const;
-const MARKED_TOKEN = new RegExp(`#${MARKER}(?<state>[0-2])(?<excused>[0-${MAX_EXCUSED}])\\w{4}$`);
+const MARKED_TOKEN = new RegExp(
+  `#${MARKER}(?<state>[0-2])(?<interruptions>[0-${MAX_EXTRA_ATTEMPTS}])\\w{4}$`,
+);
 
 export interface KeyFields {
   readonly id: string;
@@ -38,11 +41,11 @@ export interface KeyFields {
 export interface JobStatus {
   /** Whether the job waits for a retry, may be running beside others, or is running alone. */
   readonly state: (typeof STATES)[number];
-  /** How many attempts do not count towards the limit (see `attempts.ts`). */
-  readonly excused: number;
+  /** How many of the earlier attempts were interrupted. */
+  readonly interruptions: number;
 }
 
-export interface JobFields extends KeyFields, Pick<JobStatus, "excused"> {
+export interface JobFields extends KeyFields, Pick<JobStatus, "interruptions"> {
   /**
    * The state is undefined for a new job, and for one whose key was last written by release 0.5.0.
    */
@@ -92,7 +95,7 @@ export class QueueKeys {
    */
   newJobKey(id: string, attempts: number, delayMs: number, status?: JobStatus): string {
     const due = digits(this.#nowMs() + Math.ceil(delayMs), 15);
-    const head = status ? `${MARKER}${STATES.indexOf(status.state)}${status.excused}` : "";
+    const head = status ? `${MARKER}${STATES.indexOf(status.state)}${status.interruptions}` : "";
     const token = head + this.#ports.randomToken().slice(head.length);
     return `${this.jobPrefix}${due}#${id}#${digits(attempts, 4)}#${token}`;
   }
@@ -111,13 +114,13 @@ export class QueueKeys {
     const text = toText(key).slice(this.jobPrefix.length);
     const fields = parseFields(JOB_FIELDS, text);
     if (fields === undefined) return undefined;
-    const { state, excused } = MARKED_TOKEN.exec(text)?.groups ?? {};
+    const { state, interruptions } = MARKED_TOKEN.exec(text)?.groups ?? {};
     // A fully random token can begin with the marker by chance. A real status always has fewer
-    // excused attempts than attempts, since the latest one is never excused.
-    if (state === undefined || Number(excused) >= fields.attempts) {
-      return { ...fields, state: undefined, excused: 0 };
+    // interruptions than attempts, since only the next claim can find an attempt interrupted.
+    if (state === undefined || Number(interruptions) >= fields.attempts) {
+      return { ...fields, state: undefined, interruptions: 0 };
     }
-    return { ...fields, state: STATES[Number(state)], excused: Number(excused) };
+    return { ...fields, state: STATES[Number(state)], interruptions: Number(interruptions) };
   }
 
   /** @returns undefined for any other key under `deadPrefix`, such as that of an error */

@@ -18,6 +18,7 @@ const QUEUE_OPTIONS: OptionNames<QueueOptions> = {
   schema: true,
   leaseMs: true,
   backoffMs: true,
+  countInterruptions: true,
   ...CALL_OPTIONS,
 };
 const WORK_OPTIONS: OptionNames<WorkOptions> = { concurrency: true, signal: true, onError: true };
@@ -29,7 +30,9 @@ export function checkName(name: unknown): void {
   throw wrongType("a queue's name", wanted, name);
 }
 
-export function toSettings(options?: QueueOptions): Pick<QueueContext, "leaseMs" | "backoffMs"> {
+export function toSettings(
+  options?: QueueOptions,
+): Pick<QueueContext, "leaseMs" | "backoffMs" | "countInterruptions"> {
   checkOptions(options, QUEUE_OPTIONS, "openQueue()");
   const { schema, leaseMs = 30_000, backoffMs = [1_000, 10_000, 60_000] } = options ?? {};
   if (schema !== undefined && !isStandardSchema(schema)) {
@@ -38,10 +41,15 @@ export function toSettings(options?: QueueOptions): Pick<QueueContext, "leaseMs"
   if (!Array.isArray(backoffMs)) {
     throw wrongType("backoffMs", "an array with the pause before each retry", backoffMs);
   }
+  const { countInterruptions = true } = options ?? {};
+  if (typeof countInterruptions !== "boolean") {
+    throw wrongType("countInterruptions", "true or false", countInterruptions);
+  }
   toNumber("the length of backoffMs", backoffMs.length, 0, MAX_RETRIES);
   return {
     leaseMs: Math.ceil(toNumber("leaseMs", leaseMs, MIN_LEASE_MS, DAY_MS)),
     backoffMs: Array.from(backoffMs, (ms, at) => toNumber(`backoffMs[${at}]`, ms, 0, MAX_DELAY_MS)),
+    countInterruptions,
   };
 }
 

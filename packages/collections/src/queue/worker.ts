@@ -41,9 +41,9 @@ export class Worker implements RunOwner {
   }
 
   async run(): Promise<void> {
-    const { signal, concurrency = 1 } = this.#options;
+    const { signal } = this.#options;
     const { isolation, leaseMs } = this.#context;
-    const removeWorker = isolation.addWorker({ concurrency, leaseMs });
+    const removeWorker = isolation.addWorker({ leaseMs });
     const stopListening = signal && onAbort(signal, () => this.#stop.abort());
     await this.#takeUntilStopped();
     while (this.#runs.size > 0) await this.#endOfRun();

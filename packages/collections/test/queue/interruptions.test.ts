@@ -4,7 +4,7 @@ import { Bitcask } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { ORIGIN } from "@titan/kv-common";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openQueue } from "../../src/queue/index.js";
+import { openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { isolationOf } from "../../src/queue/isolation.js";
 import { portsOf } from "../../src/queue/ports.js";
 import {
@@ -20,6 +20,8 @@ import {
 
 const leaseMs = 900;
 const UNFINISHED = "the last attempt did not finish: its worker ended or lost its lease";
+/** A job whose three attempts were all interrupted beside other jobs. */
+const SUSPECT_KEY = `q~queue{q}#job#000000000000005#${"1".repeat(32)}#0003#e5120000`;
 
 interface Job {
   name: string;
@@ -29,14 +31,20 @@ interface Job {
   failures?: number;
 }
 
+interface Process {
+  /** Ends the process, and returns the one that replaces it. */
+  crash(): Promise<Process>;
+}
+
 const healthy = (count: number, fields = {}) =>
   range(count).map((at) => ({ name: `job ${at}`, ...fields }));
 const faulty = { name: "faulty", ms: 100, crashes: true };
 
 /** Processes that a supervisor restarts. Each has a clock of its own, whose timers end with it. */
-async function setUp(backoffMs: number[]) {
+async function setUp(backoffMs: number[], options: QueueOptions<Job> = {}) {
   const { db, clock } = await manualStore();
-  const open = (name: string, store = db) => openQueue<Job>(store, name, { leaseMs, backoffMs });
+  const open = (name: string, store = db) =>
+    openQueue<Job>(store, name, { leaseMs, backoffMs, ...options });
   const log = { crashes: 0, succeeded: [] as string[], failed: [] as string[] };
 
   async function start(concurrencies: Record<string, number>) {
@@ -50,7 +58,7 @@ async function setUp(backoffMs: number[]) {
     const linked = intercepted(db, (_, call) => (isOver ? new Promise(() => {}) : call()));
     const view = (options: never) =>
       Object.create(linked.view(options), { [ORIGIN]: { value: { clock: ownClock } } });
-    const crash = () => {
+    const crash = (): Promise<Process> => {
       isOver = true;
       log.crashes += 1;
       return start(concurrencies);
@@ -64,7 +72,7 @@ async function setUp(backoffMs: number[]) {
     };
     for (const [name, concurrency] of Object.entries(concurrencies))
       startWorker(await open(name, { view } as Db), handle, { concurrency });
-    return { crash: async (): Promise<void> => void (await crash()) };
+    return { crash };
   }
   async function advance(ms: number) {
     for (const _ of range(ms / 100)) {
@@ -89,22 +97,84 @@ test.each([1, 2, 3, 6])(
     await add(faulty, ...healthy(20));
     await start({ q: 8 });
     expect(await finish()).toMatchObject([
-      { job: faulty, attempts: retries + 1, error: UNFINISHED },
+      { job: faulty, attempts: retries + 2, error: UNFINISHED },
     ]);
-    const excused = Math.min(retries, 2);
-    expect([log.crashes, log.succeeded.length]).toEqual([excused + retries + 1, 20]);
+    expect([log.crashes, log.succeeded.length]).toEqual([retries + 2, 20]);
   },
 );
 
+test.each([1, 8])(
+  "with a concurrency of %i, a job that crashes its process alone gets no extra attempt",
+  async (concurrency) => {
+    const { add, start, finish, log } = await setUp([0, 0]);
+    await add(faulty);
+    await start({ q: concurrency, other: concurrency });
+    expect([await finish(), log.crashes]).toMatchObject([[{ attempts: 3, error: UNFINISHED }], 3]);
+  },
+);
+
+test("a job that throws in its last attempt gets no extra one for an earlier interruption", async () => {
+  const { add, start, advance, finish, log } = await setUp([0, 0]);
+  await add({ name: "failing", ms: 500, failures: 9 }, { name: "healthy", ms: 500 });
+  const { crash } = await start({ q: 2 });
+  await advance(200);
+  await crash();
+  expect(await finish()).toMatchObject([{ attempts: 3, error: "Error: failure 2" }]);
+  expect(log.succeeded).toEqual(["healthy"]);
+});
+
+test("a handler can await another job in the last attempt of an interrupted job", async () => {
+  const { db, settle } = await manualStore();
+  const [parents, children] = [
+    await openQueue(db, "q", { backoffMs: [0, 0, 0] }),
+    await openQueue(db, "children"),
+  ];
+  const { open, opened } = gate();
+  startWorker(children, open);
+  await db.put(SUSPECT_KEY, "0");
+  startWorker(parents, () => children.add("child").then(() => opened));
+  await settle();
+  expect([await parents.count(), await all(parents.deadLetters())]).toEqual([0, []]);
+});
+
+test("a job gets at most seven extra attempts", async () => {
+  const { db, settle } = await manualStore();
+  const queue = await openQueue(db, "q", { backoffMs: [0] });
+  for (const attempts of [8, 9]) {
+    const id = String(attempts).repeat(32);
+    await db.put(`q~queue{q}#job#000000000000005#${id}#000${attempts}#e5170000`, String(attempts));
+  }
+  const worker = startWorker(queue, () => Promise.reject(new Error("failed")));
+  await settle();
+  expect(worker.jobs()).toEqual([8]);
+  expect(await all(queue.deadLetters())).toMatchObject([
+    { attempts: 9, error: "Error: failed" },
+    { attempts: 9, error: UNFINISHED },
+  ]);
+});
+
 test.each([1, 3])(
-  "jobs keep their retries while several others crash %i processes",
+  "with countInterruptions: false, jobs keep their retries while several others crash %i processes",
   async (count) => {
-    const { add, start, finish } = await setUp([0]);
+    const { add, start, finish } = await setUp([0], { countInterruptions: false });
     await add(...healthy(30, { failures: 1 }).map((job, at) => (at % 7 === 3 ? faulty : job)));
     for (const _ of range(count)) await start({ q: 4 });
     expect(await finish()).toMatchObject(range(4).map(() => ({ job: faulty })));
   },
 );
+
+test("jobs keep their retries if another job's crashes have interrupted all their attempts", async () => {
+  const { add, start, finish, log } = await setUp([0, 0]);
+  await add(faulty, ...healthy(3, { failures: 2 }));
+  await start({ q: 4 });
+  expect([await finish(), log.succeeded.length]).toMatchObject([[{ job: faulty }], 3]);
+});
+
+test("countInterruptions must be a boolean", async () => {
+  const { db } = await manualStore();
+  const opening = openQueue(db, "q", { countInterruptions: "false" as never });
+  await expect(opening).rejects.toThrow(/countInterruptions must be true or false/);
+});
 
 test("a crash caused by one queue's job creates no dead letter in another queue", async () => {
   const { add, open, start, advance, finish, log } = await setUp([0]);
@@ -130,7 +200,7 @@ test("a last attempt that another job's crash interrupts is repeated, and record
   await queue.add(faulty, { delayMs: 1200 });
   await start({ q: 2 });
   expect(await finish()).toMatchObject([
-    { attempts: 2, error: "Error: failure 2" },
+    { attempts: 3, error: "Error: failure 2" },
     { job: faulty },
   ]);
 });
@@ -142,16 +212,16 @@ test("only the crashing job becomes a dead letter when all jobs run for several 
   expect(await finish()).toMatchObject([{ job: { name: "faulty" }, error: UNFINISHED }]);
 });
 
-test("without retries, a crash reruns no job, and the error says another job may be the cause", async () => {
+test("without retries, a crash reruns no job", async () => {
   const { add, start, finish, log } = await setUp([]);
   await add(faulty, ...healthy(1));
   await start({ q: 2 });
-  const error = `${UNFINISHED}, possibly because of another job`;
+  const error = UNFINISHED;
   expect([await finish(), log.crashes]).toMatchObject([[{ error }, { error }], 1]);
 });
 
 test("jobs still run concurrently after a single process crash and after handler failures", async () => {
-  const { add, start, advance, log } = await setUp([0, 0, 0]);
+  const { add, start, advance, log } = await setUp([0, 0, 0], { countInterruptions: false });
   await add(...healthy(20, { ms: 500, failures: 3 }));
   const { crash } = await start({ q: 20 });
   await advance(200);
@@ -165,7 +235,9 @@ test("handlers that hang delay other jobs only for a limited time", async () => 
   await add(...healthy(2, { ms: 1e9 }));
   const { crash } = await start({ q: 3 });
   await advance(200);
-  await crash();
+  const restarted = await crash();
+  await advance(leaseMs + 200);
+  await restarted.crash();
   await advance(leaseMs);
   await add({ name: "later" });
   await advance(3 * leaseMs);
@@ -191,7 +263,6 @@ test("a job whose attempts a 0.5.0 worker used up is not claimed until it can ru
   expect(await stored()).toEqual([reserved]);
 });
 
-const SUSPECT_KEY = `q~queue{q}#job#000000000000005#${"1".repeat(32)}#0003#e5120000`;
 const hang = () => gate().opened;
 const statesOf = async (db: Db) =>
   (await all(db.keys({ prefix: "q~queue{q}#job#" }))).map(
@@ -205,7 +276,8 @@ test("only one process pauses its other work for a job that has to run in isolat
     await (await openQueue(db, "other")).add({ name: "long", ms: 1e9 });
     await advance(200);
   }
-  await db.put(SUSPECT_KEY, JSON.stringify({ name: "suspect" }));
+  // The third extra attempt waits for running jobs for four lease durations.
+  await db.put(SUSPECT_KEY.replace("#0003#", "#0004#"), JSON.stringify({ name: "suspect" }));
   await advance(2 * leaseMs);
   await add({ name: "later" });
   await advance(500);
@@ -219,7 +291,7 @@ test("a queue with a long lease does not stall one with a short lease", async ()
   const other = await openQueue(db, "other", { leaseMs });
   const worker = startWorker(other);
   await db.put(SUSPECT_KEY, "0");
-  startWorker(await openQueue(db, "q", { leaseMs: 3_600_000 }), hang);
+  startWorker(await openQueue(db, "q", { leaseMs: 3_600_000, backoffMs: [0, 0] }), hang);
   await settle();
   expect(await statesOf(db)).toEqual(["alone"]);
   await other.add("job");
@@ -227,16 +299,18 @@ test("a queue with a long lease does not stall one with a short lease", async ()
   expect([worker.jobs(), await statesOf(db)]).toEqual([["job"], ["shared"]]);
 });
 
-test("a job is no longer recorded as running in isolation once a second worker starts", async () => {
+test("a job's key no longer says that it is alone by the time another job starts", async () => {
   const { db, settle } = await manualStore();
-  const queue = await openQueue(db, "q");
-  await queue.add("job");
-  startWorker(queue, hang);
+  await db.put(SUSPECT_KEY, "0");
+  startWorker(await openQueue(db, "q", { backoffMs: [0, 0, 0] }), hang);
   await settle();
   expect(await statesOf(db)).toEqual(["alone"]);
-  startWorker(await openQueue(db, "other"));
+  const other = await openQueue(db, "other");
+  await other.add("job");
+  const seen: unknown[] = [];
+  startWorker(other, async () => void seen.push(await statesOf(db)));
   await settle();
-  expect(await statesOf(db)).toEqual(["shared"]);
+  expect(seen).toEqual([["shared"]]);
 });
 
 test("a job is not recorded as isolated while a handler that lost its lease still runs", async () => {
