@@ -72,7 +72,8 @@ function checkOutage(cluster: ToyCluster): void {
   const isDraining = cluster.map.nodes.some(({ state }) => state === "draining");
   const isStuck = isDraining || counts.some((count) => count < Math.min(factor, active.length));
   assert.ok(!isStuck || plan.type === "wait", "the balancer says that all is in its place");
-  if (!canHeal || lacksHost || zonesOf(live) < Math.min(factor, zonesOf(active))) {
+  const lacksZone = zonesOf(live) < Math.min(factor, zonesOf(active));
+  if (!canHeal || (active.length - live.length > 1 && (lacksHost || lacksZone))) {
     assert.equal(activeOf(cluster).length, active.length, "a needed node was removed");
   } else if (repairable.length === counts.length) {
     assert.equal(plan.type, "even", "a replaced node was not removed");

@@ -214,11 +214,24 @@ test("when half of the nodes are lost, their replicas are rebuilt, but removing 
 });
 
 test.each([
-  [{ hosts: "aabc" }, [4]],
-  [{ hosts: "aabc", zones: "xxyz" }, [4]],
-  [{ hosts: "aabc", zones: "wxyz" }, [4]],
-  [{ hosts: "aaab" }, [4]],
+  { hosts: "aabc" },
+  { hosts: "aabc", zones: "xxyz" },
+  { hosts: "aabc", zones: "wxyz" },
+  { hosts: "aaab" },
+])(
+  "the layout %j replaces a single lost node, although it is the only one of its host",
+  (layout) => {
+    const cluster = clusterOf(layout);
+    lose(cluster, [4]);
+    expect(settle(cluster).type).toBe("even");
+    expect(isHealed(cluster)).toBe(true);
+    expect(cluster.map.nodes[3]?.state).toBe("left");
+  },
+);
+
+test.each([
   [{ hosts: "aabbcc" }, [5, 6]],
+  [{ hosts: "aabbcc", zones: "xxyyzz" }, [5, 6]],
 ])(
   "the layout %j rebuilds the replicas of %j on too few hosts, and spreads them again when they return",
   (layout, dead) => {

@@ -38,11 +38,12 @@ export function lacksNodes(facts: ClusterFacts): boolean {
 }
 
 /**
- * Whether the responding nodes are on too few hosts to keep a shard's replicas apart. That delays
- * the removal of a node but not the rebuild, because two replicas on one host are better than a
- * missing replica.
+ * Whether several nodes are silent, and the others are on too few hosts to keep a shard's replicas
+ * apart. That delays the removal of a node but not the rebuild, because two replicas on one host
+ * are better than a missing replica.
  */
 export function lacksHost(facts: ClusterFacts): boolean {
+  if (!areSeveralSilent(facts)) return false;
   const needed = Math.min(facts.map.replicationFactor, countHosts(activeNodes(facts)));
   return countHosts(respondingNodes(facts)) < needed;
 }
@@ -61,13 +62,25 @@ function isUpgraded({ map, reports }: ClusterFacts, overdue: readonly number[]):
   });
 }
 
-/** Whether the responding nodes are in too few zones to keep a shard's replicas apart. */
+/**
+ * Whether several nodes are silent, and the others are in too few zones to keep a shard's replicas
+ * apart.
+ */
 export function lacksZone(facts: ClusterFacts): boolean {
+  if (!areSeveralSilent(facts)) return false;
   const { map } = facts;
   const countZones = (nodes: readonly MapNode[]): number =>
     new Set(nodes.map(({ number }) => zoneOf(map, number))).size;
   const needed = Math.min(map.replicationFactor, countZones(activeNodes(facts)));
   return countZones(respondingNodes(facts)) < needed;
+}
+
+/**
+ * A single lost node is removed even if it was the only one of its zone or host, because scripts
+ * for earlier releases wait for that.
+ */
+function areSeveralSilent(facts: ClusterFacts): boolean {
+  return activeNodes(facts).length - respondingNodes(facts).length > 1;
 }
 
 export function shardsWithoutMajority({
