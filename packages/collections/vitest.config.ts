@@ -2,6 +2,10 @@ import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
   // These expect warnings that a process gives only once, or replace a module.
-  isolated: ["test/{hidden-data,migration-faults,mixed-types}.test.ts", "test/live/load.test.ts"],
+  isolated: [
+    "test/{hidden-data,mixed-types}.test.ts",
+    "test/migration-faults.long.test.ts",
+    "test/live/load.test.ts",
+  ],
   restoreMocks: true,
 });

@@ -19,6 +19,10 @@ const FOUND = {
   17483: "a founder restarted with --join waited for a leader that needed its vote",
 };
 
+test("the simulation passes for two seeds", async () => {
+  expect((await sim("--seeds 1,2 --jobs 1")).output).toContain("seeds: 2, failed: 0");
+});
+
 test.each([
   [
     "seeds that found bugs pass, twice with the same trace",

@@ -4,11 +4,6 @@ import { plant } from "@titan/testkit/plant";
 import { expect, test } from "vitest";
 import { parseArguments } from "../src/arguments.js";
 import { PLANTED_BUGS } from "../src/planted/bugs.js";
-import { sim } from "./sim-command.js";
-
-test("the simulation passes for two seeds", async () => {
-  expect((await sim("--seeds 1,2 --jobs 1")).output).toContain("seeds: 2, failed: 0");
-});
 
 test.each(PLANTED_BUGS)(
   "the patch for the planted bug $name still applies to the source",
