@@ -132,7 +132,7 @@ test.each(MODES)(
   600_000,
 );
 
-test("nodes in different modes form one cluster, keep their keys apart and say so", async () => {
+test("nodes with different --compat modes form one cluster, and warn that they do not share keys", async () => {
   const directory = temporaryDirectory();
   const [one = "", other = ""] = await consecutiveAddresses();
   const start = (...args: string[]) =>

@@ -230,7 +230,7 @@ test("deleteMany refuses gte: null as its only condition", async () => {
   expect(await things.by.at.deleteMany({ gt: null })).toBe(1);
 });
 
-test("get finds a record by its key as a newer schema converts it, but delete refuses that key", async () => {
+test("if a newer schema converts a stored key to a number, get accepts the number and delete refuses it", async () => {
   const db = await openStore();
   await (await openCollection(db, "items", { key: "id" })).put({ id: "7" });
   const schema = z.object({ id: z.coerce.number() });

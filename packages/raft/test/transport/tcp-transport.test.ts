@@ -254,7 +254,7 @@ describe("TLS", () => {
   });
 });
 
-test("a dial whose TLS settings throw is tried again, and leaves no timer that throws", async () => {
+test("the transport connects again after loading its TLS settings has failed", async () => {
   const server = await RawServer.listen();
   closers.push(() => server.close());
   let dials = 0;

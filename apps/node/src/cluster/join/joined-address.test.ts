@@ -159,7 +159,7 @@ test.each([
   },
 );
 
-test("a node waits for its missing address if it was on the same interface as the remaining address", async () => {
+test("a node waits for its old address if that shared a network interface with the address that remains", async () => {
   const machine = await rebooted(JOIN, { interfaces: {} });
   machine.interfaces = { [OTHER]: "eth0" };
   expect(await machine.start()).toBe("waiting");

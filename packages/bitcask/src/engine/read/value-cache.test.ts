@@ -75,7 +75,7 @@ test("a value that is added again soon after its eviction stays longer", () => {
   expect(kept.length).toBeGreaterThan(250);
 });
 
-test("a newer value replaces the cached one, unless its size differs and a read must reload it", () => {
+test("a write updates a cached value of the same size, and evicts one of a different size", () => {
   const cache = cacheOf(100 * EACH);
   cache.replace(keyOf(5), { value: Uint8Array.of(1), expiresAt: 0 });
   expect(get(cache, 5)).toBeUndefined();
