@@ -50,9 +50,12 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
   }
 
   if (!isInterrupted && counted >= allowed) {
-    return refuse("the last attempt failed, and this worker's backoffMs allows no further one");
+    const reason = "the last attempt failed, and this worker's backoffMs allows no further one";
+    return refuse(reason, interruptions);
   }
-  if (state === "alone" || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) return refuse(UNFINISHED);
+  if (state === "alone" || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) {
+    return refuse(UNFINISHED, interruptions);
+  }
   return {
     interruptions,
     recordsAlone: true,
@@ -63,6 +66,6 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
   };
 }
 
-export function refuse(refusal: string): AttemptPlan {
-  return { interruptions: 0, recordsAlone: false, isolationLeases: 0, refusal };
+export function refuse(refusal: string, interruptions = 0): AttemptPlan {
+  return { interruptions, recordsAlone: false, isolationLeases: 0, refusal };
 }

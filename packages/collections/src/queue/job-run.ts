@@ -59,7 +59,7 @@ export class JobRun implements IsolatedRun {
   #leasedAtMs = 0;
   #reservedAtMs = Number.NEGATIVE_INFINITY;
   #isStoredAsAlone = false;
-  /** Whether another job has asked to run beside this one. */
+  /** Whether another job waits until the key no longer says that this one is alone. */
   #mustShare = false;
   #isHandling = false;
   #hasHandled = false;
@@ -183,8 +183,7 @@ export class JobRun implements IsolatedRun {
       this.#wakeRenewals = wake;
     };
     while (this.#isHandling) {
-      // Another job waits until the key no longer says "alone", so renew at once in that case.
-      if (!this.#isStoredAsAlone || !this.#mustShare) {
+      if (!this.#mustShare) {
         await waitFor(clock, untilAge(leaseMs / RENEWALS_PER_LEASE), undefined, listen, true);
       }
       if (!this.#isHandling) break;
@@ -233,7 +232,10 @@ export class JobRun implements IsolatedRun {
     if (!(await this.#move(leaseFromNow))) return false;
     this.#key = key;
     this.#leasedAtMs = startedMs;
-    if (!this.#isStoredAsAlone) isolation.markShared(this);
+    if (!this.#isStoredAsAlone) {
+      this.#mustShare = false;
+      isolation.markShared(this);
+    }
     return true;
   }
 
@@ -250,7 +252,10 @@ export class JobRun implements IsolatedRun {
    * text is shortened, and omitted if it still does not fit.
    */
   async #bury(error: string, attempts: number): Promise<boolean> {
-    const letter = { key: this.#context.keys.newDeadKey(this.id, attempts), value: this.#value };
+    const { backoffMs, keys } = this.#context;
+    // Extra attempts only replace interrupted ones, so a dead letter does not count them.
+    const extras = Math.min(this.#plan.interruptions, Math.max(0, attempts - backoffMs.length - 1));
+    const letter = { key: keys.newDeadKey(this.id, attempts - extras), value: this.#value };
     for (const text of [error, shorten(error, SHORT_ERROR_LENGTH)]) {
       const note = { key: letter.key + ERROR_SUFFIX, value: encoder.encode(text) };
       try {

@@ -97,7 +97,7 @@ test.each([1, 2, 3, 6])(
     await add(faulty, ...healthy(20));
     await start({ q: 8 });
     expect(await finish()).toMatchObject([
-      { job: faulty, attempts: retries + 2, error: UNFINISHED },
+      { job: faulty, attempts: retries + 1, error: UNFINISHED },
     ]);
     expect([log.crashes, log.succeeded.length]).toEqual([retries + 2, 20]);
   },
@@ -112,6 +112,15 @@ test.each([1, 8])(
     expect([await finish(), log.crashes]).toMatchObject([[{ attempts: 3, error: UNFINISHED }], 3]);
   },
 );
+
+test("a last attempt that is alone again when it crashes gets no extra attempt", async () => {
+  const { db, add, start, advance, finish, log } = await setUp([0, 0, 0]);
+  await db.put(SUSPECT_KEY, JSON.stringify({ ...faulty, ms: 2 * leaseMs }));
+  await start({ q: 2 });
+  await advance(200);
+  await add({ name: "short", ms: 100 });
+  expect([await finish(), log.crashes]).toMatchObject([[{ error: UNFINISHED }], 1]);
+});
 
 test("a job that throws in its last attempt gets no extra one for an earlier interruption", async () => {
   const { add, start, advance, finish, log } = await setUp([0, 0]);
@@ -148,8 +157,8 @@ test("a job gets at most seven extra attempts", async () => {
   await settle();
   expect(worker.jobs()).toEqual([8]);
   expect(await all(queue.deadLetters())).toMatchObject([
-    { attempts: 9, error: "Error: failed" },
-    { attempts: 9, error: UNFINISHED },
+    { attempts: 2, error: "Error: failed" },
+    { attempts: 2, error: UNFINISHED },
   ]);
 });
 
@@ -200,7 +209,7 @@ test("a last attempt that another job's crash interrupts is repeated, and record
   await queue.add(faulty, { delayMs: 1200 });
   await start({ q: 2 });
   expect(await finish()).toMatchObject([
-    { attempts: 3, error: "Error: failure 2" },
+    { attempts: 2, error: "Error: failure 2" },
     { job: faulty },
   ]);
 });
