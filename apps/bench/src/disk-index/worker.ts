@@ -99,7 +99,7 @@ const STEPS = {
   async open(): Promise<void> {
     const settings = { isDurable: false, callers: 1, hasIndexImage: true };
     engine = await openEngine({ ...job, ...settings, valueCacheBytes: 0 });
-    await engine.getMany?.([keySpace.key(0)]);
+    if (job.store === "titan") await engine.get?.(keySpace.key(0));
   },
   load: () => write(job.keys, 0),
   overwrite: () => write(overwritten, 1),

@@ -14,19 +14,14 @@ export type Phase =
       /** Titan reads by `await get()` instead of `getSync()`. */
       readonly isAwaited?: boolean;
     }
-  | { readonly kind: "get-many"; readonly cache: ValueCache }
   /** A mix of reads and updates of Zipf-distributed keys, with a cache for a tenth of the data. */
   | { readonly kind: "mix"; readonly readShare: number }
   | { readonly kind: "scan" }
-  | { readonly kind: "remove" }
   | { readonly kind: "open" }
   | { readonly kind: "close" }
-  | { readonly kind: "recovery" }
   | { readonly kind: "space" }
   /** Durable puts and gets while garbage is collected, relative to no merge. */
-  | { readonly kind: "merge-latency" }
-  /** Plain file reads without a store, as an upper bound for uncached gets. */
-  | { readonly kind: "read-floor" };
+  | { readonly kind: "merge-latency" };
 
 export type KeyChoice = "uniform" | "zipf" | "missing";
 

@@ -69,7 +69,7 @@ function durablePut(callers: number): Row {
 function transfer(callers: number, contention: Contention): Row {
   const label = `durable transfer, ${callersOf(callers)}, ${fixed(ACCOUNTS[contention])} accounts`;
   const phase: Phase = { kind: "transfer", callers, contention };
-  const peers = ["lmdb", "better-sqlite3", "node:sqlite"] as const;
+  const peers = ["lmdb", "node:sqlite"] as const;
   return row(`transfer-${callers}-${contention}`, label, phase, { peers });
 }
 
@@ -101,7 +101,6 @@ const SCAN: Phase = { kind: "scan" };
 const OPEN: Phase = { kind: "open" };
 const CLOSE: Phase = { kind: "close" };
 const SPACE: Phase = { kind: "space" };
-const GET_MANY: Phase = { kind: "get-many", cache: "none" };
 
 const WRITES = [
   row("bulk-load", "bulk load, durable at the end", { kind: "load" }),
@@ -109,12 +108,6 @@ const WRITES = [
 ];
 
 const GETS = [
-  row(
-    "read-floor",
-    "`fs.readSync` alone (upper bound for uncached gets)",
-    { kind: "read-floor" },
-    TITAN_ONLY,
-  ),
   row("get-uniform", "get uniform, values not cached", read("uniform", "none")),
   row("get-uniform-cached", "get uniform, values cached", read("uniform", "none"), {
     titanPhase: read("uniform", "all"),
@@ -149,13 +142,8 @@ export const ROWS: readonly Row[] = [
   defaultGet("zipf", false),
   defaultGet("zipf", true),
   row("get-missing", "get of a missing key", read("missing", "none")),
-  row("get-many", "getMany of 100, not cached, keys", GET_MANY),
-  row("get-many-cached", "getMany of 100, cached, keys", GET_MANY, {
-    titanPhase: { kind: "get-many", cache: "all" },
-  }),
   ...SCANS,
   ...MIXES,
-  row("delete", "delete", { kind: "remove" }),
   row("space", "disk after 5× overwrite and merge ÷ live data", SPACE, times("timesLive")),
   row("space-closed", "disk including the index image ÷ live data", SPACE, {
     ...times("timesLiveClosed"),
@@ -164,12 +152,6 @@ export const ROWS: readonly Row[] = [
   ...mergeLatencies("put", "ms"),
   ...mergeLatencies("put", "times"),
   ...mergeLatencies("get", "times"),
-  row(
-    "recovery-stall",
-    "longest event loop stall during crash recovery",
-    { kind: "recovery" },
-    { ...ms("stallMs"), ...TITAN_ONLY },
-  ),
   ...on(LARGE, [...WRITES, ...GETS, ...SCANS, ...MIXES]),
   ...on(HUGE, [
     row("open-many", "open to first get", OPEN, { ...ms("openMs"), ...ONE_PEER }),

@@ -7,27 +7,23 @@ import type { Job, Phase } from "./job.js";
 import { KeySpace, Random } from "./key-space.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
 import { runMix } from "./phases/mix.js";
-import { runClose, runOpen, runRecovery } from "./phases/opening.js";
+import { runClose, runOpen } from "./phases/opening.js";
 import type { PhaseContext, PhaseRun } from "./phases/phase.js";
-import { runGetMany, runRead, runReadFloor, runScan } from "./phases/reads.js";
+import { runRead, runScan } from "./phases/reads.js";
 import { runTransfer } from "./phases/transfers.js";
-import { runDurablePut, runLoad, runRemove, runSpace } from "./phases/writes.js";
+import { runDurablePut, runLoad, runSpace } from "./phases/writes.js";
 
 const PHASES: { [Kind in Phase["kind"]]: PhaseRun<Kind> } = {
   load: runLoad,
   "durable-put": runDurablePut,
   transfer: runTransfer,
   read: runRead,
-  "get-many": runGetMany,
   mix: runMix,
   scan: runScan,
-  remove: runRemove,
   open: runOpen,
   close: runClose,
-  recovery: runRecovery,
   space: runSpace,
   "merge-latency": runMergeLatency,
-  "read-floor": runReadFloor,
 };
 
 const CHEAPEST = {

@@ -5,7 +5,7 @@
  */
 import type { Transfer } from "../../bank.js";
 
-export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "node:sqlite"] as const;
+export const PEERS = ["lmdb", "classic-level", "node:sqlite"] as const;
 export type PeerName = (typeof PEERS)[number];
 /** The stores in table order. `titan-before` is Titan as built by another checkout. */
 export const STORES = ["titan", "titan-before", ...PEERS] as const;
@@ -43,14 +43,12 @@ export interface ReadValue {
 
 /** An open store. Keys are strings of 16 ASCII characters. */
 export interface Engine {
-  /** The batch size, in puts or removals, that measured fastest for this store. */
+  /** The batch size, in puts, that measured fastest for this store. */
   readonly batchOperations?: number;
   /** Reads a value synchronously, blocking on the disk if necessary. */
   readonly getSync: (key: string) => ReadValue | undefined;
   /** Reads a value without blocking on the disk. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
-  /** Omitted where `getSync` of each key is faster. @returns the number of keys found */
-  getMany?(keys: readonly string[]): Promise<number>;
   /**
    * Writes one value for one caller. The write is durable if the store was opened with `isDurable`.
    */
@@ -64,8 +62,6 @@ export interface Engine {
   readonly transfer?: Transfer;
   /** A large batch of new keys. */
   load(puts: readonly Put[]): Promise<unknown>;
-  /** A large batch of removals. */
-  removeAll(keys: readonly string[]): Promise<unknown>;
   /** Reads keys and values of up to `limit` rows from `from` on. @returns how many there were */
   scan(from: string, limit: number): number | Promise<number>;
   /** Loads the whole index, in a store that otherwise loads it piece by piece. */

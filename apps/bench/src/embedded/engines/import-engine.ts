@@ -16,8 +16,6 @@ export async function importEngine(
       return (await import("./lmdb-engine.js")).openLmdb;
     case "classic-level":
       return (await import("./level-engine.js")).openLevel;
-    case "better-sqlite3":
-      return (await import("./sqlite-engine.js")).openBetterSqlite;
     case "node:sqlite":
       return (await import("./sqlite-engine.js")).openNodeSqlite;
   }

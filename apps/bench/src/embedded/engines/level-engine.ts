@@ -27,7 +27,6 @@ interface LevelDatabase {
 
 interface LevelBatch {
   put(key: string, value: Buffer): LevelBatch;
-  del(key: string): LevelBatch;
   write(options: { sync: boolean }): Promise<void>;
 }
 
@@ -50,17 +49,10 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
   };
   const batcher = new TurnBatcher(write);
   return {
-    // There is no `getMany`: LevelDB's uses the thread pool, and synchronous reads are faster for
-    // cached data.
     getSync: (key) => db.getSync(key),
     get: (key) => db.get(key),
     put: (key, value) => batcher.put(key, value),
     load: write,
-    removeAll(keys) {
-      const batch = db.batch();
-      for (const key of keys) batch.del(key);
-      return batch.write({ sync });
-    },
     // `all` has decoded every key and value.
     scan: async (gte, limit) => (await db.iterator({ gte, limit }).all()).length,
     sync: () => syncDirectory(settings.directory),

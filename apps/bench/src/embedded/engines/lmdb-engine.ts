@@ -12,7 +12,6 @@ interface LmdbDatabase {
   getBinaryFast(key: string): Buffer | undefined;
   put(key: string, value: Buffer): Promise<unknown>;
   putSync(key: string, value: Buffer): void;
-  removeSync(key: string): void;
   transaction(work: () => void): Promise<unknown>;
   transactionSync(work: () => void): void;
   getRange(options: { start: string; limit: number }): Iterable<{ key: string; value: Buffer }>;
@@ -52,8 +51,6 @@ export function openLmdb(settings: EngineSettings): Engine {
   };
   return {
     batchOperations: TRANSACTION_OPERATIONS,
-    // There is no `getMany`: lmdb's prefetches on a thread, which helps only for data that is not
-    // in memory.
     getSync: (key) => db.getBinaryFast(key),
     put: isOverlapping ? putDurably : (key, value) => db.put(key, value),
     // lmdb runs the callbacks of concurrent callers in one transaction, with one sync.
@@ -63,11 +60,6 @@ export function openLmdb(settings: EngineSettings): Engine {
         db.putSync(to, plus(db.getBinaryFast(to), 1));
       }),
     load: putAll,
-    async removeAll(keys) {
-      db.transactionSync(() => {
-        for (const key of keys) db.removeSync(key);
-      });
-    },
     scan: (start, limit) => countRows(db.getRange({ start, limit })),
     // With noSync the pages are in the page cache only; any descriptor of the file can sync them.
     sync: () => syncDirectory(settings.directory),

@@ -5,11 +5,9 @@ import { loadPeer } from "../peers.js";
 import { type Engine, type EngineSettings, PEER_CACHE_BYTES, type Put } from "./engine.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
-type Driver<Statement> = new (file: string) => SqliteDatabase<Statement>;
-
-export interface SqliteDatabase<Statement = unknown> {
+export interface SqliteDatabase {
   exec(source: string): unknown;
-  prepare(source: string): SqliteStatement & Statement;
+  prepare(source: string): SqliteStatement;
   close(): void;
 }
 
@@ -17,42 +15,19 @@ interface SqliteStatement {
   get(...values: readonly unknown[]): unknown;
   run(...values: readonly unknown[]): unknown;
   all(...values: readonly unknown[]): unknown[];
+  setReturnArrays(isOn: boolean): void;
 }
 
 export interface NodeSqlite {
-  readonly DatabaseSync: Driver<{ setReturnArrays(isOn: boolean): void }>;
-}
-
-/** Each driver has its own way to return rows without their column names, which is faster. */
-interface Reads {
-  readonly get: (key: string) => Buffer | undefined;
-  readonly range: SqliteStatement;
+  readonly DatabaseSync: new (file: string) => SqliteDatabase;
 }
 
 const SELECT = "SELECT v FROM kv WHERE k = ?";
 const RANGE = "SELECT k, v FROM kv WHERE k >= ? ORDER BY k LIMIT ?";
 
-export function openBetterSqlite(settings: EngineSettings): Engine {
-  const Database = loadPeer("better-sqlite3") as Driver<
-    Record<"pluck" | "raw", () => SqliteStatement>
-  >;
-  const db = open(Database, settings);
-  const select = db.prepare(SELECT).pluck();
-  const get = (key: string) => select.get(key) as Buffer | undefined;
-  return engineOf(db, settings, { get, range: db.prepare(RANGE).raw() });
-}
-
-export function openNodeSqlite(settings: EngineSettings): Engine {
+function open(settings: EngineSettings): SqliteDatabase {
   const { DatabaseSync } = loadPeer("node:sqlite") as NodeSqlite;
-  const db = open(DatabaseSync, settings);
-  const [select, range] = [db.prepare(SELECT), db.prepare(RANGE)];
-  for (const statement of [select, range]) statement.setReturnArrays(true);
-  const get = (key: string) => (select.get(key) as [Buffer] | undefined)?.[0];
-  return engineOf(db, settings, { get, range });
-}
-
-function open<Statement>(Database: Driver<Statement>, settings: EngineSettings) {
-  const db = new Database(join(settings.directory, "data.db"));
+  const db = new DatabaseSync(join(settings.directory, "data.db"));
   // Only matters when several processes write.
   db.exec("PRAGMA busy_timeout = 60000");
   db.exec("PRAGMA journal_mode = WAL");
@@ -63,7 +38,12 @@ function open<Statement>(Database: Driver<Statement>, settings: EngineSettings) 
   return db;
 }
 
-function engineOf(db: SqliteDatabase, settings: EngineSettings, { get, range }: Reads): Engine {
+export function openNodeSqlite(settings: EngineSettings): Engine {
+  const db = open(settings);
+  const [select, range] = [db.prepare(SELECT), db.prepare(RANGE)];
+  // Rows without their column names are faster.
+  for (const statement of [select, range]) statement.setReturnArrays(true);
+  const get = (key: string) => (select.get(key) as [Buffer] | undefined)?.[0];
   const [begin, commit] = [db.prepare("BEGIN"), db.prepare("COMMIT")];
   const transaction =
     <Argument>(work: (argument: Argument) => void) =>
@@ -73,12 +53,8 @@ function engineOf(db: SqliteDatabase, settings: EngineSettings, { get, range }: 
       commit.run();
     };
   const upsert = db.prepare("INSERT OR REPLACE INTO kv (k, v) VALUES (?, ?)");
-  const remove = db.prepare("DELETE FROM kv WHERE k = ?");
   const write = transaction((puts: readonly Put[]) => {
     for (const { key, value } of puts) upsert.run(key, value);
-  });
-  const removeAll = transaction((keys: readonly string[]) => {
-    for (const key of keys) remove.run(key);
   });
   const batcher = new TurnBatcher(write);
   const update = db.prepare("UPDATE kv SET v = ? WHERE k = ?");
@@ -95,7 +71,6 @@ function engineOf(db: SqliteDatabase, settings: EngineSettings, { get, range }: 
     getSync: get,
     put: (key, value) => batcher.put(key, value),
     load: async (puts) => write(puts),
-    removeAll: async (keys) => removeAll(keys),
     scan: (from, limit) => range.all(from, limit).length,
     async sync() {
       db.exec("PRAGMA wal_checkpoint(TRUNCATE)");

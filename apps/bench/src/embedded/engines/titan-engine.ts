@@ -24,17 +24,11 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
   return {
     getSync: (key) => store.getSync(key),
     get: (key) => store.get(key),
-    async getMany(keys) {
-      let found = 0;
-      for (const value of await store.getMany(keys)) if (value !== undefined) found += 1;
-      return found;
-    },
     put: (key, value) => store.put(key, value),
     // The store itself batches the puts of one event loop iteration.
     putTurn: (puts) => Promise.all(puts.map(({ key, value }) => store.put(key, value))),
     transfer: transferIn(store),
     load: (puts) => store.batch(puts.map(({ key, value }) => ({ type: "put", key, value }))),
-    removeAll: (keys) => store.batch(keys.map((key) => ({ type: "delete", key }))),
     scan: (gte, limit) => countRows(store.entriesSync({ gte, limit })),
     readIndex(keys) {
       let count = 0;

@@ -1,7 +1,5 @@
-/** What opening, closing and recovering cost. */
+/** What opening and closing cost. */
 
-import { readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
 import { syncDirectory } from "../disk.js";
 import type { KeySpace } from "../key-space.js";
 import { assertCount, type PhaseRun } from "./phase.js";
@@ -50,27 +48,4 @@ export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
   assertCount(again.getSync(key)?.length ?? 0, job.valueBytes, "bytes read");
   const reopenMs = performance.now() - closedAt;
   return { closeMs: closedAt - startedAt, reopenMs };
-};
-
-/**
- * Measures the longest event loop stall while the index is rebuilt. It first deletes the files that
- * a clean close writes, to simulate a crash.
- */
-export const runRecovery: PhaseRun = async ({ job, open }) => {
-  const dataFiles = (await readdir(job.directory)).filter((name) => name.endsWith(".data")).sort();
-  const newestHint = dataFiles.slice(-1).map((name) => name.replace(".data", ".hint"));
-  for (const name of ["keydir.image", ...newestHint]) {
-    await rm(join(job.directory, name), { force: true });
-  }
-  let stallMs = 0;
-  let tickedAt = performance.now();
-  const tick = (): void => {
-    const now = performance.now();
-    stallMs = Math.max(stallMs, now - tickedAt);
-    tickedAt = now;
-  };
-  const timer = setInterval(tick, 1);
-  await open({ hasIndexImage: false }).finally(() => clearInterval(timer));
-  tick();
-  return { stallMs };
 };

@@ -1,7 +1,5 @@
 /** Point reads and scans. Each key is a fresh string, made before the clock runs. */
 
-import { closeSync, openSync, readdirSync, readSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { measure } from "../../load.js";
 import { type Engine, PEER_CACHE_BYTES } from "../engines/engine.js";
 import type { KeyChoice } from "../job.js";
@@ -19,7 +17,6 @@ import {
 
 /** Reads between two checks of the clock. */
 const CHUNK_KEYS = 8192;
-const MANY_KEYS = 100;
 
 /** `get` of present or missing keys. */
 export const runRead: PhaseRun<"read"> = async (context, phase) => {
@@ -36,28 +33,6 @@ export const runRead: PhaseRun<"read"> = async (context, phase) => {
   });
   return { opsPerSecond };
 };
-
-/** `getMany` of 100 uniform keys; counts keys. */
-export const runGetMany: PhaseRun<"get-many"> = async (context, phase) => {
-  const { job } = context;
-  const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
-  const nextKeys = keyChunks(context, "uniform");
-  if (phase.cache === "all") await readAll(context, engine);
-  const opsPerSecond = await chunkRate(job, WARM_UP_SHARE, nextKeys, async (keys) => {
-    for (let from = 0; from < keys.length; from += MANY_KEYS) {
-      const asked = keys.slice(from, from + MANY_KEYS);
-      const found = await (engine.getMany?.(asked) ?? countFound(engine, asked));
-      assertCount(found, asked.length, "keys found");
-    }
-  });
-  return { opsPerSecond };
-};
-
-function countFound({ getSync }: Engine, keys: readonly string[]): number {
-  let found = 0;
-  for (const key of keys) if (getSync(key) !== undefined) found += 1;
-  return found;
-}
 
 function keyChunks({ job, keySpace, random }: PhaseContext, keys: KeyChoice) {
   const first = keys === "missing" ? job.keys : 0;
@@ -104,36 +79,4 @@ export const runScan: PhaseRun = async (context) => {
   await measure(scan, 1, job.seconds * WARM_UP_SHARE * 1000);
   const { opsPerSecond } = await measure(scan, 1, job.seconds * 1000);
   return { firstMs, rowsPerSecond: opsPerSecond * ROWS };
-};
-
-/** A record of Titan has this much beside its key and value. */
-const RECORD_HEADER_BYTES = 24;
-
-/**
- * Measures the cost of the read alone: one `fs.readSync` of a record's size, from a random offset
- * in the data files into an existing buffer. No store that makes a system call for each value can
- * be faster in Node.
- */
-export const runReadFloor: PhaseRun = async (context) => {
-  const { job, random } = context;
-  const size = RECORD_HEADER_BYTES + 16 + job.valueBytes;
-  const files = readdirSync(job.directory)
-    .filter((name) => name.endsWith(".data"))
-    .map((name) => join(job.directory, name))
-    .map((path) => ({ descriptor: openSync(path, "r"), slots: statSync(path).size / size - 1 }))
-    .filter(({ slots }) => slots >= 1);
-  const into = Buffer.alloc(size);
-  const nextPlaces = () =>
-    Array.from({ length: CHUNK_KEYS }, () => {
-      const file = files[random.nextInt(files.length)];
-      if (file === undefined) throw new Error("no data files to read");
-      return { descriptor: file.descriptor, at: size * random.nextInt(Math.floor(file.slots)) };
-    });
-  const opsPerSecond = await chunkRate(job, WARM_UP_SHARE, nextPlaces, (places) => {
-    let bytes = 0;
-    for (const { descriptor, at } of places) bytes += readSync(descriptor, into, 0, size, at);
-    assertCount(bytes, CHUNK_KEYS * size, "bytes read");
-  });
-  for (const { descriptor } of files) closeSync(descriptor);
-  return { opsPerSecond };
 };

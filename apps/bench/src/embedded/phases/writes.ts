@@ -1,4 +1,4 @@
-/** Bulk loads, durable puts, removals, and the space that overwriting leaves. */
+/** Bulk loads, durable puts, and the space that overwriting leaves. */
 
 import { measure, pick } from "../../load.js";
 import { allocatedBytes } from "../disk.js";
@@ -72,31 +72,6 @@ export const runDurablePut: PhaseRun<"durable-put"> = async (
   await measure(put, callers, (job.seconds * 1000) / 4, 16);
   const { opsPerSecond } = await measure(put, callers, job.seconds * 1000, 16);
   return { opsPerSecond };
-};
-
-/**
- * The removal phase stops after this many times `seconds`, even if a slow store has not removed
- * everything.
- */
-const LIMIT_FACTOR = 4;
-
-/** Removes keys in no order, in batches, and makes that durable once at the end. */
-export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
-  const engine = await open();
-  const stride = coprimeTo(job.keys);
-  let elapsedMs = 0;
-  let removed = 0;
-  while (removed < job.keys && elapsedMs < job.seconds * 1000 * LIMIT_FACTOR) {
-    const count = Math.min(engine.batchOperations ?? BATCH_OPERATIONS, job.keys - removed);
-    const first = removed;
-    const keys = Array.from({ length: count }, (_, index) =>
-      keySpace.key(((first + index) * stride) % job.keys),
-    );
-    elapsedMs += await durationMs(() => engine.removeAll(keys));
-    removed += count;
-  }
-  elapsedMs += await durationMs(() => engine.sync());
-  return { opsPerSecond: (removed / elapsedMs) * 1000 };
 };
 
 const OVERWRITES = 5;
