@@ -3,7 +3,7 @@
  * time of 30 ms. After a conflict, a transaction queues for its *turn* at the key. Some cases freeze
  * clients or change the leader. Time is virtual, so the figures repeat exactly.
  */
-import type { ClusterPlan } from "./cluster/cluster-plan.js";
+import { faultlessPlan } from "./cluster/cluster-plan.js";
 import { loadRelease } from "./cluster/release.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { SimCluster } from "./cluster/sim-cluster.js";
@@ -12,23 +12,7 @@ import { shardsLed, unsettled } from "./placement-check.js";
 
 const ONE_WAY_MS = 15;
 const SALES = 32;
-const PLAN: ClusterPlan = {
-  seed: 1,
-  nodes: 3,
-  founding: "peers",
-  startsEarly: false,
-  isUpgrade: false,
-  isLong: false,
-  latencyMs: 1,
-  settings: { shards: 1, replicationFactor: 3, auditInterval: 0 },
-  cacheBytes: 0,
-  log: { segmentBytes: 2 ** 20, maxBatchBytes: 2 ** 19 },
-  store: {},
-  ticks: {},
-  compaction: {},
-  faults: [],
-  burstsMs: [],
-};
+const PLAN = faultlessPlan(1, 3, { shards: 1, replicationFactor: 3, auditInterval: 0 });
 
 interface Sale {
   readonly clients: readonly SimClient[];

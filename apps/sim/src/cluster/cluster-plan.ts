@@ -82,3 +82,28 @@ export interface ClusterPlan {
   /** Clients call mostly around these times, in ascending order. */
   readonly burstsMs: readonly number[];
 }
+
+/** Returns the plan of a cluster without faults, for runs that measure something. */
+export function faultlessPlan(
+  seed: number,
+  nodes: number,
+  settings: ClusterPlan["settings"],
+): ClusterPlan {
+  return {
+    seed,
+    nodes,
+    founding: "peers",
+    startsEarly: false,
+    isUpgrade: false,
+    isLong: false,
+    latencyMs: 1,
+    settings,
+    cacheBytes: 0,
+    log: { segmentBytes: 2 ** 20, maxBatchBytes: 2 ** 19 },
+    store: {},
+    ticks: {},
+    compaction: {},
+    faults: [],
+    burstsMs: [],
+  };
+}

@@ -3,7 +3,7 @@
  * of link delayed, the duration of a call is a multiple of that delay.
  */
 import type { ClientOptions } from "@titan/client";
-import type { ClusterPlan } from "../cluster/cluster-plan.js";
+import { type ClusterPlan, faultlessPlan } from "../cluster/cluster-plan.js";
 import { loadRelease, type Release } from "../cluster/release.js";
 import { SimClient } from "../cluster/sim-client.js";
 import { SimCluster } from "../cluster/sim-cluster.js";
@@ -105,22 +105,6 @@ async function count(
 }
 
 function planOf(nodes: number): ClusterPlan {
-  return {
-    seed: 1,
-    nodes,
-    founding: "peers",
-    startsEarly: false,
-    isUpgrade: false,
-    isLong: false,
-    collections: [],
-    latencyMs: 1,
-    settings: { shards: 8, replicationFactor: 3, auditInterval: 0 },
-    cacheBytes: 0,
-    log: { segmentBytes: 2 ** 20, maxBatchBytes: 2 ** 19 },
-    store: {},
-    ticks: {},
-    compaction: {},
-    faults: [],
-    burstsMs: [],
-  };
+  const settings = { shards: 8, replicationFactor: 3, auditInterval: 0 };
+  return { ...faultlessPlan(1, nodes, settings), collections: [] };
 }

@@ -2,7 +2,7 @@
  * Measures the overhead of a cluster of a given size: idle, under light load, when a machine fails,
  * and when it grows by 10 %. The figures are returned as the run's counts.
  */
-import type { ClusterPlan } from "../cluster/cluster-plan.js";
+import { type ClusterPlan, faultlessPlan } from "../cluster/cluster-plan.js";
 import { FIRST_SHARD_GROUP, META_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import { type Releases, SimCluster } from "../cluster/sim-cluster.js";
@@ -59,23 +59,7 @@ function progressOf({ world, replicas }: SimCluster, phase: string): string {
 }
 
 function planOf(seed: number, { nodes, shards }: Size): ClusterPlan {
-  return {
-    seed,
-    nodes,
-    founding: "peers",
-    startsEarly: false,
-    isUpgrade: false,
-    isLong: false,
-    latencyMs: 1,
-    settings: { shards, replicationFactor: 3, leaderPlacement: "even" },
-    cacheBytes: 0,
-    log: { segmentBytes: 2 ** 20, maxBatchBytes: 2 ** 19 },
-    store: {},
-    ticks: {},
-    compaction: {},
-    faults: [],
-    burstsMs: [],
-  };
+  return faultlessPlan(seed, nodes, { shards, replicationFactor: 3, leaderPlacement: "even" });
 }
 
 /** @returns the seconds until the cluster was settled permanently */
