@@ -6,9 +6,11 @@
  * them may have crashed the worker. The job then gets an *extra* attempt, which runs alone.
  *
  * For example, eight jobs are interrupted in all four attempts, because one of them crashes the
- * worker. Each then runs alone. The faulty job is interrupted again and becomes a dead letter. If
- * one of the others throws, its four interruptions are *excused*, so it still has all its retries.
- * With `countInterruptions: false`, interruptions are excused from the first attempt on.
+ * worker. Each then runs alone. The faulty job is interrupted again and becomes a dead letter, and
+ * the others succeed.
+ *
+ * With `countInterruptions: false`, a job that throws also gets an extra attempt for each
+ * interrupted one.
  */
 import type { QueueContext } from "./queue-context.js";
 import { type JobFields, MAX_EXTRA_ATTEMPTS } from "./queue-keys.js";
@@ -35,25 +37,23 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
   const { backoffMs, countInterruptions } = context;
   const allowed = backoffMs.length + 1;
   const extras = job.attempts - allowed;
-  // Release 0.5.0 stores no state. In that release, only an interruption can leave a job in the
-  // queue with no attempts remaining.
-  const state = job.state ?? (extras >= 0 ? "shared" : "waiting");
-  const isInterrupted = state !== "waiting";
+  const isInterrupted = job.state === "shared" || job.state === "alone";
   const interruptions = Math.min(job.interruptions + (isInterrupted ? 1 : 0), MAX_EXTRA_ATTEMPTS);
   // A program that allows no retries relies on its handler not being called again.
   const allowsExtras = allowed > 1;
-  const hasExtraAttempt = extras > 0 || (extras === 0 && isInterrupted);
-  const counted = job.attempts - (hasExtraAttempt || !countInterruptions ? interruptions : 0);
+  const counted = job.attempts - (countInterruptions ? 0 : interruptions);
   if (extras < 0) {
     const recordsAlone = allowsExtras && extras === -1;
     return { interruptions, recordsAlone, isolationLeases: 0, pauseMs: backoffMs[counted] };
   }
 
-  if (!isInterrupted && counted >= allowed) {
+  if (job.state === "waiting" && counted >= allowed) {
     const reason = "the last attempt failed, and this worker's backoffMs allows no further one";
     return refuse(reason, interruptions);
   }
-  if (state === "alone" || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) {
+  // Release 0.5.0 stores no state, so nothing shows that other jobs ran beside its last attempt.
+  const wasAlone = (job.state ?? "alone") === "alone";
+  if (wasAlone || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) {
     return refuse(UNFINISHED, interruptions);
   }
   return {

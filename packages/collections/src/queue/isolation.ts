@@ -7,8 +7,7 @@
  * `isolationMs` of both. So a handler that hangs, or that awaits another job, causes no deadlock.
  *
  * If the key of the running job says that it is alone, the next job also waits until that key is
- * corrected, for at most the shortest lease. Otherwise a crash of the second job would be
- * attributed to the first.
+ * corrected, since a crash of the second job would otherwise be attributed to the first.
  */
 import { waitFor } from "@titan/platform";
 import type { QueueClock } from "./ports.js";
@@ -34,6 +33,11 @@ interface WorkerSettings {
  */
 const SYSTEM_CLOCK = Symbol.for("titan.systemClock");
 const THIS_PROCESS = {};
+/**
+ * The longest wait for the correction of a lone job's key. It is short, so that an outage of that
+ * job's store does not hold up the queues of other stores.
+ */
+const MAX_CORRECTION_MS = 500;
 
 const instances = new WeakMap<object, Isolation>();
 
@@ -174,7 +178,7 @@ export class Isolation {
     if (untilMs <= nowMs && this.#alone !== undefined) {
       if (this.#alone.askedAtMs === undefined) this.#alone.run.share();
       this.#alone.askedAtMs ??= nowMs;
-      untilMs = this.#alone.askedAtMs + this.shortestLeaseMs;
+      untilMs = this.#alone.askedAtMs + MAX_CORRECTION_MS;
     }
     return Math.ceil(untilMs - nowMs);
   }

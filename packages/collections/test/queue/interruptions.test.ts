@@ -148,7 +148,7 @@ test("a handler can await another job in the last attempt of an interrupted job"
 
 test("a job gets at most seven extra attempts", async () => {
   const { db, settle } = await manualStore();
-  const queue = await openQueue(db, "q", { backoffMs: [0] });
+  const queue = await openQueue(db, "q", { backoffMs: [0], countInterruptions: false });
   for (const attempts of [8, 9]) {
     const id = String(attempts).repeat(32);
     await db.put(`q~queue{q}#job#000000000000005#${id}#000${attempts}#e5170000`, String(attempts));
@@ -172,11 +172,36 @@ test.each([1, 3])(
   },
 );
 
-test("jobs keep their retries if another job's crashes have interrupted all their attempts", async () => {
-  const { add, start, finish, log } = await setUp([0, 0]);
-  await add(faulty, ...healthy(3, { failures: 2 }));
+test("a job whose extra attempt throws becomes a dead letter with that error", async () => {
+  const { add, start, finish } = await setUp([0, 0]);
+  await add(faulty, { name: "failing", failures: 9 });
   await start({ q: 4 });
-  expect([await finish(), log.succeeded.length]).toMatchObject([[{ job: faulty }], 3]);
+  expect(await finish()).toMatchObject([
+    { job: faulty },
+    { attempts: 3, error: "Error: failure 1" },
+  ]);
+});
+
+test("a job whose last attempt a 0.5.0 worker did not finish gets no extra attempt", async () => {
+  const { db, start, finish, log } = await setUp([0, 0]);
+  await db.put(SUSPECT_KEY.replace("#e512", "#00c0"), JSON.stringify(faulty));
+  await start({ q: 1 });
+  expect([await finish(), log.crashes]).toMatchObject([[{ attempts: 3, error: UNFINISHED }], 0]);
+});
+
+test("an outage during a job's last attempt delays the queues of other stores only briefly", async () => {
+  const { db, advance, settle } = await manualStore();
+  let isDown = false;
+  const remote = intercepted(db, (_, call) => (isDown ? new Promise(() => {}) : call()));
+  await db.put(SUSPECT_KEY, "0");
+  startWorker(await openQueue(remote, "q", { backoffMs: [0, 0, 0] }), hang);
+  await settle();
+  isDown = true;
+  const other = await openQueue(db, "other");
+  const worker = startWorker(other);
+  await other.add("job");
+  await advance(1000, 100);
+  expect(worker.jobs()).toEqual(["job"]);
 });
 
 test("countInterruptions must be a boolean", async () => {
@@ -253,11 +278,11 @@ test("handlers that hang delay other jobs only for a limited time", async () => 
   expect(log.succeeded).toEqual(["later"]);
 });
 
-test("a job whose attempts a 0.5.0 worker used up is not claimed until it can run in isolation", async () => {
+test("a job that needs an extra attempt is not claimed until it can run in isolation", async () => {
   const { db, settle } = await manualStore();
   const queue = await openQueue(db, "q", { leaseMs, backoffMs: [0] });
   const keys = ["1", "2"].map(
-    (id) => `q~queue{q}#job#000000000000005#${id.repeat(32)}#0002#00c0ffee`,
+    (id) => `q~queue{q}#job#000000000000005#${id.repeat(32)}#0002#e510ffee`,
   );
   for (const key of keys) await db.put(key, "0");
   const { open, opened } = gate();
