@@ -48,9 +48,10 @@ function minoritiesOf(count: number): number[][] {
   ).filter(({ length }) => length > 0 && 2 * length < count);
 }
 
-const hostsOf = (nodes: readonly MapNode[]) => new Set(nodes.map((one) => one.raftAddr[0])).size;
-const zonesOf = (nodes: readonly MapNode[]) =>
-  new Set(nodes.map(({ zone, raftAddr }) => zone || raftAddr[0])).size;
+const hostOf = ({ raftAddr }: MapNode) => raftAddr[0];
+const zoneOf = (node: MapNode) => node.zone || hostOf(node);
+const hostsOf = (nodes: readonly MapNode[]) => new Set(nodes.map(hostOf)).size;
+const zonesOf = (nodes: readonly MapNode[]) => new Set(nodes.map(zoneOf)).size;
 const activeOf = ({ map }: ToyCluster) => map.nodes.filter(({ state }) => state === "active");
 
 function checkOutage(cluster: ToyCluster): void {
@@ -58,7 +59,10 @@ function checkOutage(cluster: ToyCluster): void {
   const active = activeOf(cluster);
   const live = active.filter(({ number }) => !cluster.down.has(number));
   const canHeal = live.length >= factor;
-  const lacksHost = hostsOf(live) < Math.min(factor, hostsOf(active));
+  const needsSilent = [hostOf, zoneOf].some((domainOf) => {
+    const domains = new Set(live.map(domainOf));
+    return domains.size < factor && active.filter((one) => !domains.has(domainOf(one))).length > 1;
+  });
   const repairable = [...cluster.facts().shards.keys()];
   const plan = settle(cluster);
   const counts = liveReplicas(cluster);
@@ -72,8 +76,7 @@ function checkOutage(cluster: ToyCluster): void {
   const isDraining = cluster.map.nodes.some(({ state }) => state === "draining");
   const isStuck = isDraining || counts.some((count) => count < Math.min(factor, active.length));
   assert.ok(!isStuck || plan.type === "wait", "the balancer says that all is in its place");
-  const lacksZone = zonesOf(live) < Math.min(factor, zonesOf(active));
-  if (!canHeal || (active.length - live.length > 1 && (lacksHost || lacksZone))) {
+  if (!canHeal || needsSilent) {
     assert.equal(activeOf(cluster).length, active.length, "a needed node was removed");
   } else if (repairable.length === counts.length) {
     assert.equal(plan.type, "even", "a replaced node was not removed");

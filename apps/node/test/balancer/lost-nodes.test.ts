@@ -229,6 +229,14 @@ test.each([
   },
 );
 
+test("the only node of a zone is removed even if a node without its replicas is lost too", () => {
+  const cluster = clusterOf({ hosts: "abcde", zones: "xxyyz" }, 1);
+  const spare = [1, 2].find((node) => !cluster.shards[0]!.voters.includes(node))!;
+  lose(cluster, [spare, 5]);
+  expect(settle(cluster).type).toBe("even");
+  expect([spare, 5].map((node) => cluster.map.nodes[node - 1]?.state)).toEqual(["left", "left"]);
+});
+
 test.each([
   [{ hosts: "aabbcc" }, [5, 6]],
   [{ hosts: "aabbcc", zones: "xxyyzz" }, [5, 6]],

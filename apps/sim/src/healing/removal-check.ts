@@ -29,15 +29,15 @@ export function watchRemovals(cluster: SimCluster, down: readonly SimNode[]): vo
 }
 
 /**
- * Returns the nodes of zones that are entirely down, if several nodes are down and the other zones
- * are fewer than the replication factor.
+ * Returns the nodes of zones that are entirely down, if they are several and the other zones are
+ * fewer than the replication factor.
  */
 function nodesOfNeededZones(cluster: SimCluster, down: readonly SimNode[]): SimNode[] {
   const active = activeNodes(cluster);
-  const live = active.filter((node) => !down.includes(node));
-  if (active.length - live.length < 2 || countZones(live) >= factorOf(cluster)) return [];
-  return active.filter((node) => {
+  if (countZones(active.filter((node) => !down.includes(node))) >= factorOf(cluster)) return [];
+  const nodes = active.filter((node) => {
     const zone = active.filter((other) => zoneOf(other) === zoneOf(node));
     return zone.every((other) => down.includes(other));
   });
+  return nodes.length > 1 ? nodes : [];
 }

@@ -30,7 +30,7 @@ export const HEALING_BUGS: readonly PlantedBug[] = inPart("healing", [
   {
     name: "needed-zone-is-removed",
     file: `${BALANCER}/lost-nodes.ts`,
-    before: "countZones(respondingNodes(facts)) < needed",
+    before: "lacksDomain(facts, ({ number }) => zoneOf(facts.map, number))",
     after: "false",
     needs: ["lasting outage"],
     appliesTo: hasThreeZones,

@@ -13,7 +13,7 @@ import {
   presentNodes,
 } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
-import { countHosts, zoneOf } from "../../model/map/zones.js";
+import { hostOfNode, zoneOf } from "../../model/map/zones.js";
 import { NO_OUTAGE, type Outage } from "../control/outage.js";
 import type { ClusterFacts, PlanOptions } from "./facts.js";
 import { awaitedHandover } from "./quorum-gates.js";
@@ -38,14 +38,27 @@ export function lacksNodes(facts: ClusterFacts): boolean {
 }
 
 /**
- * Whether several nodes are silent, and the others are on too few hosts to keep a shard's replicas
- * apart. That delays the removal of a node but not the rebuild, because two replicas on one host
- * are better than a missing replica.
+ * Whether the responding nodes lack a host that they need to keep a shard's replicas apart. That
+ * delays the removal of a node but not the rebuild, because two replicas on one host are better
+ * than a missing replica.
  */
 export function lacksHost(facts: ClusterFacts): boolean {
-  if (!areSeveralSilent(facts)) return false;
-  const needed = Math.min(facts.map.replicationFactor, countHosts(activeNodes(facts)));
-  return countHosts(respondingNodes(facts)) < needed;
+  return lacksDomain(facts, hostOfNode);
+}
+
+/** Whether the responding nodes lack a zone that they need to keep a shard's replicas apart. */
+export function lacksZone(facts: ClusterFacts): boolean {
+  return lacksDomain(facts, ({ number }) => zoneOf(facts.map, number));
+}
+
+/**
+ * Whether fewer failure domains respond than there are replicas, and the silent domains have several
+ * nodes. A single node is removed even then, because scripts for earlier releases wait for that.
+ */
+function lacksDomain(facts: ClusterFacts, domainOf: (node: MapNode) => string): boolean {
+  const responding = new Set(respondingNodes(facts).map(domainOf));
+  const missing = activeNodes(facts).filter((node) => !responding.has(domainOf(node)));
+  return missing.length > 1 && responding.size < facts.map.replicationFactor;
 }
 
 /**
@@ -60,27 +73,6 @@ function isUpgraded({ map, reports }: ClusterFacts, overdue: readonly number[]):
     if (level !== undefined) return level >= FEATURE_LEVELS.healing;
     return state === "draining" || overdue.includes(number);
   });
-}
-
-/**
- * Whether several nodes are silent, and the others are in too few zones to keep a shard's replicas
- * apart.
- */
-export function lacksZone(facts: ClusterFacts): boolean {
-  if (!areSeveralSilent(facts)) return false;
-  const { map } = facts;
-  const countZones = (nodes: readonly MapNode[]): number =>
-    new Set(nodes.map(({ number }) => zoneOf(map, number))).size;
-  const needed = Math.min(map.replicationFactor, countZones(activeNodes(facts)));
-  return countZones(respondingNodes(facts)) < needed;
-}
-
-/**
- * A single lost node is removed even if it was the only one of its zone or host, because scripts
- * for earlier releases wait for that.
- */
-function areSeveralSilent(facts: ClusterFacts): boolean {
-  return activeNodes(facts).length - respondingNodes(facts).length > 1;
 }
 
 export function shardsWithoutMajority({

@@ -19,9 +19,12 @@ export function nodeOn(number: number, host: string, zone = "") {
   return toyNode(number, { raftAddr: `${host}:${8000 + number}`, zone });
 }
 
-export function clusterOf({ hosts, zones = "", factor = 3, level = FEATURE_LEVEL }: Layout) {
+export function clusterOf(
+  { hosts, zones = "", factor = 3, level = FEATURE_LEVEL }: Layout,
+  shards = 8,
+) {
   const nodes = hosts.split("").map((host, at) => nodeOn(at + 1, host, zones.charAt(at).trim()));
-  const cluster = new ToyCluster(nodes, 8, factor);
+  const cluster = new ToyCluster(nodes, shards, factor);
   cluster.map = { ...cluster.map, virtualNodes: 2, featureLevel: level };
   assert.equal(settle(cluster).type, "even");
   cluster.moves = 0;
