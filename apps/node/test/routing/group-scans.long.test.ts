@@ -10,7 +10,7 @@ import { servePeers } from "../../src/routing/shard-access.js";
 import { RowScan } from "../../src/shard/shard-scan.js";
 import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
-import { ShardWorld } from "../support/shard-world.js";
+import { runUntilSettled, ShardWorld } from "../support/shard-world.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
 
 const NOTHING = new Uint8Array(0);
@@ -67,12 +67,7 @@ function rowsOf(pages: readonly MergedPage[], field: "key" | "value" = "key"): s
   return pages.flatMap(({ entries }) => entries.map((one) => Buffer.from(one[field]).toString()));
 }
 
-async function settled<Result>(promise: Promise<Result>): Promise<Result> {
-  const state = { isDone: false };
-  void Promise.allSettled([promise]).then(() => (state.isDone = true));
-  while (!state.isDone) await Promise.all(worlds.map((world) => world.run(1)));
-  return promise;
-}
+const settled = <Result>(promise: Promise<Result>) => runUntilSettled(worlds, 1, promise);
 
 test.each([4, 1, 0])(
   "with %i local shards, a scan returns the same pages as a single sorted list would",

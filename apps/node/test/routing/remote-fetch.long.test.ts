@@ -10,7 +10,7 @@ import { BufferedStore } from "../../src/shard/state/buffered-store.js";
 import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { KV_LIMITS } from "../support/kv-limits.js";
-import { ShardWorld } from "../support/shard-world.js";
+import { runUntilSettled, ShardWorld } from "../support/shard-world.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
 
 const NOTHING = new Uint8Array(0);
@@ -73,12 +73,7 @@ async function open(place: keyof typeof PLACES, responseBytes = KV_LIMITS.respon
   return { read, write, worldOf, replicas, onCall, sent };
 }
 
-async function settled<Result>(promise: Promise<Result>): Promise<Result> {
-  const state = { isDone: false };
-  void Promise.allSettled([promise]).then(() => (state.isDone = true));
-  while (!state.isDone) await Promise.all(worlds.map((world) => world.run(5)));
-  return promise;
-}
+const settled = <Result>(promise: Promise<Result>) => runUntilSettled(worlds, 5, promise);
 
 test("a page takes two calls to each peer, and ends at its limit of rows or bytes", async () => {
   const { read, onCall } = await open("spread");

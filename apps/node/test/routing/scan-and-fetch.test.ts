@@ -5,7 +5,7 @@ import type { RequestScope } from "../../src/model/request-scope.js";
 import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { KV_LIMITS } from "../support/kv-limits.js";
-import { ShardWorld } from "../support/shard-world.js";
+import { runUntilSettled, ShardWorld } from "../support/shard-world.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
 
 const NOTHING = new Uint8Array(0);
@@ -60,12 +60,7 @@ async function open({ tag = "", here = 4, responseBytes = KV_LIMITS.responseByte
   return { read, write, bytes, worldOf, replicas, beforeValidation };
 }
 
-async function settled<Result>(promise: Promise<Result>): Promise<Result> {
-  const state = { isDone: false };
-  void Promise.allSettled([promise]).then(() => (state.isDone = true));
-  while (!state.isDone) await Promise.all(worlds.map((world) => world.run(5)));
-  return promise;
-}
+const settled = <Result>(promise: Promise<Result>) => runUntilSettled(worlds, 5, promise);
 
 test.each(["", "{t}"])("a page ends at its limit of rows or bytes (tag %j)", async (tag) => {
   const { read, write, bytes } = await open({ tag });

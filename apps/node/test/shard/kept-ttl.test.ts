@@ -3,18 +3,13 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { readKeys } from "../../src/shard/shard-reads.js";
-import { MachineFixture } from "../support/shard-machine.js";
+import { crashed, MachineFixture } from "../support/shard-machine.js";
 import { decide, finish, prepare, put, remove } from "../support/transaction-commands.js";
 
 const keep = (key: string, ttlMs = 0) => ({ ...put(key, "new", ttlMs), keepTtl: true });
 
 function entryOf({ machine }: MachineFixture, key: string) {
   return readKeys(machine, 1, [Buffer.from(key)])[0]?.entry;
-}
-
-async function crashed(fixture: MachineFixture): Promise<MachineFixture> {
-  await fixture.machine.sync();
-  return MachineFixture.open(fixture.fileSystem.crash(), {}, fixture.log);
 }
 
 test.each(["home", "participant"])(

@@ -11,7 +11,7 @@ import {
 import { readKeys } from "../../src/shard/shard-reads.js";
 import { MAX_PREPARED } from "../../src/shard/state/prepared-table.js";
 import { lastCommitOf } from "../../src/shard/state/transaction-records.js";
-import { MachineFixture } from "../support/shard-machine.js";
+import { crashed, MachineFixture } from "../support/shard-machine.js";
 import {
   decide,
   finish,
@@ -46,11 +46,6 @@ function events({ machine }: MachineFixture, from = 0): string[] {
     ({ kind, key, value, revision }) =>
       `${kind} ${Buffer.from(key).toString()}=${Buffer.from(value).toString()} @${revision}`,
   );
-}
-
-async function crashed(before: MachineFixture): Promise<MachineFixture> {
-  await before.machine.sync();
-  return MachineFixture.open(before.fileSystem.crash(), {}, before.log);
 }
 
 describe("a shard that participates in a transaction", () => {

@@ -112,3 +112,9 @@ export class MachineFixture {
 async function* inPieces(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += 1000) yield bytes.subarray(at, at + 1000);
 }
+
+/** Syncs the machine, cuts the power, and opens the machine again. */
+export async function crashed(before: MachineFixture): Promise<MachineFixture> {
+  await before.machine.sync();
+  return MachineFixture.open(before.fileSystem.crash(), {}, before.log);
+}

@@ -261,3 +261,15 @@ function agreedTime(clock: ManualClock): ClusterClock {
   time.agree(new Set());
   return time;
 }
+
+/** Runs all `worlds` in steps of `stepMs` until `promise` has settled. */
+export async function runUntilSettled<Result>(
+  worlds: readonly ShardWorld[],
+  stepMs: number,
+  promise: Promise<Result>,
+) {
+  const state = { isDone: false };
+  void Promise.allSettled([promise]).then(() => (state.isDone = true));
+  while (!state.isDone) await Promise.all(worlds.map((world) => world.run(stepMs)));
+  return promise;
+}

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Bitcask } from "../../src/index.js";
+import { collect } from "./store-fixture.js";
 
 let directory: string;
 beforeEach(async () => {
@@ -13,12 +14,6 @@ afterEach(async () => {
 });
 
 const text = (bytes: Uint8Array | undefined) => bytes && Buffer.from(bytes).toString();
-
-async function collect<T>(source: AsyncIterable<T>): Promise<T[]> {
-  const all: T[] = [];
-  for await (const item of source) all.push(item);
-  return all;
-}
 
 describe("a store on a real disk", () => {
   test("returns stored values after it is reopened", async () => {

@@ -1,17 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { type Entry, entryBytes, NO_BYTES } from "./entry.js";
+import { entries } from "../../test/support/entries.js";
+import { entryBytes, NO_BYTES } from "./entry.js";
 import { toLogIndex, toTerm } from "./ids.js";
 import { foundingConfig } from "./membership.js";
 import { MemoryStorage } from "./memory-storage.js";
-
-function entries(firstIndex: number, ...terms: readonly number[]): Entry[] {
-  return terms.map((term, i) => ({
-    term: toTerm(term),
-    index: toLogIndex(firstIndex + i),
-    type: "normal",
-    data: NO_BYTES,
-  }));
-}
 
 /** Entries 4, 5, 6 of terms 4, 5, 6, compacted up to 3. */
 function storage(): MemoryStorage {

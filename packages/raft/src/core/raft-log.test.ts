@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { entries } from "../../test/support/entries.js";
 import { type Entry, entryBytes, NO_BYTES } from "./entry.js";
 import { type LogPosition, toLogIndex, toTerm } from "./ids.js";
 import { EMPTY_CONFIG_STATE } from "./membership.js";
@@ -7,15 +8,6 @@ import { RaftLog } from "./raft-log.js";
 import type { Snapshot } from "./storage.js";
 
 const ALL = Number.POSITIVE_INFINITY;
-
-function entries(firstIndex: number, ...terms: readonly number[]): Entry[] {
-  return terms.map((term, i) => ({
-    term: toTerm(term),
-    index: toLogIndex(firstIndex + i),
-    type: "normal",
-    data: NO_BYTES,
-  }));
-}
 
 const SIZE = entryBytes({ term: toTerm(1), index: toLogIndex(1), type: "normal", data: NO_BYTES });
 

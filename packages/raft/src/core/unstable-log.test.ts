@@ -1,18 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { type Entry, NO_BYTES } from "./entry.js";
+import { entries } from "../../test/support/entries.js";
+import { NO_BYTES } from "./entry.js";
 import { type LogPosition, toLogIndex, toTerm } from "./ids.js";
 import { EMPTY_CONFIG_STATE } from "./membership.js";
 import type { Snapshot } from "./storage.js";
 import { UnstableLog } from "./unstable-log.js";
-
-function entries(firstIndex: number, ...terms: readonly number[]): Entry[] {
-  return terms.map((term, i) => ({
-    term: toTerm(term),
-    index: toLogIndex(firstIndex + i),
-    type: "normal",
-    data: NO_BYTES,
-  }));
-}
 
 function position(term: number, index: number): LogPosition {
   return { term: toTerm(term), index: toLogIndex(index) };

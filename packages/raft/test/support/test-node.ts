@@ -22,6 +22,7 @@ import {
   toNodeId,
   toTerm,
 } from "../../src/core/index.js";
+import { entries } from "./entries.js";
 import { at } from "./messages.js";
 import { seededRandom } from "./seeded-random.js";
 
@@ -218,12 +219,7 @@ export function bytes(text: string): Uint8Array {
 }
 
 export function entriesOf(terms: readonly number[], firstIndex = 1): Entry[] {
-  return terms.map((term, i) => ({
-    term: toTerm(term),
-    index: toLogIndex(firstIndex + i),
-    type: "normal",
-    data: new Uint8Array(0),
-  }));
+  return entries(firstIndex, ...terms);
 }
 
 function hardState(term: number, vote: number | undefined, commit: number): HardState {

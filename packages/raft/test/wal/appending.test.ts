@@ -1,15 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
+import { toLogIndex } from "../../src/core/ids.js";
 import { RaftCore } from "../../src/core/index.js";
 import { foundingConfig } from "../../src/core/membership.js";
 import { createWorld, openWal, reopened, SMALL } from "./support/wal-world.js";
-import { entry, entryRange, snapshotAt } from "./support/workload.js";
-
-const hardState = (term: number, vote?: number) => ({
-  term: toTerm(term),
-  vote: vote === undefined ? undefined : toNodeId(vote),
-  commit: toLogIndex(0),
-});
+import { entry, entryRange, hardState, snapshotAt } from "./support/workload.js";
 
 describe("a batch", () => {
   test("over many groups costs one write and one sync", async () => {

@@ -1,17 +1,11 @@
 import { type FailedSyncPages, isChange, MemoryFileSystem } from "@titan/bitcask/testing";
 import { describe, expect, test, vi } from "vitest";
-import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
+import { toLogIndex } from "../../src/core/ids.js";
 import { isRaftWalError } from "../../src/wal/errors.js";
 import type { RaftWal } from "../../src/wal/raft-wal.js";
 import { describeWal } from "./support/naive-log.js";
 import { crash, createWorld, DIRECTORY, openWal } from "./support/wal-world.js";
-import { entryRange } from "./support/workload.js";
-
-const hardState = (term: number, vote?: number) => ({
-  term: toTerm(term),
-  vote: vote === undefined ? undefined : toNodeId(vote),
-  commit: toLogIndex(0),
-});
+import { entryRange, hardState } from "./support/workload.js";
 
 /** Appends, rotations and a collection; each acknowledged batch is counted. */
 async function work(wal: RaftWal, acknowledged: { count: number }): Promise<void> {

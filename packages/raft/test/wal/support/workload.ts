@@ -143,3 +143,9 @@ export class WorkloadPlanner {
     return { term: toTerm(plan.term), vote, commit: toLogIndex(plan.first - 1) };
   }
 }
+
+export const hardState = (term: number, vote?: number) => ({
+  term: toTerm(term),
+  vote: vote === undefined ? undefined : toNodeId(vote),
+  commit: toLogIndex(0),
+});
