@@ -45,7 +45,7 @@ describe("capacity checks for rebuilding a lost node's replicas", () => {
     ["--min-free-bytes", (replicas: number) => ({ diskBytes: 8_500 - 1_000 * replicas })],
     [
       "--max-key-memory",
-      (replicas: number) => ({ keyMemory: { usedBytes: 500 * replicas, maxBytes: 4_100 } }),
+      (replicas: number) => ({ keyMemory: { usedBytes: 500 * replicas, maxBytes: 3_900 } }),
     ],
   ])(
     "a rebuild stops before it exceeds %s, keeps the lost node, and resumes when capacity is added",
@@ -172,6 +172,18 @@ describe("a join or a leave waits only if the replica certainly does not fit", (
     expect(facts.shards.has(0)).toBe(true);
     expect(lackOfRoom(facts, move)).toBeUndefined();
   });
+});
+
+test("a rebuild keeps key memory in reserve only while several nodes are silent", () => {
+  const cluster = clusterOf({ hosts: "abcdefg", factor: 5 });
+  const { leader } = cluster.shards[0]!;
+  const [add, remove, other] = [1, 2, 3, 4].filter((node) => node !== leader) as number[];
+  const room = { keyMemory: { usedBytes: 0, maxBytes: 1_280 } };
+  const facts = reporting(cluster, (node) => (node === add ? { room } : {}));
+  lose(cluster, [remove!]);
+  expect(lackOfRoom(facts(), { shard: 0, add, remove })).toBeUndefined();
+  lose(cluster, [other!]);
+  expect(lackOfRoom(facts(), { shard: 0, add, remove })).toContain("key memory");
 });
 
 test("removing a silent node lifts the margin for rebuilds", () => {

@@ -24,8 +24,9 @@ const KEY_BYTES = 128;
 /** The minimum memory that a key takes in an in-memory index. */
 const MIN_KEY_BYTES = 64;
 /**
- * The fraction of key memory that an automatic rebuild leaves free. If a node fills up, all its
- * shards refuse new keys.
+ * The fraction of key memory that an automatic rebuild leaves free while several nodes are silent,
+ * because a node that fills up refuses new keys in all its shards. A single lost node is replaced
+ * whenever its replicas fit, as in earlier releases.
  */
 const MEMORY_RESERVE = 0.1;
 
@@ -65,7 +66,9 @@ export function lackOfRoom(
   }
   const isAutomatic =
     remove !== undefined && !facts.reachable.has(remove) && nodeOf(map, remove)?.state === "active";
-  if (isAutomatic) memoryBytes += MEMORY_RESERVE * (keyMemory?.maxBytes ?? 0);
+  if (isAutomatic && silentNodes(facts).length > 1) {
+    memoryBytes += MEMORY_RESERVE * (keyMemory?.maxBytes ?? 0);
+  }
   const freeMemory = keyMemory === undefined ? Infinity : keyMemory.maxBytes - keyMemory.usedBytes;
   if (freeMemory < memoryBytes) {
     return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for shard ${shard} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
