@@ -115,7 +115,7 @@ const INCREMENT_OPTIONS: OptionNames<api.IncrementOptions> = {
   ...WRITE_OPTIONS,
   initialTtlMs: true,
 };
-const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlMs: true };
+const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlMs: true, undoAbandonedPuts: true };
 
 /** A compile-time check that api.ts has a method for each call on keys in the gRPC contract. */
 type ContractCalls<V, K extends Key> = Pick<
@@ -400,7 +400,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
         return (await this.shared.caller.call("put", request, call, policy)).answer;
       },
     };
-    return new RenewedLease<V>(leaseTtlOf(options), { calls, clock, holdings, encode });
+    const { undoAbandonedPuts = false } = options;
+    if (typeof undoAbandonedPuts !== "boolean") {
+      throw new TypeError("undoAbandonedPuts must be true or false");
+    }
+    const deps = { calls, clock, holdings, encode, undoAbandonedPuts };
+    return new RenewedLease<V>(leaseTtlOf(options), deps);
   }
 
   locate(key: Key, options?: api.CallOptions): Promise<KeyLocation> {

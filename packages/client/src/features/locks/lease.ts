@@ -34,6 +34,11 @@ import {
 export interface LeaseOptions {
   /** How long the keys outlive their owner, from 1_000 ms to a day. @default 10_000 */
   readonly ttlMs?: number | undefined;
+  /**
+   * Whether a new key is removed again if its `put` times out or is aborted. Otherwise the lease
+   * keeps the key if it was stored. @default false
+   */
+  readonly undoAbandonedPuts?: boolean | undefined;
 }
 
 /** A set of keys that expire `ttlMs` after this process ends. */
@@ -45,9 +50,8 @@ export interface Lease<V = string> extends AsyncDisposable {
   readonly signal: AbortSignal;
   /**
    * Stores `value` for as long as the lease lives. Writes of one key wait for each other, and each
-   * deadline begins with its turn. After a timeout or an abort, a key that was new to the lease is
-   * removed in the background, or expires if no answer arrives. After another unknown outcome,
-   * the lease keeps it if it was stored.
+   * deadline begins with its turn. After an unknown outcome, the lease keeps the key if it was
+   * stored, unless `undoAbandonedPuts` applies.
    * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys or 1,024 waiting puts of one key,
    *   `CLIENT_CLOSED` once the lease is over, and those of a put
    */
@@ -79,6 +83,7 @@ export interface LeaseDeps<V> {
   readonly calls: LeaseCalls;
   readonly clock: Clock;
   readonly holdings: Set<HeldLease>;
+  readonly undoAbandonedPuts?: boolean;
   encode(value: V): Uint8Array;
 }
 
@@ -101,8 +106,8 @@ interface LeasedKey {
   /** Values of unanswered puts. Unlike renewals, they may still land after later writes. */
   unanswered: readonly Uint8Array[];
   /**
-   * Whether the lease should keep the key. It is false while every put of it has been refused,
-   * timed out or been aborted.
+   * Whether the lease should keep the key. With `undoAbandonedPuts`, it is false while every put of
+   * the key has been refused, timed out or been aborted.
    */
   isWanted: boolean;
   /** When the last put or renewal that succeeded began; undefined before the first. */
@@ -214,9 +219,10 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     value: Uint8Array,
     options: CallOptions | undefined,
   ): Promise<WriteResult> {
-    const { calls, clock } = this.#deps;
+    const { calls, clock, undoAbandonedPuts = false } = this.#deps;
     const { unsure } = leased;
     const asked = momentOf(clock);
+    leased.isWanted ||= !undoAbandonedPuts;
     leased.unsure = [...unsure, value].slice(-MAX_UNSURE);
     const cleanup = new Cleanup<WriteResult>(this.#deps, ({ answer }, last) =>
       this.#undoPut(leased, answer, last),
