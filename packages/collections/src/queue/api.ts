@@ -69,6 +69,7 @@ export interface DeadLetter<T> {
   readonly json: string;
   /** What the last attempt threw, in at most 1,000 characters. */
   readonly error: string;
+  /** How often the job was claimed, without the extra attempts that replace interrupted ones. */
   readonly attempts: number;
   readonly failedAt: Date;
 }

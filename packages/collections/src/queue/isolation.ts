@@ -7,7 +7,8 @@
  * `isolationMs` of both. So a handler that hangs, or that awaits another job, causes no deadlock.
  *
  * If the key of the running job says that it is alone, the next job also waits until that key is
- * corrected, since a crash of the second job would otherwise be attributed to the first.
+ * corrected, for at most `MAX_CORRECTION_MS`. Until then, a crash of the second job would be
+ * attributed to the first.
  */
 import { waitFor } from "@titan/platform";
 import type { QueueClock } from "./ports.js";

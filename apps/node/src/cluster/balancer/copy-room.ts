@@ -25,8 +25,8 @@ const KEY_BYTES = 128;
 const MIN_KEY_BYTES = 64;
 /**
  * The fraction of key memory that an automatic rebuild leaves free while several nodes are silent,
- * because a node that fills up refuses new keys in all its shards. A single lost node is replaced
- * whenever its replicas fit, as in earlier releases.
+ * because a node that fills up refuses new keys in all its shards. Earlier releases replace a
+ * single silent node without a reserve, so none is kept in that case.
  */
 const MEMORY_RESERVE = 0.1;
 

@@ -50,8 +50,8 @@ export interface Lease<V = string> extends AsyncDisposable {
   readonly signal: AbortSignal;
   /**
    * Stores `value` for as long as the lease lives. Writes of one key wait for each other, and each
-   * deadline begins with its turn. After an unknown outcome, the lease keeps the key if it was
-   * stored, unless `undoAbandonedPuts` applies.
+   * deadline begins with its turn. After an unknown outcome, the lease keeps the key if the next
+   * renewal finds the value, unless `undoAbandonedPuts` applies.
    * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys or 1,024 waiting puts of one key,
    *   `CLIENT_CLOSED` once the lease is over, and those of a put
    */
