@@ -10,5 +10,5 @@ test("a higher rate and a shorter time both count as faster", () => {
     ["titan-before", [2]],
   ] as const);
   const speedOf = (id: string) => speedsOf(rowOf(id), new Map([[rowOf(id), byStore]]));
-  expect([speedOf("delete"), speedOf("open")]).toEqual([[2], [0.5]]);
+  expect([speedOf("bulk-load"), speedOf("open")]).toEqual([[2], [0.5]]);
 });
