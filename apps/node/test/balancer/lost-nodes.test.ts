@@ -177,7 +177,7 @@ describe("a join or a leave waits only if the replica certainly does not fit", (
 test("a rebuild keeps key memory in reserve only while several nodes are silent", () => {
   const cluster = clusterOf({ hosts: "abcdefg", factor: 5 });
   const { leader } = cluster.shards[0]!;
-  const [add, remove, other] = [1, 2, 3, 4].filter((node) => node !== leader) as number[];
+  const [add, remove, other] = [1, 2, 3, 4].filter((node) => node !== leader);
   const room = { keyMemory: { usedBytes: 0, maxBytes: 1_280 } };
   const facts = reporting(cluster, (node) => (node === add ? { room } : {}));
   lose(cluster, [remove!]);
