@@ -1,4 +1,4 @@
-/** `bench:disk-index`: the disk index beside LevelDB, and alone at several sizes. */
+/** `bench:disk-index`: compares the disk index with LevelDB. */
 
 import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,21 +16,17 @@ const USAGE = `usage: bench:disk-index [options]    (Linux only)
   --keys N         keys with 100-byte values; a twentieth as many have 4 KiB (5000000)
   --mebibytes N    memory for each store (16)
   --stores A,B     of titan and classic-level (all)
-  --scale N,N      instead of comparing, run Titan with each of these numbers of keys
   --strategies N   instead of comparing, count the work of each compaction strategy with N keys
   --rounds N       (1)
   --seconds N      of each warm measurement (2)
   --directory DIR  on the disk to measure`;
 const MIB = 2 ** 20;
 const STORES = ["titan", "classic-level"] as const;
-/** The replay after a kill depends on how full the memtable was. */
-const KILLS_AFTER_WRITES = [40_000, 46_000, 52_000, 58_000, 64_000, 70_000];
 
 const options = readFlags(USAGE, {
   keys: (given = "5000000") => positive("keys", given),
   mebibytes: (given = "16") => positive("mebibytes", given),
   stores: (given) => chosen("store", STORES, given),
-  scale: (given) => given?.split(",").map((keys) => positive("scale", keys)),
   strategies: (given) => (given === undefined ? undefined : positive("strategies", given)),
   rounds: (given = "1") => positive("rounds", given),
   seconds: (given = "2") => positive("seconds", given),
@@ -50,8 +46,8 @@ async function run<S extends Step>(setup: Setup, ...steps: S[]): Promise<Record<
   const worker = join(import.meta.dirname, "worker.js");
   const { results, ending } = await runJob(worker, { ...setup, steps });
   console.error(`${setup.store}, ${setup.keys} keys: ${JSON.stringify(results)}`);
-  const failed = steps[results.length] ?? "kill";
-  if (failed !== "kill") throw new Error(`${setup.store}: ${failed} failed, ${ending}`);
+  const failed = steps[results.length];
+  if (failed !== undefined) throw new Error(`${setup.store}: ${failed} failed, ${ending}`);
   return Object.fromEntries(results.map((one, at) => [steps[at], one])) as Record<S, Figures>;
 }
 
@@ -88,59 +84,24 @@ async function compare(setup: Setup): Promise<Column> {
   };
 }
 
-async function scale(setup: Setup): Promise<Column> {
-  const reads = ["cache", "warmUp", "gets", "misses", "ranges", "allKeys"] as const;
-  const first = await run(setup, "open", "load", "settle", ...reads, "overwrite", "kill");
-  const recover = () => run(setup, "open", "stats", "verify", "close");
-  const killed = await recover();
-  const closed = await run(setup, "open", "verify", "close");
-  const recoveries = [killed];
-  const afterClose = [closed.open.ms];
-  for (const [at, writes] of KILLS_AFTER_WRITES.entries()) {
-    // Keys that were written recently would be cheaper to find.
-    const share = Math.floor(setup.keys / 7);
-    const rewrites = { first: (at + 1) * share, count: Math.min(writes, share) };
-    const { open } = await run({ ...setup, rewrites }, "open", "rewrite", "kill");
-    recoveries.push(await recover());
-    afterClose.push(open.ms);
-  }
-  const afterKill = recoveries.map(({ open }) => open.ms);
-  return {
-    "Load, keys/s": rate(first.load),
-    "Gets/s": rate(first.gets),
-    "Misses/s": rate(first.misses),
-    "Ranges of 100, rows/s": rate(first.ranges),
-    "Scan of all keys, keys/s": rate(first.allKeys),
-    "Overwrites/s": rate(first.overwrite),
-    "Open after close, ms": median(afterClose),
-    "Open after `kill -9`, ms": median(afterKill),
-    "Slowest open after `kill -9`, ms": Math.max(...afterKill),
-    "`stats()` right after that, ms": median(recoveries.map(({ stats }) => stats.ms)),
-    "Longest stall while writing, ms": stall(first.load, first.settle, first.overwrite),
-    "Peak resident memory, MiB": resident(first.overwrite, killed.close, closed.close),
-    "Index on disk, MiB": await indexSize(setup),
-  };
-}
-
-const { stores, scale: sizes, strategies, rounds, mebibytes, ...settings } = options;
+const { stores, strategies, rounds, mebibytes, ...settings } = options;
 if (strategies !== undefined) {
   console.log(await compareStrategies(strategies));
   process.exit(0);
 }
 const memoryBytes = mebibytes * MIB;
 const directory = createDataDirectory(options.directory);
-const base: Setup = { ...settings, store: "titan", directory, memoryBytes, valueBytes: 100 };
-const versions = [...preparePeers(sizes ? [] : stores)].map((peer) => peer.join(" "));
+const base = { ...settings, directory, memoryBytes, valueBytes: 100 };
+const versions = [...preparePeers(stores)].map((peer) => peer.join(" "));
 console.log([describeEnvironment(), `${mebibytes} MiB`, ...versions].join(", "));
-const setups = sizes?.map((keys) => ({ keys })) ?? stores.map((store) => ({ store }));
-const columns = setups.map((): Column[] => []);
+const columns = stores.map((): Column[] => []);
 for (let round = 0; round < rounds; round += 1) {
-  for (const [at, setup] of setups.entries()) {
-    columns[at]?.push(await (sizes ? scale : compare)({ ...base, ...setup }));
+  for (const [at, store] of stores.entries()) {
+    columns[at]?.push(await compare({ ...base, store }));
   }
 }
 const rows = Object.keys(columns[0]?.[0] ?? {}).map((title) => [
   title,
   ...columns.map((samples) => fixed(median(samples.map((column) => column[title] as number)))),
 ]);
-console.log(`\n${table(["", ...(sizes?.map((keys) => `${fixed(keys)} keys`) ?? stores)], rows)}`);
+console.log(`\n${table(["", ...stores], rows)}`);

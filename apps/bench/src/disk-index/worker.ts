@@ -20,8 +20,6 @@ export interface Job {
   readonly memoryBytes: number;
   /** The duration of each step that reads with a warm page cache. */
   readonly seconds: number;
-  /** The keys that the step `rewrite` writes again. */
-  readonly rewrites?: { readonly first: number; readonly count: number };
   readonly steps: readonly Step[];
 }
 
@@ -55,10 +53,10 @@ function valueOf(number: number, version: number): Buffer {
   return pick(values, number + version);
 }
 
-async function write(count: number, version: number, start = 0): Promise<number> {
+async function write(count: number, version: number): Promise<number> {
   const batchSize = job.valueBytes > 1000 ? 100 : 500;
-  for (let first = start; first < start + count; first += batchSize) {
-    const keys = keySpace.keys(first, Math.min(batchSize, start + count - first));
+  for (let first = 0; first < count; first += batchSize) {
+    const keys = keySpace.keys(first, Math.min(batchSize, count - first));
     await engine.load(keys.map((key, at) => ({ key, value: valueOf(first + at, version) })));
   }
   await engine.sync();
@@ -97,13 +95,12 @@ async function readWarm(isPresent: boolean): Promise<number> {
 /** Each returns the number of its operations, if it has a rate. */
 const STEPS = {
   async open(): Promise<void> {
-    const settings = { isDurable: false, callers: 1, hasIndexImage: true };
+    const settings = { isDurable: false, callers: 1 };
     engine = await openEngine({ ...job, ...settings, valueCacheBytes: 0 });
     if (job.store === "titan") await engine.get?.(keySpace.key(0));
   },
   load: () => write(job.keys, 0),
   overwrite: () => write(overwritten, 1),
-  rewrite: () => write(job.rewrites?.count ?? 0, 0, job.rewrites?.first),
   /** Waits for background compaction, that is, until the process uses under 5 % of a core. */
   async settle(): Promise<void> {
     for (let second = 0; second < MAX_SETTLE_SECONDS; second += 1) {
@@ -129,28 +126,7 @@ const STEPS = {
     }
     return rows;
   },
-  async allKeys(): Promise<number> {
-    const count = await engine.countKeys?.();
-    if (count !== job.keys) throw new Error(`the scan found ${count} of ${job.keys} keys`);
-    return count;
-  },
-  async stats(): Promise<void> {
-    const count = engine.reportedKeys?.();
-    if (count !== job.keys) throw new Error(`the store reports ${count} of ${job.keys} keys`);
-  },
-  /** Compares a sample of values with what `load` and `overwrite` wrote. */
-  async verify(): Promise<void> {
-    for (let sample = 0; sample < 20_000; sample += 1) {
-      // The last writes are the ones that recovery has to replay.
-      const number = sample < 5_000 ? Math.max(0, overwritten - sample) : random.nextInt(job.keys);
-      const value = (await engine.get?.(keySpace.key(number))) as Uint8Array;
-      if (!valueOf(number, Number(number < overwritten)).equals(value)) {
-        throw new Error(`key ${number} has the wrong value`);
-      }
-    }
-  },
   close: () => engine.close(),
-  kill: () => Promise.resolve(process.kill(process.pid, "SIGKILL")),
 };
 
 for (const step of job.steps) {

@@ -17,11 +17,7 @@ export type Phase =
   /** A mix of reads and updates of Zipf-distributed keys, with a cache for a tenth of the data. */
   | { readonly kind: "mix"; readonly readShare: number }
   | { readonly kind: "scan" }
-  | { readonly kind: "open" }
-  | { readonly kind: "close" }
-  | { readonly kind: "space" }
-  /** Durable puts and gets while garbage is collected, relative to no merge. */
-  | { readonly kind: "merge-latency" };
+  | { readonly kind: "open" };
 
 export type KeyChoice = "uniform" | "zipf" | "missing";
 
@@ -44,6 +40,3 @@ export interface Job {
 
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;
-
-/** The reported percentiles of the latency during a merge. */
-export const RANKS = { p50: 50, p99: 99, "p99.9": 99.9, Max: 100 };

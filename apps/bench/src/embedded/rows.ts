@@ -3,7 +3,7 @@
 import { ACCOUNTS, type Contention } from "../bank.js";
 import { fixed } from "../figures.js";
 import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
-import { type KeyChoice, type Phase, RANKS, type ValueCache } from "./job.js";
+import { type KeyChoice, type Phase, type ValueCache } from "./job.js";
 
 /** What the stores hold while a row is measured. */
 export interface Dataset {
@@ -15,7 +15,7 @@ export interface Dataset {
   readonly valueBytes: number;
 }
 
-export type Unit = "per second" | "ms" | "bytes" | "times";
+export type Unit = "per second" | "ms" | "bytes";
 
 export interface Row {
   /** The name by which `--rows` selects the row. */
@@ -31,8 +31,6 @@ export interface Row {
   readonly unit: Unit;
   /** The only peers that are run for it. @default all */
   readonly peers?: readonly PeerName[];
-  /** Its position in the table of latencies during a merge, which shows only Titan. */
-  readonly grid?: { readonly line: string; readonly column: string };
 }
 
 const SMALL: Dataset = { name: "100 B", suffix: "", keysFactor: 1, valueBytes: 100 };
@@ -52,9 +50,7 @@ function on(dataset: Dataset, rows: readonly Row[]): Row[] {
   return rows.map((one) => ({ ...one, dataset, id: `${one.id}${dataset.suffix}` }));
 }
 
-const TITAN_ONLY = { peers: [] };
 const ms = (metric: string): Partial<Row> => ({ metric, unit: "ms" });
-const times = (metric: string): Partial<Row> => ({ metric, unit: "times" });
 const callersOf = (count: number): string => `${count} ${count === 1 ? "caller" : "callers"}`;
 
 function read(keys: KeyChoice, cache: ValueCache): Phase {
@@ -85,22 +81,8 @@ function mix(name: string, readShare: number): Row {
   return row(`ycsb-${name.toLowerCase()}`, label, { kind: "mix", readShare });
 }
 
-/** A ratio also rises when puts without a merge get faster, so their times are shown too. */
-function mergeLatencies(call: "put" | "get", unit: "ms" | "times"): Row[] {
-  const line = `${call}, ${unit === "ms" ? "ms" : "relative to no merge"}`;
-  return Object.keys(RANKS).map((column) => {
-    const metric = `${call} ${column}${unit === "ms" ? " ms" : ""}`;
-    const id = `merge-${metric.toLowerCase().replaceAll(" ", "-")}`;
-    const label = `${call} during a merge, ${column}${unit === "ms" ? "" : ", relative to no merge"}`;
-    const grid = { line, column };
-    return row(id, label, { kind: "merge-latency" }, { ...TITAN_ONLY, metric, unit, grid });
-  });
-}
-
 const SCAN: Phase = { kind: "scan" };
 const OPEN: Phase = { kind: "open" };
-const CLOSE: Phase = { kind: "close" };
-const SPACE: Phase = { kind: "space" };
 
 const WRITES = [
   row("bulk-load", "bulk load, durable at the end", { kind: "load" }),
@@ -144,14 +126,6 @@ export const ROWS: readonly Row[] = [
   row("get-missing", "get of a missing key", read("missing", "none")),
   ...SCANS,
   ...MIXES,
-  row("space", "disk after 5× overwrite and merge ÷ live data", SPACE, times("timesLive")),
-  row("space-closed", "disk including the index image ÷ live data", SPACE, {
-    ...times("timesLiveClosed"),
-    ...TITAN_ONLY,
-  }),
-  ...mergeLatencies("put", "ms"),
-  ...mergeLatencies("put", "times"),
-  ...mergeLatencies("get", "times"),
   ...on(LARGE, [...WRITES, ...GETS, ...SCANS, ...MIXES]),
   ...on(HUGE, [
     row("open-many", "open to first get", OPEN, { ...ms("openMs"), ...ONE_PEER }),
@@ -160,8 +134,6 @@ export const ROWS: readonly Row[] = [
       unit: "bytes",
       ...ONE_PEER,
     }),
-    row("close", "close after one put", CLOSE, { ...ms("closeMs"), ...TITAN_ONLY }),
-    row("reopen", "the next open", CLOSE, { ...ms("reopenMs"), ...TITAN_ONLY }),
   ]),
 ];
 

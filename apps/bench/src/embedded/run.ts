@@ -33,11 +33,7 @@ const WORKER = join(import.meta.dirname, "worker.js");
 const NODE_FLAGS = ["--expose-gc", "--max-old-space-size=8192"];
 const LOAD: Phase = { kind: "load" };
 /** Phases that begin with an empty store of their own. */
-const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer", "space"];
-/**
- * Phases that run only in the first round, because their results do not vary or they take too long.
- */
-const ONCE: readonly Phase["kind"][] = ["space"];
+const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer"];
 
 export class BenchmarkRun {
   readonly #options: Arguments;
@@ -65,8 +61,7 @@ export class BenchmarkRun {
     const isKept = dataset.keysFactor > 1;
     for (const phase of phasesOf(rows)) {
       // The largest dataset is loaded only once, because that takes long.
-      const isOnce = (phase.kind === "load" && isKept) || ONCE.includes(phase.kind);
-      if (isOnce && round > 0) continue;
+      if (phase.kind === "load" && isKept && round > 0) continue;
       for (const store of rotated(stores, round)) {
         const own = rows.filter((row) => isMeasured(row, store));
         const measured = own.filter((row) => keyOf(phaseOf(row, store)) === keyOf(phase));

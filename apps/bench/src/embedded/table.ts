@@ -9,7 +9,6 @@ const FORMATS: Readonly<Record<Unit, (figure: number) => string>> = {
   "per second": formatRate,
   ms: (figure) => `${figure < 10 ? figure.toPrecision(2) : figure.toFixed(0)} ms`,
   bytes: (figure) => `${fixed(figure)} B`,
-  times: (figure) => `${figure.toFixed(2)}×`,
 };
 
 export function toMarkdown(options: Arguments, outcome: Outcome): string {
@@ -26,30 +25,10 @@ export function toMarkdown(options: Arguments, outcome: Outcome): string {
     if (rows.length === 0) return [];
     return [
       `### ${fixed(options.keys * dataset.keysFactor)} keys, values of ${dataset.valueBytes} B`,
-      table(head, rows.filter((row) => isPaired || row.grid === undefined).map(toLine)),
-      ...(isPaired ? [] : mergeTable(rows, outcome)),
+      table(head, rows.map(toLine)),
     ];
   });
   return [...sections, ...outcome.failures].join("\n\n");
-}
-
-/**
- * Builds the table of latencies during a merge. The row titles state the units, so the cells omit
- * them.
- * @returns one table, or none if no such row was measured
- */
-function mergeTable(rows: readonly Row[], outcome: Outcome): string[] {
-  const cells = rows.flatMap((row) => (row.grid === undefined ? [] : [{ ...row.grid, row }]));
-  if (cells.length === 0) return [];
-  const columns = [...new Set(cells.map((cell) => cell.column))];
-  const lines = [...new Set(cells.map((cell) => cell.line))].map((line) => [
-    line,
-    ...columns.map((column) => {
-      const row = cells.find((cell) => cell.line === line && cell.column === column)?.row;
-      return row === undefined ? "–" : cellOf(row, "titan", outcome).replace(/×| .*/, "");
-    }),
-  ]);
-  return [table(["Latency during a merge", ...columns], lines)];
 }
 
 function cellOf(row: Row, store: StoreName, { figures }: Outcome): string {

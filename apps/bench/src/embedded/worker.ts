@@ -5,13 +5,12 @@ import type { Engine } from "./engines/engine.js";
 import { importEngine } from "./engines/import-engine.js";
 import type { Job, Phase } from "./job.js";
 import { KeySpace, Random } from "./key-space.js";
-import { runMergeLatency } from "./phases/merge-latency.js";
 import { runMix } from "./phases/mix.js";
-import { runClose, runOpen } from "./phases/opening.js";
+import { runOpen } from "./phases/opening.js";
 import type { PhaseContext, PhaseRun } from "./phases/phase.js";
 import { runRead, runScan } from "./phases/reads.js";
 import { runTransfer } from "./phases/transfers.js";
-import { runDurablePut, runLoad, runSpace } from "./phases/writes.js";
+import { runDurablePut, runLoad } from "./phases/writes.js";
 
 const PHASES: { [Kind in Phase["kind"]]: PhaseRun<Kind> } = {
   load: runLoad,
@@ -21,16 +20,12 @@ const PHASES: { [Kind in Phase["kind"]]: PhaseRun<Kind> } = {
   mix: runMix,
   scan: runScan,
   open: runOpen,
-  close: runClose,
-  space: runSpace,
-  "merge-latency": runMergeLatency,
 };
 
 const CHEAPEST = {
   isDurable: false,
   callers: 1,
   valueCacheBytes: 0,
-  hasIndexImage: true,
 };
 
 /**
@@ -43,18 +38,16 @@ Object.assign(globalThis, { BALLAST });
 const job = JSON.parse(process.argv[2] ?? "") as Job;
 const openEngine = await importEngine(job.store, job.checkout);
 await cacheDirectory(job.directory);
-let close: Engine["close"] | undefined;
+let engine: Engine | undefined;
 const context: PhaseContext = {
   job,
   keySpace: new KeySpace(job.seed),
   random: new Random(job.seed + 1),
   async open(settings) {
-    const engine = await openEngine({ ...CHEAPEST, directory: job.directory, ...settings });
-    let closed: Promise<unknown> | undefined;
-    close = () => (closed ??= engine.close());
-    return { ...engine, close };
+    engine = await openEngine({ ...CHEAPEST, directory: job.directory, ...settings });
+    return engine;
   },
 };
 const metrics = await (PHASES[job.phase.kind] as PhaseRun)(context, job.phase);
-await close?.();
+await engine?.close();
 console.log(JSON.stringify(metrics));

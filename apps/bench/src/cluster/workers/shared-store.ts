@@ -24,7 +24,7 @@ async function openPut({ store, directory, callers }: Setup) {
     return (key: string) => db.put(key, VALUE);
   }
   const open = await importEngine(store, ROOT);
-  const settings = { isDurable: true, valueCacheBytes: undefined, hasIndexImage: true };
+  const settings = { isDurable: true, valueCacheBytes: undefined };
   const engine = await open({ ...settings, directory, callers });
   return (key: string) => engine.put(key, VALUE);
 }

@@ -25,8 +25,6 @@ export interface EngineSettings {
   readonly callers: number;
   /** The size of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
   readonly valueCacheBytes: number | undefined;
-  /** Whether Titan leaves an image of its index when it closes. */
-  readonly hasIndexImage: boolean;
   /** The total for write buffers and block cache. With it, Titan uses its disk index. */
   readonly memoryBytes?: number;
 }
@@ -66,14 +64,8 @@ export interface Engine {
   scan(from: string, limit: number): number | Promise<number>;
   /** Loads the whole index, in a store that otherwise loads it piece by piece. */
   readonly readIndex?: (keys: Iterable<string>) => void;
-  /** The number of keys in the statistics. */
-  reportedKeys?(): number;
-  /** Scans all keys. */
-  countKeys?(): Promise<number>;
   /** Makes everything written so far durable. */
   sync(): Promise<unknown>;
-  /** Reclaims as much disk space as the store can while it is open. */
-  compact(): Promise<unknown>;
   close(): Promise<unknown>;
 }
 

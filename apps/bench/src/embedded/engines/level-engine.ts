@@ -21,7 +21,6 @@ interface LevelDatabase {
   iterator(options: { gte: string; limit: number }): {
     all(): Promise<[string, Uint8Array][]>;
   };
-  compactRange(start: string, end: string): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -56,7 +55,6 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
     // `all` has decoded every key and value.
     scan: async (gte, limit) => (await db.iterator({ gte, limit }).all()).length,
     sync: () => syncDirectory(settings.directory),
-    compact: () => db.compactRange("", "~"),
     close: () => db.close(),
   };
 }

@@ -63,7 +63,6 @@ export function openLmdb(settings: EngineSettings): Engine {
     scan: (start, limit) => countRows(db.getRange({ start, limit })),
     // With noSync the pages are in the page cache only; any descriptor of the file can sync them.
     sync: () => syncDirectory(settings.directory),
-    compact: () => Promise.resolve(),
     close: () => db.close(),
   };
 }

@@ -76,10 +76,6 @@ export function openNodeSqlite(settings: EngineSettings): Engine {
       db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
       await syncDirectory(settings.directory);
     },
-    async compact() {
-      db.exec("VACUUM");
-      db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
-    },
     close: async () => db.close(),
   };
 }

@@ -11,11 +11,11 @@ export async function importTitan(checkout: string) {
 async function openTitan(library: typeof Bitcask, settings: EngineSettings): Promise<Engine> {
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
-    // Only the phases that measure merges start them.
+    // A merge in the background would disturb the measurements.
     autoMerge: false,
     valueCacheBytes: settings.valueCacheBytes,
     ordered: true,
-    indexImage: settings.hasIndexImage,
+    indexImage: true,
     ...(settings.memoryBytes !== undefined && {
       index: "disk",
       indexMemoryBytes: settings.memoryBytes,
@@ -37,14 +37,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       for (const { length } of store.keysSync()) if (length > 0) count -= 1;
       if (count !== 0) throw new Error(`lookups found ${count} more keys than the scan`);
     },
-    reportedKeys: () => store.stats().keys,
-    async countKeys() {
-      let count = 0;
-      for await (const { length } of store.keys()) if (length > 0) count += 1;
-      return count;
-    },
     sync: () => store.sync(),
-    compact: () => store.merge(),
     close: () => store.close(),
   };
 }

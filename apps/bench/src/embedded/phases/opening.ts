@@ -1,6 +1,5 @@
-/** What opening and closing cost. */
+/** Measures the time and memory that opening a store takes. */
 
-import { syncDirectory } from "../disk.js";
 import type { KeySpace } from "../key-space.js";
 import { assertCount, type PhaseRun } from "./phase.js";
 
@@ -10,7 +9,7 @@ import { assertCount, type PhaseRun } from "./phase.js";
  * - The resident memory per key that opening adds. For a store with an in-memory index, this is
  *   measured once the whole index is loaded.
  */
-export const runOpen: PhaseRun = async ({ job, keySpace, open }) => {
+export const runOpen: PhaseRun<"open"> = async ({ job, keySpace, open }) => {
   const key = keySpace.key(job.keys >> 1);
   collectGarbage();
   const emptyBytes = process.memoryUsage.rss();
@@ -33,19 +32,3 @@ function collectGarbage(): void {
   if (globalThis.gc === undefined) throw new Error("run with --expose-gc");
   globalThis.gc();
 }
-
-/** Closes after one durable put, and opens again. */
-export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
-  // Otherwise the system would still be writing out the loaded store during the measurement.
-  await syncDirectory(job.directory);
-  const key = keySpace.key(0);
-  const engine = await open({ isDurable: true });
-  await engine.put(key, Buffer.alloc(job.valueBytes));
-  const startedAt = performance.now();
-  await engine.close();
-  const closedAt = performance.now();
-  const again = await open();
-  assertCount(again.getSync(key)?.length ?? 0, job.valueBytes, "bytes read");
-  const reopenMs = performance.now() - closedAt;
-  return { closeMs: closedAt - startedAt, reopenMs };
-};

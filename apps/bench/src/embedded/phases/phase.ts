@@ -11,7 +11,7 @@ export interface PhaseContext {
   readonly random: Random;
   /**
    * Opens the store. Omitted settings default to the cheapest choice. The worker closes the store
-   * that was opened last.
+   * after the phase.
    */
   readonly open: (settings?: Partial<Omit<EngineSettings, "directory">>) => Promise<Engine>;
 }

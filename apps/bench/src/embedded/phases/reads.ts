@@ -68,7 +68,7 @@ const ROWS = 100;
  * Measures scans of 100 rows from a random key. It times the first scan after opening, and then the
  * steady rate once all data has been read.
  */
-export const runScan: PhaseRun = async (context) => {
+export const runScan: PhaseRun<"scan"> = async (context) => {
   const { job, keySpace, random, open } = context;
   const engine = await open({ valueCacheBytes: PEER_CACHE_BYTES });
   // Start in the lower half of the key range, so that at least 100 rows follow.

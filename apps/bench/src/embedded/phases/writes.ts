@@ -1,11 +1,8 @@
-/** Bulk loads, durable puts, and the space that overwriting leaves. */
+/** Measures bulk loads and durable puts. */
 
 import { measure, pick } from "../../load.js";
-import { allocatedBytes } from "../disk.js";
-import { type Engine, isPeer } from "../engines/engine.js";
 import { createValues } from "../key-space.js";
-import { coprimeTo } from "../zipf.js";
-import { dataBytes, durationMs, type PhaseContext, type PhaseRun } from "./phase.js";
+import { durationMs, type PhaseRun } from "./phase.js";
 
 /** The size of a batch, unless a store is faster with another. */
 const BATCH_OPERATIONS = 10_000;
@@ -13,45 +10,22 @@ const BATCH_OPERATIONS = 10_000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
 /** Loads all keys in no order, and makes them durable once at the end; making keys is not timed. */
-export const runLoad: PhaseRun = async (context) => {
-  const engine = await context.open();
-  const elapsedMs = await loadKeys(context, engine, (number) => number);
-  const syncMs = await durationMs(() => engine.sync());
-  return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000 };
-};
-
-/**
- * Puts every key once, in batches.
- * @param order a permutation of [0, keys)
- * @returns the time that the store took, in ms
- */
-async function loadKeys(
-  { job, keySpace }: PhaseContext,
-  engine: Engine,
-  order: (index: number) => number,
-): Promise<number> {
+export const runLoad: PhaseRun<"load"> = async ({ job, keySpace, open }) => {
+  const engine = await open();
   const values = createValues(job.seed, job.valueBytes);
   const fitting = Math.floor(BATCH_BYTES / job.valueBytes);
   const step = Math.max(1, Math.min(engine.batchOperations ?? BATCH_OPERATIONS, fitting));
   let elapsedMs = 0;
   for (let first = 0; first < job.keys; first += step) {
     const puts = Array.from({ length: Math.min(step, job.keys - first) }, (_, index) => {
-      const number = order(first + index);
+      const number = first + index;
       return { key: keySpace.key(number), value: pick(values, number) };
     });
     elapsedMs += await durationMs(() => engine.load(puts));
   }
-  return elapsedMs;
-}
-
-/** Writes all keys `passes` times, each time in another order, which leaves garbage to collect. */
-export async function overwrite(context: PhaseContext, engine: Engine, passes: number) {
-  const { keys } = context.job;
-  const stride = coprimeTo(keys);
-  for (let pass = 0; pass < passes; pass += 1) {
-    await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % keys);
-  }
-}
+  elapsedMs += await durationMs(() => engine.sync());
+  return { opsPerSecond: (job.keys / elapsedMs) * 1000 };
+};
 
 /** Keys made before the clock starts; more are made as needed. */
 const READY_KEYS = 500_000;
@@ -72,24 +46,4 @@ export const runDurablePut: PhaseRun<"durable-put"> = async (
   await measure(put, callers, (job.seconds * 1000) / 4, 16);
   const { opsPerSecond } = await measure(put, callers, job.seconds * 1000, 16);
   return { opsPerSecond };
-};
-
-const OVERWRITES = 5;
-
-/**
- * Measures disk space relative to the live data, after every key was overwritten five times and
- * garbage was collected. `timesLiveClosed` includes the index image that Titan writes on closing,
- * and `timesLive` does not.
- */
-export const runSpace: PhaseRun = async (context) => {
-  const { job } = context;
-  const engine = await context.open();
-  await overwrite(context, engine, 1 + OVERWRITES);
-  await engine.compact();
-  await engine.close();
-  const closedBytes = await allocatedBytes(job.directory);
-  if (!isPeer(job.store)) await (await context.open({ hasIndexImage: false })).close();
-  const bytes = await allocatedBytes(job.directory);
-  const live = dataBytes(job);
-  return { timesLive: bytes / live, timesLiveClosed: closedBytes / live };
 };
