@@ -129,7 +129,6 @@ export class ClientSide {
       raiseFeatureLevel: identity.member
         ? raise
         : whileBootstrapping(raise, parts.map, ports.clock),
-      onMapChange: (listener: () => void) => parts.map.onChange(listener),
       fetchMap: (peer: number, scope: RequestScope) => parts.quorum.epochs.fetchMap(peer, scope),
       syncMap: async (scope: RequestScope) => {
         await started(this.#open).meta.refresh(scope);

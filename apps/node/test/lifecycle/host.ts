@@ -26,7 +26,6 @@ export interface HostInit {
 
 export interface Ending {
   readonly status: number | string;
-  readonly wasAsked: boolean;
   /** The last line that it wrote. */
   readonly last: string;
 }
@@ -36,7 +35,6 @@ export class Host {
   readonly #init: HostInit;
   #child: ChildProcess | undefined;
   #output = "";
-  #wasAsked = false;
   #ended: Promise<Ending> | undefined;
   /** The number of containers created for this host so far. Each gets a different name. */
   #containers = 0;
@@ -76,7 +74,6 @@ export class Host {
   start(): void {
     const { dataDir, grpcPort, raftPort, entry, hostsFile, id, binFolder } = this.#init;
     this.#output = "";
-    this.#wasAsked = false;
     const flags = ["--data-dir", dataDir, "--shards", "4", ...entry];
     const addresses = { grpc: `127.0.0.1:${grpcPort}`, raft: `127.0.0.1:${raftPort}` };
     let child: ChildProcess;
@@ -111,14 +108,13 @@ export class Host {
       child.once("close", (code, signal) => {
         this.#child = undefined;
         const last = this.#output.trim().split("\n").at(-1) ?? "";
-        resolve({ status: signal ?? code ?? "?", wasAsked: this.#wasAsked, last });
+        resolve({ status: signal ?? code ?? "?", last });
       });
     });
   }
 
   /** Signals the first process, as a container engine does, and kills it after a grace period. */
   signal(name: "SIGTERM" | "SIGKILL"): void {
-    this.#wasAsked = true;
     const overdue = setTimeout(() => this.signal("SIGKILL"), GRACE_MS);
     void this.#ended?.then(() => clearTimeout(overdue));
     const pid = this.#child?.pid;
