@@ -34,11 +34,11 @@ export interface Self extends NodeFacts {
  */
 export function genesisMap(
   clusterId: string,
-  founding: BootstrapShape,
+  requested: BootstrapShape,
   founders: readonly Self[],
   featureLevel: number = 0,
 ): ClusterMap {
-  const shape = { ...founding, shards: founding.shards === "auto" ? 1 : founding.shards };
+  const shape = { ...requested, shards: requested.shards === "auto" ? 1 : requested.shards };
   const nodes = founders
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     .map((founder, at): MapNode => ({ ...founder, number: at + 1, state: "active" }));
@@ -66,8 +66,8 @@ export function genesisMap(
     nextNodeNumber: nodes.length + 1,
     nextKeyspaceNumber: DEFAULT_KEYSPACE_NUMBER + 1,
     isBalancerPaused: false,
-    ...(founding.shards === "auto" && { isAutoSplit: true }),
-    ...(founding.standby === true && NEW_STANDBY),
+    ...(requested.shards === "auto" && { isAutoSplit: true }),
+    ...(requested.standby === true && NEW_STANDBY),
     ...(needsLevel && { featureLevel }),
   };
 }
