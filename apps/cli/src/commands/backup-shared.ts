@@ -67,7 +67,9 @@ export async function readKey(
   if (encryptionKeyFile === undefined) return undefined;
   const bytes = await readValue(ports, encryptionKeyFile, call.signal).catch((error: unknown) => {
     if (call.signal.aborted || !looksLikeSecret(encryptionKeyFile)) throw error;
-    throw new UsageError("cannot read --encryption-key-file: specify a path, not the key itself");
+    throw new UsageError(
+      "cannot read --encryption-key-file: specify the path of a readable file, not the key itself",
+    );
   });
   const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[mark] ?? "utf-8";

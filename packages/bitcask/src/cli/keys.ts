@@ -65,7 +65,9 @@ async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
     }
   } catch (error) {
     if (looksLikeSecret(path)) {
-      throw new UsageError("cannot read the key: --key-file takes a path, not the key itself");
+      throw new UsageError(
+        "cannot read the key: --key-file takes the path of a readable file, not the key itself",
+      );
     }
     const why = reasonOf(error);
     throw new UsageError(`cannot read the key: ${why}`, { cause: error });

@@ -62,5 +62,7 @@ test("a bad key file is refused without showing a key", async () => {
   expect(cut).not.toThrow(hex.slice(1, 9));
   expect(() => parseKeyFile(Buffer.from("\n"), "keys")).toThrow("holds no key");
   await expect(readKeyFile(hex)).rejects.toThrow(/^[^\d]*not the key itself$/);
+  await expect(readKeyFile(hex.repeat(5))).rejects.toThrow("name too long");
+  await expect(readKeyFile(hex.repeat(5))).rejects.not.toThrow(hex);
   await expect(readKeyFile(import.meta.dirname)).rejects.toThrow("cannot be read");
 });
