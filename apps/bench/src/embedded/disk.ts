@@ -45,7 +45,7 @@ export async function evictDirectory(directory: string): Promise<void> {
 }
 
 /** Bytes allocated on disk, not the lengths of files, which may have holes. */
-export async function allocatedBytes(directory: string, suffix = ""): Promise<number> {
+export async function allocatedBytes(directory: string, suffix: string): Promise<number> {
   let bytes = 0;
   for (const path of await filesOf(directory)) {
     if (path.endsWith(suffix)) bytes += (await stat(path)).blocks * 512;
