@@ -2,9 +2,16 @@
 
 export const HIDDEN = "(hidden)";
 
-/** Whether a key or token seems to have been given in place of a path. It must not be logged. */
+/** Matches a token without slashes, padded or unpadded base64, and PEM as text or in base64. */
+const SECRET =
+  /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|^(?=.*[A-Z])(?=.*\d)[a-zA-Z\d+/]{42,}$|-----BEGIN|^LS0tLS1CRUdJTi/;
+
+/**
+ * Whether a key or token seems to have been given in place of a path. It must not be logged. The
+ * text may be a whole key file, with several keys and comments, or a key in quotes.
+ */
 export function looksLikeSecret(text: string): boolean {
-  return /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|-----BEGIN|^LS0tLS1CRUdJTi/.test(text.trim());
+  return text.split(/[\s"'#]+/).some((word) => SECRET.test(word));
 }
 
 /** Hides the user, password and query of an address, which need not be a valid URL. */

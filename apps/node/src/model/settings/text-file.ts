@@ -37,9 +37,8 @@ function explainReadError(error: unknown, path: string): string {
   if (code === "EACCES") {
     return `EACCES: permission denied for user ID ${process.getuid?.() ?? "of this process"}`;
   }
-  // The system's message would repeat the path, which may be a key that was given by mistake.
-  if (code === "ENAMETOOLONG") return "ENAMETOOLONG: name too long";
-  if (code !== "ENOENT") return reasonOf(error);
+  // The rest of the system's message repeats the path, which may be a key given by mistake.
+  if (code !== "ENOENT") return reasonOf(error).replace(/,.*/s, "");
   if (path.startsWith("~")) return 'ENOENT: no such file ("~" is not expanded)';
   return `ENOENT: no such file${isAbsolute(path) ? "" : ` (the working directory is ${resolve()})`}`;
 }

@@ -62,7 +62,16 @@ test("a bad key file is refused without showing a key", async () => {
   expect(cut).not.toThrow(hex.slice(1, 9));
   expect(() => parseKeyFile(Buffer.from("\n"), "keys")).toThrow("holds no key");
   await expect(readKeyFile(hex)).rejects.toThrow(/^[^\d]*not the key itself$/);
-  await expect(readKeyFile(hex.repeat(5))).rejects.toThrow("name too long");
-  await expect(readKeyFile(hex.repeat(5))).rejects.not.toThrow(hex);
   await expect(readKeyFile(import.meta.dirname)).rejects.toThrow("cannot be read");
+});
+
+test.each([
+  ["two keys", `${hex}\n${hex}`],
+  ["more keys than fit in a file name", `${hex}\n`.repeat(5)],
+  ["a key with a comment", `${hex} # current`],
+  ["a key in quotes", `"${hex}"`],
+  ["base64 without padding", "Ab1/".repeat(16)],
+])("the error hides a key file's path that consists of %s", async (_, text) => {
+  await expect(readKeyFile(text)).rejects.toThrow("(hidden) cannot be read");
+  await expect(readKeyFile(text)).rejects.not.toThrow(text.slice(1, 20));
 });
