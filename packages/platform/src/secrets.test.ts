@@ -17,6 +17,8 @@ test.each([
 
 test.each([
   "/var/run/secrets/kubernetes/serviceaccount/titan/token",
+  "/Users/alice/Projects/titan/secrets/node1/token",
+  "Secrets/production/cluster1/node1/roottoken",
   "/Users/Operator/Library/Application Support/Titan2/keys.txt",
   "C:\\Program Files\\Titan\\encryption-keys-of-the-year-2027",
 ])("the path %s is not taken for a secret", (path) => {

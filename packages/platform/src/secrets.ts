@@ -2,9 +2,12 @@
 
 export const HIDDEN = "(hidden)";
 
-/** Matches a token without slashes, padded or unpadded base64, and PEM as text or in base64. */
+/**
+ * Matches a token without slashes, base64, and PEM as text or in base64. Base64 without padding
+ * must have at least ten capital letters, which distinguishes it from a path.
+ */
 const SECRET =
-  /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|^(?=.*[A-Z])(?=.*\d)[a-zA-Z\d+/]{42,}$|-----BEGIN|^LS0tLS1CRUdJTi/;
+  /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|^(?=(?:[^A-Z]*[A-Z]){10})[a-zA-Z\d+/]{42,}$|-----BEGIN|^LS0tLS1CRUdJTi/;
 
 /**
  * Whether a key or token seems to have been given in place of a path. It must not be logged. The
