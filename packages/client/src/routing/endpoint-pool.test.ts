@@ -93,6 +93,16 @@ test("when every endpoint fails, the error names each with its reason", async ()
   );
 });
 
+test("a round ends if a background attempt fails just before the round wakes up", async () => {
+  transport.reach.set("a:7420", "refused");
+  const pool = poolOf("a");
+  await expect(pool.connect()).rejects.toThrow(ConnectFailure);
+  clock.schedule(25, () => pool.connectAll());
+  expect(await resultOf(pool.connect(), 25)).toBeInstanceOf(ConnectFailure);
+  transport.reach.set("a:7420", "up");
+  expect(await resultOf(pool.connect(), 50)).toMatchObject({ link: { endpoint: { host: "a" } } });
+});
+
 describe("a failed endpoint is not retried", () => {
   test("until its back-off ends, which doubles up to a second", async () => {
     transport.reach.set("a:7420", "refused");

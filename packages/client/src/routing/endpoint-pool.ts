@@ -220,6 +220,8 @@ export class EndpointPool {
 
   async #runRound(): Promise<Route> {
     const due = await this.#dueLinks();
+    // During the wait, a background attempt may have failed and extended the back-off.
+    if (due.length === 0) throw this.#describe(this.#links);
     const route = await this.#race(due);
     // A newer map may have removed the node during the round.
     this.#preferred = Math.max(0, this.#links.indexOf(route.link));
