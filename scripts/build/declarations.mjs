@@ -69,7 +69,8 @@ function declareFiles(names) {
   };
   mkdirSync(PER_FILE, { recursive: true });
   writeFileSync(join(PER_FILE, "tsconfig.json"), JSON.stringify(config));
-  execFileSync(process.execPath, [TSC, "-p", PER_FILE], { stdio: "inherit" });
+  // Several threads would each resolve the same types, and other builds need the other cores.
+  execFileSync(process.execPath, [TSC, "-p", PER_FILE, "--singleThreaded"], { stdio: "inherit" });
 }
 
 /**
