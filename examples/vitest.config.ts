@@ -9,4 +9,6 @@ export default preset({
   restoreMocks: true,
   // Many of these tests wait for child processes, so no core has to be left free.
   maxWorkers: "100%",
+  // They all count as long tests.
+  testTimeout: 1_800_000,
 });

@@ -2,6 +2,6 @@ import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
   restoreMocks: true,
-  // In `npm test`, these start last, when the other cores would be idle.
-  maxWorkers: "100%",
+  // These start clusters with real deadlines, so the files do not compete with each other.
+  maxWorkers: 1,
 });

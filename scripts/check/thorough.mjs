@@ -43,6 +43,8 @@ const PARTS = {
       ["//#test:docs:long"],
       ["test:chaos"],
       ["test:kills"],
+      // Node.js 24 has a new AsyncLocalStorage, so these tests run on both versions.
+      withArguments(only("test:long", "backend-tests"), "async-context"),
     ],
     background: [
       onNewerNode(only("test:long", "bitcask")),

@@ -6,10 +6,8 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { BACKENDS } from "./backends.js";
 
-/** A new node for each case takes long, so `npm test` leaves the fetch client to `test:long`. */
-const { node: _, ...ALL } = BACKENDS;
-const { "fetch client": _fetch, ...IN_PROCESS } = ALL;
-const TARGETS = process.env["MODE"] === "quick" ? IN_PROCESS : ALL;
+/** Starting a node for each case is slow, so the gRPC client on a real node is left out. */
+const { node: _, ...TARGETS } = BACKENDS;
 const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 

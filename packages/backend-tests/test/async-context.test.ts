@@ -19,7 +19,6 @@ interface Caller {
   readonly see: <T>(value: T) => T;
 }
 
-const isQuick = process.env["MODE"] === "quick";
 const CALLERS = Array.from({ length: 6 }, (_, id) => id);
 const context = new AsyncLocalStorage<number | string>();
 // Before Node 24, an enabled storage would slow down the other test files of this process.
@@ -139,9 +138,7 @@ const backends: typeof BACKENDS = {
   },
 };
 
-describe.each(
-  Object.entries(backends).filter(([name]) => !isQuick || /^(store|shared|test)/.test(name)),
-)("on the %s", (_, start) => {
+describe.each(Object.entries(backends))("on the %s", (_, start) => {
   let view: ViewOf;
   beforeAll(async () => {
     const backend = await start();

@@ -8,7 +8,6 @@ import { BACKENDS, type Db } from "../backends.js";
 
 type Item = { id: number; code: string; group: number; tags: string[]; text?: string };
 
-const IS_QUICK = process.env["MODE"] === "quick";
 const indexes = {
   code: { fields: ["code"], unique: true },
   group: { fields: ["group"] },
@@ -36,11 +35,7 @@ function spyOnTransactions(db: Db) {
   return spy;
 }
 
-const TARGETS = Object.entries(BACKENDS).filter(
-  ([name]) => !IS_QUICK || name === "store" || name === "test server",
-);
-
-describe.each(TARGETS)("on the %s", (_, start) => {
+describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   let db: Db;
   beforeAll(async () => {
     const backend = await start();
@@ -137,37 +132,34 @@ test("after RESPONSE_TOO_LARGE, a client reads in a transaction", async () => {
   await expect(things.list()).rejects.toMatchObject({ code: "CLIENT_DATA_LOSS" });
 });
 
-test.skipIf(IS_QUICK)(
-  "a query falls back to a transaction under a small message limit or narrow permissions",
-  async () => {
-    const cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: 120_000 });
-    onTestFinished(() => cluster.shutdown());
-    const connect = (more: object) => {
-      const client = new TitanClient({
-        endpoints: [cluster.endpoint("n1")],
-        timeoutMs: 120_000,
-        ...more,
-      });
-      onTestFinished(() => client.close());
-      return client;
-    };
-    const admin = connect({});
-    await (await open(admin as Db, "things")).putMany(items(30, "x".repeat(10_000)));
-    const small = await open(connect({ maxMessageBytes: 256 * 1024 }) as Db, "things");
-    expect((await small.list()).items).toHaveLength(30);
+test("a query falls back to a transaction under a small message limit or narrow permissions", async () => {
+  const cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: 120_000 });
+  onTestFinished(() => cluster.shutdown());
+  const connect = (more: object) => {
+    const client = new TitanClient({
+      endpoints: [cluster.endpoint("n1")],
+      timeoutMs: 120_000,
+      ...more,
+    });
+    onTestFinished(() => client.close());
+    return client;
+  };
+  const admin = connect({});
+  await (await open(admin as Db, "things")).putMany(items(30, "x".repeat(10_000)));
+  const small = await open(connect({ maxMessageBytes: 256 * 1024 }) as Db, "things");
+  expect((await small.list()).items).toHaveLength(30);
 
-    const prefixes = ["things#definition", "things#i", "things#r#n:a1"];
-    await admin.access.grantRole(
-      "one",
-      prefixes.map((prefix) => ({ permission: "read", prefix })),
-    );
-    await admin.access.createUser("reader", { roles: ["one"] });
-    const { token } = await admin.access.createToken("reader");
-    await admin.access.createUser("operator", { roles: ["admin"] });
-    const { token: adminToken } = await admin.access.createToken("operator");
-    await admin.access.setMode("on", { adminToken });
-    const { code } = (await open(connect({ token }) as Db, "things")).by;
-    expect(await code.get("é1")).toMatchObject({ id: 1 });
-    await expect(code.get("é2")).rejects.toMatchObject({ code: "CLIENT_PERMISSION_DENIED" });
-  },
-);
+  const prefixes = ["things#definition", "things#i", "things#r#n:a1"];
+  await admin.access.grantRole(
+    "one",
+    prefixes.map((prefix) => ({ permission: "read", prefix })),
+  );
+  await admin.access.createUser("reader", { roles: ["one"] });
+  const { token } = await admin.access.createToken("reader");
+  await admin.access.createUser("operator", { roles: ["admin"] });
+  const { token: adminToken } = await admin.access.createToken("operator");
+  await admin.access.setMode("on", { adminToken });
+  const { code } = (await open(connect({ token }) as Db, "things")).by;
+  expect(await code.get("é1")).toMatchObject({ id: 1 });
+  await expect(code.get("é2")).rejects.toMatchObject({ code: "CLIENT_PERMISSION_DENIED" });
+});

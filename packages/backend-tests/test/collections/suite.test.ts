@@ -31,12 +31,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
-/** `npm test` leaves the slower backends to `test:long`. */
-const TARGETS = Object.entries(BACKENDS).filter(
-  ([name]) => process.env["MODE"] !== "quick" || name === "store" || name === "test server",
-);
-
-describe.each(TARGETS)("on the %s", (_, start) => {
+describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   let db: Db;
   const open = () => openCollection(db, "users", { schema: User, key: "id", indexes: INDEXES });
   const bare = () => openCollection(db, "users", { key: "id" });

@@ -11,7 +11,6 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BACKENDS } from "../backends.js";
 
 const ROOT = join(import.meta.dirname, "../../../..");
-const IS_QUICK = process.env["MODE"] === "quick";
 const OPTIONS = {
   key: "id",
   indexes: { email: { fields: ["email"], unique: true }, age: { fields: ["age"] } },
@@ -34,7 +33,7 @@ test.each(["{}a", "{a}", "a{b}", "{a}{b}c", "{a#}b", "{a b}c", "{a", `{${"a".rep
   },
 );
 
-test.each(IS_QUICK ? ["store"] : Object.keys(BACKENDS))(
+test.each(Object.keys(BACKENDS))(
   "a collection can be copied to a name with a hash tag, on the %s",
   async (backend) => {
     const db = await start(backend);
@@ -64,7 +63,7 @@ test("long reads and builds finish under fake timers", async () => {
   expect(await (await openCollection(db, "{shop}users", OPTIONS)).count()).toBe(801);
 });
 
-describe.skipIf(IS_QUICK)("in a cluster", () => {
+describe("in a cluster", () => {
   async function startCluster(options: object) {
     const cluster = await TestCluster.start({ waitTimeoutMs: 120_000, ...options });
     onTestFinished(() => cluster.shutdown());

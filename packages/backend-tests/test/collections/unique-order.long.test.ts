@@ -5,10 +5,9 @@ import { BACKENDS, type Db } from "../backends.js";
 
 type Row = { id: number; slug: string };
 
-const isQuick = process.env["MODE"] === "quick";
 const FIRST_SEED = Number(process.env["TITAN_SEED"] ?? 1);
 const range = (length: number) => Array.from({ length }, (_, at) => at);
-const SEEDS = range(isQuick ? 1 : 2).map((at) => FIRST_SEED + at);
+const SEEDS = range(2).map((at) => FIRST_SEED + at);
 const rowsOf = (length: number, firstId = 0) =>
   range(length).map((at) => ({ id: firstId + at, slug: `${at}` }));
 
@@ -18,9 +17,7 @@ function createGate() {
   return { gate, release };
 }
 
-describe.each(
-  Object.entries(BACKENDS).filter(([name]) => !isQuick || /^(store|shared|test)/.test(name)),
-)("on the %s", (_, start) => {
+describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
   let view: () => Db;
   const open = (name: string) =>
     openCollection(view(), name, {
