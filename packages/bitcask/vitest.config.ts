@@ -7,7 +7,7 @@ export default preset({
     "test/behaviour/in-memory.test.ts",
     "test/behaviour/moved-directory.test.ts",
     "test/behaviour/write-through.test.ts",
-    "test/disk-index/rebuild-memory.test.ts",
+    "test/disk-index/rebuild-memory.long.test.ts",
     "test/golden/later-release.long.test.ts",
   ],
 });

@@ -5,7 +5,7 @@ export default preset({
   isolated: [
     "test/{hidden-data,mixed-types}.test.ts",
     "test/migration-faults.long.test.ts",
-    "test/live/load.test.ts",
+    "test/live/load.long.test.ts",
   ],
   restoreMocks: true,
 });
