@@ -12,6 +12,8 @@ export default defineConfig(({ mode }) => ({
     env: ENV,
     execArgv: WORKER_FLAGS,
     isolate: false,
+    // In `npm test`, these start last, when the other cores would be idle.
+    ...(mode === "quick" && { maxWorkers: "100%" }),
     testTimeout: 300_000,
     hookTimeout: 300_000,
   },
