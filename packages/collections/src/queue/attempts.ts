@@ -20,6 +20,8 @@ export const UNFINISHED = "the last attempt did not finish: its worker ended or 
 export interface AttemptPlan {
   /** How many of the earlier attempts were interrupted. */
   readonly interruptions: number;
+  /** How many attempts are extra ones, including this one unless it is refused. */
+  readonly extras: number;
   /** Whether the job's key must record if it runs alone, which decides about an extra attempt. */
   readonly recordsAlone: boolean;
   /**
@@ -36,28 +38,30 @@ export interface AttemptPlan {
 export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan {
   const { backoffMs, countInterruptions } = context;
   const allowed = backoffMs.length + 1;
-  const extras = job.attempts - allowed;
+  const left = allowed - job.attempts;
   const isInterrupted = job.state === "shared" || job.state === "alone";
   const interruptions = Math.min(job.interruptions + (isInterrupted ? 1 : 0), MAX_EXTRA_ATTEMPTS);
   // A program that allows no retries relies on its handler not being called again.
   const allowsExtras = allowed > 1;
   const counted = job.attempts - (countInterruptions ? 0 : interruptions);
-  if (extras < 0) {
-    const recordsAlone = allowsExtras && extras === -1;
-    return { interruptions, recordsAlone, isolationLeases: 0, pauseMs: backoffMs[counted] };
+  if (left > 0) {
+    const recordsAlone = allowsExtras && left === 1;
+    const pauseMs = backoffMs[counted];
+    return { interruptions, extras: 0, recordsAlone, isolationLeases: 0, pauseMs };
   }
 
+  // `backoffMs` may have changed. An attempt that it allows now, or allowed at the time, is not extra.
+  const extras = Math.min(job.extras, job.attempts - allowed);
   if (job.state === "waiting" && counted >= allowed) {
     const reason = "the last attempt failed, and this worker's backoffMs allows no further one";
-    return refuse(reason, interruptions);
+    return refuse(reason, extras);
   }
   // Release 0.5.0 stores no state, so nothing shows that other jobs ran beside its last attempt.
   const wasAlone = (job.state ?? "alone") === "alone";
-  if (wasAlone || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) {
-    return refuse(UNFINISHED, interruptions);
-  }
+  if (wasAlone || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) return refuse(UNFINISHED, extras);
   return {
     interruptions,
+    extras: extras + 1,
     recordsAlone: true,
     // The isolation time doubles with each extra attempt, so that even a job that crashes late in
     // its run is eventually alone when it crashes.
@@ -66,6 +70,6 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
   };
 }
 
-export function refuse(refusal: string, interruptions = 0): AttemptPlan {
-  return { interruptions, recordsAlone: false, isolationLeases: 0, refusal };
+export function refuse(refusal: string, extras = 0): AttemptPlan {
+  return { interruptions: 0, extras, recordsAlone: false, isolationLeases: 0, refusal };
 }

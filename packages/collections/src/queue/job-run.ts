@@ -81,6 +81,7 @@ export class JobRun implements IsolatedRun {
     this.#interrupted = {
       state: fields?.state ?? "shared",
       interruptions: fields?.interruptions ?? 0,
+      extras: fields?.extras ?? 0,
     };
     const { isolationLeases } = this.#plan;
     this.isolationMs =
@@ -150,9 +151,9 @@ export class JobRun implements IsolatedRun {
   /** @returns false if the job's key was gone */
   #storeOutcome(outcome: PromiseSettledResult<void>): Promise<boolean> {
     if (outcome.status === "fulfilled") return this.#move(() => []);
-    const { interruptions, pauseMs } = this.#plan;
+    const { interruptions, extras, pauseMs } = this.#plan;
     if (pauseMs === undefined) return this.#bury(describeFailure(outcome.reason), this.#attempt);
-    const status = { state: "waiting", interruptions } as const;
+    const status = { state: "waiting", interruptions, extras } as const;
     const key = this.#context.keys.newJobKey(this.id, this.#attempt, pauseMs, status);
     return this.#move(() => [{ key, value: this.#value }]);
   }
@@ -218,14 +219,14 @@ export class JobRun implements IsolatedRun {
   /** Claims the job or renews its lease. @returns false if another worker has taken the job */
   async #lease(): Promise<boolean> {
     const { clock, isolation, keys, leaseMs } = this.#context;
-    const { interruptions, recordsAlone } = this.#plan;
+    const { interruptions, extras, recordsAlone } = this.#plan;
     let startedMs = 0;
     let key = "";
     const leaseFromNow = (): Move["to"] => {
       startedMs = clock.monotonicMs();
       this.#isStoredAsAlone = recordsAlone && !this.#mustShare && isolation.markAlone(this);
       const state = this.#isStoredAsAlone ? "alone" : "shared";
-      key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, interruptions });
+      key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, interruptions, extras });
       this.#nextKey = key;
       return [{ key, value: this.#value }];
     };
@@ -252,10 +253,9 @@ export class JobRun implements IsolatedRun {
    * text is shortened, and omitted if it still does not fit.
    */
   async #bury(error: string, attempts: number): Promise<boolean> {
-    const { backoffMs, keys } = this.#context;
     // Extra attempts only replace interrupted ones, so a dead letter does not count them.
-    const extras = Math.min(this.#plan.interruptions, Math.max(0, attempts - backoffMs.length - 1));
-    const letter = { key: keys.newDeadKey(this.id, attempts - extras), value: this.#value };
+    const key = this.#context.keys.newDeadKey(this.id, attempts - this.#plan.extras);
+    const letter = { key, value: this.#value };
     for (const text of [error, shorten(error, SHORT_ERROR_LENGTH)]) {
       const note = { key: letter.key + ERROR_SUFFIX, value: encoder.encode(text) };
       try {

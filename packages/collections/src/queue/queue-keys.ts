@@ -21,13 +21,14 @@ export const MAX_EXTRA_ATTEMPTS = 7;
 const JOB_FIELDS = /^(?<time>\d{15})#(?<id>[\da-f]{32})#(?<attempts>\d{4})#[\da-f]{8}$/;
 const DEAD_FIELDS = /^(?<id>[\da-f]{32})#(?<time>\d{15})#(?<attempts>\d{4})$/;
 /**
- * When a worker writes a key, the first four digits of its token are this marker, the job's state
- * and the number of interruptions. The other four are random.
+ * When a worker writes a key, the first four digits of its token are this marker and the three
+ * fields of the job's status. The other four are random.
  */
-const MARKER = "e5";
+const MARKER = "e";
 const STATES = ["waiting", "shared", "alone"] as const;
+const COUNT = `[0-${MAX_EXTRA_ATTEMPTS}]`;
 const MARKED_TOKEN = new RegExp(
-  `#${MARKER}(?<state>[0-2])(?<interruptions>[0-${MAX_EXTRA_ATTEMPTS}])\\w{4}$`,
+  `#${MARKER}(?<state>[0-2])(?<interruptions>${COUNT})(?<extras>${COUNT})\\w{4}$`,
 );
 
 export interface KeyFields {
@@ -43,9 +44,11 @@ export interface JobStatus {
   readonly state: (typeof STATES)[number];
   /** How many of the earlier attempts were interrupted. */
   readonly interruptions: number;
+  /** How many of the latest attempts were extra ones. */
+  readonly extras: number;
 }
 
-export interface JobFields extends KeyFields, Pick<JobStatus, "interruptions"> {
+export interface JobFields extends KeyFields, Omit<JobStatus, "state"> {
   /**
    * The state is undefined for a new job, and for one whose key was last written by release 0.5.0.
    */
@@ -95,7 +98,9 @@ export class QueueKeys {
    */
   newJobKey(id: string, attempts: number, delayMs: number, status?: JobStatus): string {
     const due = digits(this.#nowMs() + Math.ceil(delayMs), 15);
-    const head = status ? `${MARKER}${STATES.indexOf(status.state)}${status.interruptions}` : "";
+    const head = status
+      ? `${MARKER}${STATES.indexOf(status.state)}${status.interruptions}${status.extras}`
+      : "";
     const token = head + this.#ports.randomToken().slice(head.length);
     return `${this.jobPrefix}${due}#${id}#${digits(attempts, 4)}#${token}`;
   }
@@ -114,13 +119,16 @@ export class QueueKeys {
     const text = toText(key).slice(this.jobPrefix.length);
     const fields = parseFields(JOB_FIELDS, text);
     if (fields === undefined) return undefined;
-    const { state, interruptions } = MARKED_TOKEN.exec(text)?.groups ?? {};
+    const status = MARKED_TOKEN.exec(text)?.groups;
+    const interruptions = Number(status?.["interruptions"]);
+    const extras = Number(status?.["extras"]);
     // A fully random token can begin with the marker by chance. A real status always has fewer
-    // interruptions than attempts, since only the next claim can find an attempt interrupted.
-    if (state === undefined || Number(interruptions) >= fields.attempts) {
-      return { ...fields, state: undefined, interruptions: 0 };
+    // interruptions than attempts, since only the next claim can find an attempt interrupted, and
+    // each of its extra attempts replaces an interrupted one.
+    if (status === undefined || interruptions >= fields.attempts || extras > interruptions) {
+      return { ...fields, state: undefined, interruptions: 0, extras: 0 };
     }
-    return { ...fields, state: STATES[Number(state)], interruptions: Number(interruptions) };
+    return { ...fields, state: STATES[Number(status["state"])], interruptions, extras };
   }
 
   /** @returns undefined for any other key under `deadPrefix`, such as that of an error */
