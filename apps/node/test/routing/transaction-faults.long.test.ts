@@ -9,6 +9,7 @@ import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js
 import { partsOf } from "../../src/wiring/running-node.js";
 import { keyOn, preparePuts } from "../support/half-done.js";
 import { KV_LIMITS } from "../support/kv-limits.js";
+import { useSteadyTime } from "../support/steady-time.js";
 import { put, TransactionRig } from "../support/transaction-rig.js";
 
 async function start(options: TestClusterOptions): Promise<TransactionRig> {
@@ -97,6 +98,7 @@ test.each(["recovery", "a finish whose response is lost", "a retry after a crash
 );
 
 test("when a transaction's deciding shard loses its majority, only that transaction's keys are blocked", async () => {
+  useSteadyTime();
   const rig = await start({ replicationFactor: 1 });
   const { cluster } = rig;
   const leaders = await Promise.all([0, 1, 2, 3].map((shard) => cluster.leaderOf(shard)));
