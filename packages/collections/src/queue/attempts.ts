@@ -39,7 +39,7 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
   const { backoffMs, countInterruptions } = context;
   const allowed = backoffMs.length + 1;
   const left = allowed - job.attempts;
-  const isInterrupted = job.state === "shared" || job.state === "alone";
+  const isInterrupted = job.state !== undefined && job.state !== "waiting";
   const interruptions = Math.min(job.interruptions + (isInterrupted ? 1 : 0), MAX_EXTRA_ATTEMPTS);
   // A program that allows no retries relies on its handler not being called again.
   const allowsExtras = allowed > 1;
@@ -56,9 +56,10 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
     const reason = "the last attempt failed, and this worker's backoffMs allows no further one";
     return refuse(reason, extras);
   }
-  // Release 0.5.0 stores no state, so nothing shows that other jobs ran beside its last attempt.
-  const wasAlone = (job.state ?? "alone") === "alone";
-  if (wasAlone || !allowsExtras || extras >= MAX_EXTRA_ATTEMPTS) return refuse(UNFINISHED, extras);
+  // An interrupted job needs a record that other jobs ran beside it. There is none from release
+  // 0.5.0, or for an attempt that became the last one only because `backoffMs` was shortened.
+  const qualifies = allowsExtras && (job.state === "shared" || job.state === "waiting");
+  if (!qualifies || extras >= MAX_EXTRA_ATTEMPTS) return refuse(UNFINISHED, extras);
   return {
     interruptions,
     extras: extras + 1,

@@ -225,7 +225,7 @@ export class JobRun implements IsolatedRun {
     const leaseFromNow = (): Move["to"] => {
       startedMs = clock.monotonicMs();
       this.#isStoredAsAlone = recordsAlone && !this.#mustShare && isolation.markAlone(this);
-      const state = this.#isStoredAsAlone ? "alone" : "shared";
+      const state = this.#isStoredAsAlone ? "alone" : recordsAlone ? "shared" : "running";
       key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, interruptions, extras });
       this.#nextKey = key;
       return [{ key, value: this.#value }];

@@ -21,14 +21,14 @@ export const MAX_EXTRA_ATTEMPTS = 7;
 const JOB_FIELDS = /^(?<time>\d{15})#(?<id>[\da-f]{32})#(?<attempts>\d{4})#[\da-f]{8}$/;
 const DEAD_FIELDS = /^(?<id>[\da-f]{32})#(?<time>\d{15})#(?<attempts>\d{4})$/;
 /**
- * When a worker writes a key, the first four digits of its token are this marker and the three
- * fields of the job's status. The other four are random.
+ * When a worker writes a key, the first five digits of its token are this marker and the three
+ * fields of the job's status. The other three are random.
  */
-const MARKER = "e";
-const STATES = ["waiting", "shared", "alone"] as const;
+const MARKER = "e5";
+const STATES = ["waiting", "shared", "alone", "running"] as const;
 const COUNT = `[0-${MAX_EXTRA_ATTEMPTS}]`;
 const MARKED_TOKEN = new RegExp(
-  `#${MARKER}(?<state>[0-2])(?<interruptions>${COUNT})(?<extras>${COUNT})\\w{4}$`,
+  `#${MARKER}(?<state>[0-3])(?<interruptions>${COUNT})(?<extras>${COUNT})\\w{3}$`,
 );
 
 export interface KeyFields {
@@ -40,7 +40,10 @@ export interface KeyFields {
 }
 
 export interface JobStatus {
-  /** Whether the job waits for a retry, may be running beside others, or is running alone. */
+  /**
+   * A job is `waiting` for a retry, or `running`. If an extra attempt could follow, the state says
+   * instead whether the job runs `alone` or has `shared` its process with other jobs.
+   */
   readonly state: (typeof STATES)[number];
   /** How many of the earlier attempts were interrupted. */
   readonly interruptions: number;

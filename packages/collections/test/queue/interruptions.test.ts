@@ -21,7 +21,7 @@ import {
 const leaseMs = 900;
 const UNFINISHED = "the last attempt did not finish: its worker ended or lost its lease";
 /** A job whose three attempts were all interrupted beside other jobs. */
-const SUSPECT_KEY = `q~queue{q}#job#000000000000005#${"1".repeat(32)}#0003#e1200000`;
+const SUSPECT_KEY = `q~queue{q}#job#000000000000005#${"1".repeat(32)}#0003#e5120000`;
 
 interface Job {
   name: string;
@@ -152,7 +152,7 @@ test("a job gets at most seven extra attempts", async () => {
   for (const attempts of [8, 9]) {
     const id = String(attempts).repeat(32);
     await db.put(
-      `q~queue{q}#job#000000000000005#${id}#000${attempts}#e17${attempts - 2}0000`,
+      `q~queue{q}#job#000000000000005#${id}#000${attempts}#e517${attempts - 2}000`,
       String(attempts),
     );
   }
@@ -187,7 +187,7 @@ test("a job whose extra attempt throws becomes a dead letter with that error", a
 
 test("a job whose last attempt a 0.5.0 worker did not finish gets no extra attempt", async () => {
   const { db, start, finish, log } = await setUp([0, 0]);
-  await db.put(SUSPECT_KEY.replace("#e120", "#00c0"), JSON.stringify(faulty));
+  await db.put(SUSPECT_KEY.replace("#e512", "#00c0"), JSON.stringify(faulty));
   await start({ q: 1 });
   expect([await finish(), log.crashes]).toMatchObject([[{ attempts: 3, error: UNFINISHED }], 0]);
 });
@@ -285,15 +285,15 @@ test("a job that needs an extra attempt is not claimed until it can run in isola
   const { db, settle } = await manualStore();
   const queue = await openQueue(db, "q", { leaseMs, backoffMs: [0] });
   const keys = ["1", "2"].map(
-    (id) => `q~queue{q}#job#000000000000005#${id.repeat(32)}#0002#e100ffee`,
+    (id) => `q~queue{q}#job#000000000000005#${id.repeat(32)}#0002#e5100fee`,
   );
   for (const key of keys) await db.put(key, "0");
   const { open, opened } = gate();
   const worker = startWorker(queue, () => opened, { concurrency: 2 });
   await settle();
   const stored = () => all(db.keys({ prefix: "q~queue{q}#job#" }));
-  const reserved = expect.stringMatching(/2#0002#e100[\da-f]{4}$/);
-  expect(await stored()).toEqual([expect.stringMatching(/#0003#e211[\da-f]{4}$/), reserved]);
+  const reserved = expect.stringMatching(/2#0002#e5100[\da-f]{3}$/);
+  expect(await stored()).toEqual([expect.stringMatching(/#0003#e5211[\da-f]{3}$/), reserved]);
   const stopped = worker.stop();
   open();
   await stopped;
@@ -303,7 +303,7 @@ test("a job that needs an extra attempt is not claimed until it can run in isola
 const hang = () => gate().opened;
 const statesOf = async (db: Db) =>
   (await all(db.keys({ prefix: "q~queue{q}#job#" }))).map(
-    (key) => ["waiting", "shared", "alone"][Number(key.at(-7))],
+    (key) => ["waiting", "shared", "alone", "running"][Number(key.at(-6))],
   );
 
 test("only one process pauses its other work for a job that has to run in isolation", async () => {
@@ -315,7 +315,7 @@ test("only one process pauses its other work for a job that has to run in isolat
   }
   // The third extra attempt waits for running jobs for four lease durations.
   await db.put(
-    SUSPECT_KEY.replace("#0003#e120", "#0004#e122"),
+    SUSPECT_KEY.replace("#0003#e5120", "#0004#e5122"),
     JSON.stringify({ name: "suspect" }),
   );
   await advance(2 * leaseMs);
@@ -397,11 +397,11 @@ test("a dead letter's error names backoffMs if shortening that option used up it
 });
 
 test.each([0, 1, 2])(
-  "after backoffMs is shortened to %i retries, a dead letter still counts its interrupted attempts",
+  "after backoffMs is shortened to %i retries, a job that crashed alone runs no more, and all its attempts count",
   async (retries) => {
     const backoffMs = range(5);
     const { add, start, advance, finish } = await setUp(backoffMs);
-    await add({ name: "job", ms: 600, failures: 9 });
+    await add({ name: "job", ms: 600 });
     let running = await start({ q: 1 });
     await advance(200);
     for (const _ of range(2)) {
@@ -410,9 +410,18 @@ test.each([0, 1, 2])(
     }
     backoffMs.length = retries;
     await running.crash();
-    expect(await finish()).toMatchObject([{ attempts: 3 }]);
+    expect(await finish()).toMatchObject([{ attempts: 3, error: UNFINISHED }]);
   },
 );
+
+test("after backoffMs is shortened, a dead letter leaves out only the attempts that were extra", async () => {
+  const { db, start, finish } = await setUp([0]);
+  // Three regular attempts and one extra attempt were interrupted beside other jobs.
+  const key = SUSPECT_KEY.replace("#0003#e5120", "#0004#e5131");
+  await db.put(key, JSON.stringify({ name: "job", failures: 1 }));
+  await start({ q: 1 });
+  expect(await finish()).toMatchObject([{ attempts: 3, error: "Error: failure 1" }]);
+});
 
 test.each([
   { retries: 0, fails: false, ends: "during", errors: [] },
