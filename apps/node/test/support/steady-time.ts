@@ -7,7 +7,8 @@ const TICK_MS = 5;
 /**
  * Hides pauses of this process from the deadlines of its nodes, until the test ends. Their time
  * advances by at most one tick per event loop iteration, so a response that is sent 100 ms before a
- * deadline arrives in time however busy the machine is. Call it before the nodes start.
+ * deadline has 20 iterations to arrive. Wall clocks and gRPC deadlines stay real. Call it before the
+ * nodes start.
  */
 export function useSteadyTime(): void {
   const clock = new VirtualClock();

@@ -50,7 +50,8 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
     return { interruptions, extras: 0, recordsAlone, isolationLeases: 0, pauseMs };
   }
 
-  // `backoffMs` may have changed. An attempt that it allows now, or allowed at the time, is not extra.
+  // `backoffMs` may have changed. An attempt is extra only if it exceeded the limit when it ran, and
+  // still exceeds the current one.
   const extras = Math.min(job.extras, job.attempts - allowed);
   if (job.state === "waiting" && counted >= allowed) {
     const reason = "the last attempt failed, and this worker's backoffMs allows no further one";

@@ -41,13 +41,13 @@ export interface KeyFields {
 
 export interface JobStatus {
   /**
-   * A job is `waiting` for a retry, or `running`. If an extra attempt could follow, the state says
+   * A job is `waiting` for a retry, or `running`. In a last or extra attempt, the state says
    * instead whether the job runs `alone` or has `shared` its process with other jobs.
    */
   readonly state: (typeof STATES)[number];
   /** How many of the earlier attempts were interrupted. */
   readonly interruptions: number;
-  /** How many of the latest attempts were extra ones. */
+  /** How many attempts were extra ones, including a running one. */
   readonly extras: number;
 }
 
@@ -96,8 +96,8 @@ export class QueueKeys {
   }
 
   /**
-   * Builds a job's key. The random token makes it unique, so a worker that later finds this key
-   * knows that its own write was applied.
+   * Builds a job's key. Its due time and random digits make it almost certainly unique, so a worker
+   * that later finds this key knows that its own write was applied.
    */
   newJobKey(id: string, attempts: number, delayMs: number, status?: JobStatus): string {
     const due = digits(this.#nowMs() + Math.ceil(delayMs), 15);
