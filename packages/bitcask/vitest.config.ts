@@ -10,4 +10,9 @@ export default preset({
     "test/disk-index/rebuild-memory.long.test.ts",
     "test/golden/later-release.long.test.ts",
   ],
+  thorough: [
+    "test/behaviour/full-of-small-values.long.test.ts",
+    "test/behaviour/large-clear.long.test.ts",
+    "test/planted/index-bugs.long.test.ts",
+  ],
 });

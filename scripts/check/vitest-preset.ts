@@ -1,6 +1,7 @@
 /**
  * The Vitest configuration that the packages share. `vitest run` runs every file or the named ones,
- * `--mode quick` leaves out the files `*.long.test.ts`, and `--mode long` runs only those.
+ * `--mode quick` leaves out the files `*.long.test.ts`, and `--mode long` runs only those,
+ * except for the package's `thorough` ones.
  */
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
@@ -9,6 +10,8 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 interface PresetOptions extends TestUserConfig {
   /** Files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
+  /** Long files that `--mode long` leaves out, because the package's `test:thorough` runs them. */
+  readonly thorough?: string[];
 }
 
 /** Keeps the spools of followers out of the user's home directory. */
@@ -49,7 +52,7 @@ function inMode(files: string[], mode: string): string[] {
   return files.filter((file) => file.endsWith(".long.test.ts") === (mode === "long"));
 }
 
-export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
+export function preset({ isolated = [], thorough = [], ...overrides }: PresetOptions = {}) {
   return defineConfig(({ mode }) => ({
     test: {
       projects: [
@@ -61,7 +64,7 @@ export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
           test: {
             name: "shared",
             include: mode === "long" ? LONG : ALL,
-            exclude: mode === "quick" ? [...isolated, ...LONG] : isolated,
+            exclude: [...isolated, ...({ quick: LONG, long: thorough }[mode] ?? [])],
             isolate: false,
           },
         },

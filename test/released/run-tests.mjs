@@ -3,7 +3,7 @@
  * today's build. Arguments select files by a part of their path.
  *
  * A test file is left out while this checkout has all of it and its support files unchanged, because
- * `npm test` or `test:long` runs it. It is also left out if it has just run unchanged for a later
+ * this checkout's own tests run it. It is also left out if it has just run unchanged for a later
  * release. If only some of its tests have changed, the others are left out. The quick tests of the
  * oldest release always run, to cover the build as well as the source. `--all` runs everything, and
  * `--release` selects one release. `comparable-code.mjs` defines what counts as a change.
