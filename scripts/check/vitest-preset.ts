@@ -1,7 +1,6 @@
 /**
  * The Vitest configuration that the packages share. `vitest run` runs every file or the named ones,
- * `--mode quick` leaves out the files `*.long.test.ts`, and `--mode long` runs only those,
- * except for the package's `thorough` ones.
+ * `--mode quick` leaves out the files `*.long.test.ts`, and `--mode long` runs only those.
  */
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
@@ -10,7 +9,7 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 interface PresetOptions extends TestUserConfig {
   /** Files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
-  /** Long files that `--mode long` leaves out, because the package's `test:thorough` runs them. */
+  /** The slowest files. They form a project, which a script can select or omit with `--project`. */
   readonly thorough?: string[];
 }
 
@@ -64,7 +63,7 @@ export function preset({ isolated = [], thorough = [], ...overrides }: PresetOpt
           test: {
             name: "shared",
             include: mode === "long" ? LONG : ALL,
-            exclude: [...isolated, ...({ quick: LONG, long: thorough }[mode] ?? [])],
+            exclude: [...isolated, ...thorough, ...(mode === "quick" ? LONG : [])],
             isolate: false,
           },
         },
@@ -73,6 +72,16 @@ export function preset({ isolated = [], thorough = [], ...overrides }: PresetOpt
           mode,
           test: { name: "isolated", include: inMode(isolated, mode) },
         },
+        // Each project takes time to start, so most packages do without this one.
+        ...(thorough.length === 0
+          ? []
+          : [
+              {
+                extends: true as const,
+                mode,
+                test: { name: "thorough", include: inMode(thorough, mode) },
+              },
+            ]),
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
