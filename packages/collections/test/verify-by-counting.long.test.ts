@@ -1,6 +1,7 @@
 import { Bitcask } from "@titan/bitcask";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { openCollection } from "../src/index.js";
+import * as context from "../src/records/context/context.js";
 import { CITY_ENTRY, CODE_ENTRY, openShop, orderOf, RECORD, SHOP } from "./embedded-shop.js";
 
 type Db = Awaited<ReturnType<typeof openShop>>["db"];
@@ -83,6 +84,10 @@ test("verify reports no problem for writes during its scan, and releases its sna
   const scan = duringScan(db, (snapshot) => {
     const writes = [orders.delete(599), orders.put({ ...orderOf(598), city: "new" })];
     wasScanning = Promise.all(writes).then(() => snapshot.isOpen);
+    // The scan's next pause lasts until the writes are done, so that it cannot finish before them.
+    const pause = vi.spyOn(context, "yieldToEventLoop");
+    pause.mockImplementationOnce(async () => void (await wasScanning));
+    onTestFinished(() => pause.mockRestore());
   });
   expect(await orders.verify()).toEqual(clean(600));
   expect([await wasScanning, scan.snapshot().isOpen]).toEqual([true, false]);
