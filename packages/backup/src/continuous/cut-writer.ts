@@ -35,7 +35,10 @@ import type { FeedCatalog } from "./types.js";
 const BUSY_CHANGES = 100;
 /** After a pause of this length, another follower may have gone far ahead. */
 const STALE_MS = 30_000;
-/** A clock that goes back further causes a gap. After a smaller step, cut times keep rising. */
+/**
+ * If the clock goes back by more than this, the feed gets a gap. After a smaller step, cut times
+ * are adjusted to keep rising.
+ */
 const MAX_CLOCK_STEP_MS = 60_000;
 const MAX_SKEW_MS = 5_000;
 const RELEASE_MS = 2_000;
@@ -107,7 +110,9 @@ export class CutWriter {
   #headCheckedMs = -Infinity;
   /** The catalog of `last`, if this process wrote that. */
   #cachedCatalog: { readonly epoch: number; readonly catalog: FeedCatalog } | undefined;
-  /** The spool's count of drops when the head was read. Undefined if it must be read again. */
+  /**
+   * The spool's drop count when the head was last read. Undefined if the head must be read again.
+   */
   #drops: number | undefined;
   /** When changes were last found, by the monotonic clock. */
   #changedMs: number;

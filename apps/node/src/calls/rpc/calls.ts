@@ -117,7 +117,10 @@ type Streaming<Request, Response, Context = StreamContext> = (
 /** A response in which fields with default values may be left out. */
 type Answer<Name extends MethodName> = Parameters<Methods[Name]["responseType"]["fromPartial"]>[0];
 
-/** {@link Calls} marks each handler with the rules that it enforces, which a bare function lacks. */
+/**
+ * The rules that {@link Calls} attaches to each handler. Requiring them keeps a plain function from
+ * being used as a handler.
+ */
 type Enforcing = { readonly rules: AnyRules };
 
 /** A handler for each method of the contract. All must be made by {@link Calls}. */
@@ -165,7 +168,10 @@ export interface PipelineOutput {
   readonly outlet: StreamOutlet | undefined;
 }
 
-/** A call that is served with `Given`. Without `requestBytes` it does not count as work in flight. */
+/**
+ * A call whose `serve` takes a context of type `Given`. Without `requestBytes`, it does not count
+ * as work in flight.
+ */
 interface Work<Request, Response, Given>
   extends Omit<UnaryCall<Request, Response>, "requestBytes" | "serve"> {
   requestBytes?(request: Request): number;
@@ -196,7 +202,10 @@ export class Calls {
     this.puts = new PutRuns({ admission, errors, monitor, recent: recent?.write });
   }
 
-  /** Reserves memory for a call on keys. Each connection has a share, since it can stall alone. */
+  /**
+   * Creates the memory reservation of a new call on keys. The budget is shared per connection
+   * rather than per user, because each connection can stall separately.
+   */
   reserve(address: string): Reservation | undefined {
     const { answers } = this.#admission;
     return answers && new Reservation(answers.budget, address);
@@ -399,7 +408,8 @@ export class Calls {
       else this.#admission.enter(bytes, client, request);
       if (bytes !== undefined && isPoll) this.#admission.leave(bytes, client);
       try {
-        // Administrative writes are never throttled, because they may relieve memory pressure.
+        // Administrative writes have size zero and are never throttled, because they may be needed
+        // to relieve memory pressure.
         const delay =
           work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;

@@ -1,6 +1,7 @@
 /**
- * Declares all server settings. A setting's flag, variable and config file key follow from its
- * name: `grpcAddr` is `--grpc-addr`, `TITAN_GRPC_ADDR` and `"grpcAddr"`.
+ * Declares every setting of the server in one place. A setting's flag, environment variable and
+ * config file key follow from its name: `grpcAddr` is `--grpc-addr`, `TITAN_GRPC_ADDR` and
+ * `"grpcAddr"`.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -382,7 +383,10 @@ export type Settings = z.output<typeof settingsSchema>;
 /** The settings after the node's listen address has been chosen. */
 export type PlacedSettings = Settings & {
   readonly grpcAddr: string;
-  /** Another address for clients. With it, the node starts even if one of the two cannot be used. */
+  /**
+   * A second address to listen on for clients. If it is set, the node starts even if one of the two
+   * addresses cannot be used.
+   */
   readonly secondGrpcAddr?: string;
 };
 
@@ -446,7 +450,10 @@ function autoJoinConflict({ bootstrap, nodeId, peers, join }: Settings): string 
   return "--auto-join requires --node-id, and --peers or --join";
 }
 
-/** Finds two listeners on one port, whose failed bind would seem to blame another program. */
+/**
+ * Returns a message if two listeners use the same port. Without this check, the failed bind would
+ * suggest that another program has the port.
+ */
 function portConflict(settings: Settings): string | undefined {
   const { grpcAddr, raftAddr, httpAddr, consoleAddr, peers, join } = settings;
   const grpc = grpcAddr ?? (peers.length + join.length === 0 ? DEFAULT_GRPC_ADDR : undefined);
@@ -476,7 +483,10 @@ function conflict(one: SettingName, other: SettingName): string {
 
 type SizeSettings = Pick<Settings, "maxBatchBytes" | "maxBatchOperations">;
 
-/** A request up to this many times too large is still read, so that its refusal can say why. */
+/**
+ * A request of up to this multiple of the limit is still read, so that the error can explain why it
+ * is rejected.
+ */
 const READ_TO_REFUSE = 2;
 /** The bytes that a batch needs besides its keys and values, per operation and per message. */
 const OPERATION_OVERHEAD_BYTES = 32;

@@ -180,7 +180,9 @@ export class SyncedStore {
   readonly #deps: SyncedStoreDeps;
   readonly #observers = new Map<number | undefined, AreaObserver>();
   #engine: ShardStore | undefined;
-  /** Loaded on first use, so that a damaged index fails a batch and not the opening. */
+  /**
+   * The journal is loaded on first use, so that a damaged index fails a batch rather than `open`.
+   */
   #journal: Journal | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
@@ -362,7 +364,10 @@ export class SyncedStore {
     return this.#engine;
   }
 
-  /** After a failed sync in the background, a read can be the first to find the engine stopped. */
+  /**
+   * Converts a read error. If a background sync has stopped the engine, a read may be the first to
+   * notice, so that failure is reported here too.
+   */
   #readFailure(error: unknown): KvError | undefined {
     const known = toKvError(error);
     if (known?.code === "STORE_FAILED") this.#deps.onWriteFailed(error);

@@ -71,7 +71,10 @@ export class WriteQueue {
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
   #cancelFloorTimer: (() => void) | undefined;
-  /** Starts the write loop. Returning its promise to `then` would allocate three more. */
+  /**
+   * Starts the write loop. It discards the promise, because returning it to `then` would allocate
+   * three more.
+   */
   readonly #startWriting = (): void => {
     void this.#writeBacklog();
   };
@@ -160,8 +163,9 @@ export class WriteQueue {
   }
 
   /**
-   * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
-   * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
+   * Runs `step` in call order: once all earlier writes are queued or answered, and before any later
+   * one is queued. That is immediately, unless the queue is full. `bytes` is the size of the
+   * arguments that the step retains.
    */
   inTurn<T>(bytes: number, step: () => T, needs: StepNeeds): T | Promise<Awaited<T>> {
     const { scope, validated, reads } = needs;
@@ -222,7 +226,9 @@ export class WriteQueue {
     });
   }
 
-  /** Keeps puts out of the space that a deletion frees, until the returned function is called. */
+  /**
+   * Keeps puts from using the space that a deletion frees, until the returned function is called.
+   */
   claimSpace(): () => void {
     this.#committer.spaceClaims += 1;
     return () => {
@@ -238,7 +244,10 @@ export class WriteQueue {
     void yieldToEventLoop().then(this.#startWriting);
   }
 
-  /** Resolves once earlier writes are durable. With `overtakes`, only those in the backlog count. */
+  /**
+   * Resolves once all earlier writes are durable. With `overtakes`, it does not wait for calls that
+   * are not in the backlog yet.
+   */
   sync(overtakes = false): Promise<void> {
     if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
     return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
@@ -247,7 +256,8 @@ export class WriteQueue {
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
-    // Calls at a fence wait for a deletion, which may in turn wait for the merge that called this.
+    // Overtake the calls held at a fence. They wait for a deletion, which may itself be waiting for
+    // the merge that called this.
     await this.#submit("sync", NO_RECORDS, "always", this.fences.ranges.size > 0);
   }
 
@@ -313,7 +323,10 @@ export class WriteQueue {
     return answer;
   }
 
-  /** Whether a put can be queued at once, with no wait, refusal or record that must precede it. */
+  /**
+   * Whether a put can be queued immediately, with no need to wait, be refused or follow a time
+   * floor record.
+   */
   #canQueueAtOnce(bytes: number, keyBytes: number): boolean {
     return (
       !this.#isStopped &&
@@ -392,7 +405,10 @@ export class WriteQueue {
     void SETTLED.then(this.#startWriting);
   }
 
-  /** Writes the backlog. It is one function, because each extra promise slows a single put. */
+  /**
+   * Writes the backlog. The loop is a single function, because each extra promise slows down a
+   * single put.
+   */
   async #writeBacklog(): Promise<void> {
     try {
       for (let segment = this.#nextSegment(); segment; segment = this.#nextSegment()) {
@@ -444,8 +460,9 @@ export class WriteQueue {
   }
 
   /**
-   * Refuses writes that no round has taken. Writes may build on a refused round before them, and what
-   * is applied must be a prefix of what was queued. Syncs stay, unless the store is poisoned.
+   * Refuses the writes that no round has taken. They may depend on the refused round, and the
+   * applied writes must be a prefix of the queued ones. Syncs stay queued, unless the store is
+   * poisoned.
    */
   #refuseQueued(error: unknown): void {
     const keepsSyncs = !this.#health.isPoisoned;
