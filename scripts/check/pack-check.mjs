@@ -12,18 +12,20 @@ import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { pack } from "../release/published.mjs";
 
-/** The maximum unpacked size of each package in bytes, including tar's headers. */
-const BUDGETS = {
-  "@titan/bitcask": 2_970_000,
-  "@titan/cli": 2_700_000,
-  "@titan/client": 4_320_000,
-  "@titan/collections": 975_000,
-  "@titan/node": 8_690_000,
-  "@titan/proto": 1_485_000,
-  "@titan/raft": 1_900_000,
-  "@titan/ring": 104_000,
-  "@titan/versions": 100_000,
+/** The unpacked size of each package at the last release, in bytes, including tar's headers. */
+const RELEASED_BYTES = {
+  "@titan/bitcask": 2_911_744,
+  "@titan/cli": 2_693_632,
+  "@titan/client": 4_302_848,
+  "@titan/collections": 965_120,
+  "@titan/node": 8_668_160,
+  "@titan/proto": 1_473_024,
+  "@titan/raft": 1_871_360,
+  "@titan/ring": 97_792,
+  "@titan/versions": 88_576,
 };
+/** Leaves room for a release's work, but catches an accident, such as a bundled dependency. */
+const MAX_GROWTH = 1.25;
 const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(backup|kv-common|platform|testkit)\b/;
 
 /** Returns publint's findings, including warnings and suggestions, one sentence each. */
@@ -63,7 +65,7 @@ try {
     const manifest = JSON.parse(contents.readFile(`/node_modules/${name}/package.json`));
     const problems = [...(await lint(tarball)), ...findPrivateImports(contents)];
     const bytes = gunzipSync(tarball).length;
-    const budget = BUDGETS[name] ?? 0;
+    const budget = Math.floor(MAX_GROWTH * (RELEASED_BYTES[name] ?? 0));
     if (bytes > budget) problems.push(`its budget is ${budget} bytes`);
     // A package that has only commands has no types to check.
     if (manifest.exports !== undefined) problems.push(...(await checkTypes(contents)));
