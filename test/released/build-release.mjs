@@ -1,15 +1,18 @@
 /**
  * Builds a release from its commit, with its own lockfile, for the tests that run its programs or
- * its tests. The result stays in `.turbo/releases`, so each release is built once per checkout.
+ * its tests. The result stays in the user's cache, so all checkouts share one build of each commit.
+ * As a command, it prints the folder of the build:
  *
  *     node test/released/build-release.mjs COMMIT
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { pnpmScript, ROOT } from "../../scripts/toolchain.mjs";
 
-const CACHE = join(ROOT, ".turbo", "releases");
+/** Raise the number when `build` changes what it produces, because builds outlive the checkout. */
+const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "titan-releases-1");
 /** Written last, so that an interrupted build is not used. It lists the files of the commit. */
 const FILE_LIST = ".release-files";
 const LOCK_WAIT_MS = 1_200_000;
@@ -86,12 +89,21 @@ function build(folder, files) {
   if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(folder, ".npmrc"));
   const packages = ["--filter=./packages/*", "--filter=@titan/node..."];
   pnpm("install", "--frozen-lockfile", "--prefer-offline", "--ignore-scripts", ...packages);
-  writeFileSync(join(folder, /^scripts\/.*declarations\.mjs$/m.exec(files)[0]), "");
+  for (const script of files.match(/^(.*\/)?scripts\/.*declarations\.mjs$/gm)) {
+    writeFileSync(join(folder, script), "");
+  }
   pnpm(...packages, "run", "build");
 }
 
+/** A branch or tag is stored under its commit, because it can move, or differ between checkouts. */
+function commitOf(name) {
+  if (/^[\da-f]{7,40}$/.test(name)) return name;
+  return execFileSync("git", ["rev-parse", `${name}^{commit}`], { ...OUTPUT, cwd: ROOT }).trim();
+}
+
 /** @returns the folder of the built release, and the paths of the files in its commit */
-export function buildRelease(commit) {
+export function buildRelease(name) {
+  const commit = commitOf(name);
   const folder = join(CACHE, commit);
   if (!isBuilt(commit)) {
     if (!canBuildRelease(commit)) throw new Error(`this checkout lacks release ${commit}`);
@@ -114,4 +126,6 @@ export function buildRelease(commit) {
   return { folder, files: readFileSync(join(folder, FILE_LIST), "utf8").trim().split("\n") };
 }
 
-if (process.argv[1] === import.meta.filename) buildRelease(process.argv[2]);
+if (process.argv[1] === import.meta.filename) {
+  process.stdout.write(`${buildRelease(process.argv[2]).folder}\n`);
+}
