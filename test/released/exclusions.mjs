@@ -221,4 +221,5 @@ export const EXCLUSIONS = {
         "A write overtook an earlier one that waited for deleteRange, which broke programs for b4920257. Today's copy passes allowOvertaking.",
     },
   ],
+  aeb374e7: [],
 };

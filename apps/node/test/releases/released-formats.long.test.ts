@@ -153,7 +153,39 @@ test("the named migrations and queues of release 06984175 work in its store and 
     }
   }));
 
-describe.each(["2d6265e2", "b4920257", "06984175"])("the data of release %s", (release) => {
+/** Works until the queue is empty, and returns the attempts that ran and the dead letters. */
+async function drain(db: Bitcask | TitanClient, name: string) {
+  const queue = await openQueue<string>(db, name, { backoffMs: [0] });
+  const attempts: string[] = [];
+  const stop = new AbortController();
+  const working = queue.work((job, { attempt }) => void attempts.push(`${job} ${attempt}`), {
+    signal: stop.signal,
+    onError() {},
+  });
+  await expect.poll(() => queue.count()).toBe(0);
+  stop.abort();
+  await working;
+  const dead: string[] = [];
+  for await (const { job, attempts } of queue.deadLetters()) dead.push(`${job} ${attempts}`);
+  return { attempts: attempts.toSorted(), dead };
+}
+
+test("the keys of release aeb374e7 tell which interrupted jobs get an extra attempt", () =>
+  withNodes(async (nodes) => {
+    unpack("aeb374e7", nodes);
+    await using store = await Bitcask.open(nodes.dataDir("store"));
+    await using client = await connect(nodes, "n1");
+    for (const db of [store, client]) {
+      await expectNamedMigration(db);
+      await expectQueue(db);
+      expect(await drain(db, "together")).toEqual({ attempts: ["a 3", "b 3"], dead: [] });
+      expect(await drain(db, "alone")).toEqual({ attempts: [], dead: ["c 2"] });
+    }
+  }));
+
+const RELEASES = ["2d6265e2", "b4920257", "06984175", "aeb374e7"];
+
+describe.each(RELEASES)("the data of release %s", (release) => {
   test("has its collection in an embedded store", () =>
     withNodes(async (nodes) => {
       unpack(release, nodes);

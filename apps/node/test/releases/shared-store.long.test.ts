@@ -38,28 +38,31 @@ async function startReleased(release: string, directory: string) {
   return ask;
 }
 
-describe.each(["9c69d673", "2d6265e2", "b4920257", "06984175"])("with release %s", (release) => {
-  test.runIf(canInstallRelease(release)).each(["released", "new"])(
-    "the %s process owns the shared store, and hands it over to the other",
-    async (owner) => {
-      const directory = join(root, `${release}-${owner}`);
-      const first = owner === "released" ? await startReleased(release, directory) : undefined;
-      await using db = await openShared(directory, OPTIONS);
-      const ask = first ?? (await startReleased(release, directory));
-      expect(db.isOwner).toBe(owner === "new");
-      // Enough writes to be confirmed, which a released owner would not understand.
-      await Promise.all(Array.from({ length: 600 }, () => db.increment("n")));
-      expect(await ask("increment", "n")).toEqual({ value: 601 });
-      await db.transaction(async (tx) => {
-        for (const key of ["job1", "job2", "job3"]) tx.put(key, `${await tx.get("n")}`);
-      });
-      const hold = { prefix: "job", holdMs: 600_000 };
-      expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
-      expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
-      await (first ? ask("close") : db.close());
-      expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
-        { key: "job3", value: "601" },
-      ]);
-    },
-  );
-});
+describe.each(["9c69d673", "2d6265e2", "b4920257", "06984175", "aeb374e7"])(
+  "with release %s",
+  (release) => {
+    test.runIf(canInstallRelease(release)).each(["released", "new"])(
+      "the %s process owns the shared store, and hands it over to the other",
+      async (owner) => {
+        const directory = join(root, `${release}-${owner}`);
+        const first = owner === "released" ? await startReleased(release, directory) : undefined;
+        await using db = await openShared(directory, OPTIONS);
+        const ask = first ?? (await startReleased(release, directory));
+        expect(db.isOwner).toBe(owner === "new");
+        // Enough writes to be confirmed, which a released owner would not understand.
+        await Promise.all(Array.from({ length: 600 }, () => db.increment("n")));
+        expect(await ask("increment", "n")).toEqual({ value: 601 });
+        await db.transaction(async (tx) => {
+          for (const key of ["job1", "job2", "job3"]) tx.put(key, `${await tx.get("n")}`);
+        });
+        const hold = { prefix: "job", holdMs: 600_000 };
+        expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
+        expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
+        await (first ? ask("close") : db.close());
+        expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
+          { key: "job3", value: "601" },
+        ]);
+      },
+    );
+  },
+);

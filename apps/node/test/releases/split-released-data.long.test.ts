@@ -16,6 +16,7 @@ test.each([
   ["2d6265e2", "memory"],
   ["b4920257", "disk"],
   ["06984175", "memory"],
+  ["aeb374e7", "disk"],
 ] as const)(
   "the data of release %s survives a split with a %s index",
   (release, index) =>

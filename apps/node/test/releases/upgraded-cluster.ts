@@ -27,6 +27,7 @@ type Release =
   | "2d6265e2"
   | "b4920257"
   | "06984175"
+  | "aeb374e7"
   | "today";
 
 interface UpgradeOptions {

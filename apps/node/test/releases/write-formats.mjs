@@ -1,5 +1,5 @@
 /**
- * Writes the forms of data that releases 0.3.0 to 0.5.0 introduced, for
+ * Writes the forms of data that releases 0.3.0 to 0.6.0 introduced, for
  * `released-formats.long.test.ts`. Run it for a release that changes one of them:
  *
  *     node write-formats.mjs <built checkout of the release> <file to write>
@@ -84,6 +84,36 @@ async function writeQueue(db) {
   await mails.add({ to: "delayed" }, { delayMs: 86_400_000 });
 }
 
+/**
+ * Starts the last attempts of a queue's jobs, which never end, so that closing `db` interrupts them.
+ * A job's key records whether it ran beside others.
+ */
+async function startLastAttempts(db, name, jobs) {
+  const queue = await openQueue(db, name, { backoffMs: [0], leaseMs: 1_000 });
+  for (const job of jobs) await queue.add(job);
+  let running = 0;
+  const handler = (_job, { attempt, signal }) => {
+    if (attempt === 1) throw new Error("planned");
+    running += 1;
+    return once(signal, "abort").then(() => signal.throwIfAborted());
+  };
+  // It rejects when `db` closes.
+  const ended = queue.work(handler, { concurrency: jobs.length, onError() {} }).catch(() => {});
+  await waitUntil(() => running === jobs.length, { what: "the last attempts" });
+  return { ended };
+}
+
+/** Interrupts the last attempts of two jobs that run together, and then of one that runs alone. */
+async function writeInterruptedJobs(open) {
+  for (const [name, jobs] of Object.entries({ together: ["a", "b"], alone: ["c"] })) {
+    const db = await open();
+    const { ended } = await startLastAttempts(db, name, jobs);
+    await db.close();
+    await ended;
+  }
+}
+
+await writeInterruptedJobs(() => Bitcask.open(at("store")));
 const store = await Bitcask.open(at("store"));
 await writeCollection(store);
 await writeMigrationsAndTuples(store);
@@ -110,6 +140,7 @@ await writeCollection(client);
 await writeMigrationsAndTuples(client);
 await writeNamedMigration(client);
 await writeQueue(client);
+await writeInterruptedJobs(() => new TitanClient({ endpoints: [grpc], timeoutMs: 60_000 }));
 for (const number of [1, 2, 3, 4]) await client.put(`page/${number}`, String(number));
 await client.admin.createKeyspace("carts", { quorum: true });
 const carts = client.keyspace("carts");

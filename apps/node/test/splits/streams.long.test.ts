@@ -33,6 +33,7 @@ const RELEASES = [
   "2d6265e2",
   "b4920257",
   "06984175",
+  "aeb374e7",
 ];
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
