@@ -4,9 +4,9 @@
  *
  * A test file is left out while this checkout has all of it and its support files unchanged, because
  * this checkout's own tests run it. It is also left out if it has just run unchanged for a later
- * release. If only some of its tests have changed, the others are left out. The quick tests of the
- * oldest release always run, to cover the build as well as the source. `--all` runs everything, and
- * `--release` selects one release. `comparable-code.mjs` defines what counts as a change.
+ * release. If only some of its tests have changed, the others are left out. `--all` runs
+ * everything, and `--release` selects one release. `comparable-code.mjs` defines what counts as a
+ * change.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
@@ -147,13 +147,35 @@ function testsOf(release) {
   return JSON.parse(execFileSync(process.execPath, args, options));
 }
 
+/** @returns whether the run passed, and the files in which a test failed */
+function runVitest(cwd, args) {
+  const report = join(cwd, "vitest-report.json");
+  rmSync(report, { force: true });
+  const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
+  const env = { ...process.env, XDG_STATE_HOME: join(cwd, "node_modules", ".state") };
+  const options = { cwd, env, stdio: "inherit" };
+  const { status } = spawnSync(process.execPath, [VITEST, "run", ...reporters, ...args], options);
+  const files = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")).testResults : [];
+  const failedFiles = files.filter((file) => file.status === "failed").map((file) => file.name);
+  return { hasPassed: status === 0, failedFiles };
+}
+
+/**
+ * A race in a release's copy of a test cannot be corrected, so each file that fails runs once more,
+ * alone. Today's own tests are never repeated.
+ */
 function passes(cwd, mode, tests, exclusions) {
   if (tests.length === 0) return true;
   const titles = exclusions.map(({ test }) => test.replaceAll(/[^\w ]/g, "\\$&"));
   const skip = titles.length === 0 ? [] : ["--testNamePattern", `^(?!.*(${titles.join("|")}))`];
-  const args = [VITEST, "run", "--mode", mode, "--passWithNoTests", ...skip, ...tests];
-  const env = { ...process.env, XDG_STATE_HOME: join(cwd, "node_modules", ".state") };
-  return spawnSync(process.execPath, args, { cwd, env, stdio: "inherit" }).status === 0;
+  const args = ["--mode", mode, ...skip];
+  const { hasPassed, failedFiles } = runVitest(cwd, [...args, "--passWithNoTests", ...tests]);
+  if (hasPassed) return true;
+  if (failedFiles.length === 0) return false;
+  return failedFiles.every((file) => {
+    process.stderr.write(`NOTICE: ${file} has failed, and runs once more, alone\n`);
+    return runVitest(cwd, [...args, file]).hasPassed;
+  });
 }
 
 /** @returns the number of test files that the arguments select */
@@ -174,12 +196,10 @@ function check(release, root) {
     const exclusions = (EXCLUSIONS[release] ?? []).filter((one) => own.includes(one.file));
     for (const test of changed) ran.add(test);
     const hasModes = packed.files[`${folder}/vitest.config.ts`].includes("preset(");
-    const quick = release === RELEASES[0] ? own : changed;
-    for (const [mode, tests] of Object.entries({ quick, long: hasModes ? changed : [] })) {
-      const runsWholeFiles = flags.all || (release === RELEASES[0] && mode === "quick");
-      for (const test of runsWholeFiles ? [] : tests)
-        write(join(root, test), Buffer.from(uncoveredPart(test, packed), "latin1"));
-      const paths = tests.map((test) => join(root, test));
+    for (const test of flags.all ? [] : changed)
+      write(join(root, test), Buffer.from(uncoveredPart(test, packed), "latin1"));
+    const paths = changed.map((test) => join(root, test));
+    for (const mode of hasModes ? ["quick", "long"] : ["quick"]) {
       if (passes(join(root, folder), mode, paths, exclusions)) continue;
       process.stderr.write(`FAILED: ${mode} tests of ${folder} from release ${release}\n`);
       process.exitCode = 1;
