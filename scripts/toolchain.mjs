@@ -13,7 +13,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { setPriority, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -80,10 +80,10 @@ export function execute(command, args, options) {
 /**
  * Runs Node.js in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
- * @param {{ priority?: number, path?: string }} [options] `priority` is as for `os.setPriority`, and
- *   `path` is a folder to search for programs first. Both apply to the descendants too.
+ * @param {{ path?: string }} [options] `path` is a folder in which the process and its descendants
+ *   search for programs first
  */
-export function runNode(args, onLine, { priority, path } = {}) {
+export function runNode(args, onLine, { path } = {}) {
   const search = path && { PATH: `${path}${delimiter}${process.env.PATH}` };
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, {
@@ -92,7 +92,6 @@ export function runNode(args, onLine, { priority, path } = {}) {
       env: { ...process.env, ...QUIET, ...search },
     });
     if (onLine !== undefined) readToEnd(child, onLine);
-    if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority);
     // Kill the child when this process exits, or a build would keep running.
     const end = () => child.kill();
     process.once("exit", end);
@@ -141,7 +140,7 @@ export function turbo(...args) {
 /**
  * Runs tasks that check something. If one fails, the output ends with what it printed.
  * @param {string[]} args for `turbo run`
- * @param {{ priority?: number, path?: string, print?: (line: string) => void }} [options] `print`
+ * @param {{ path?: string, print?: (line: string) => void }} [options] `print`
  *   takes every line instead of the terminal, also those of cached tasks
  * @returns {Promise<{ code: number, causes: string[] }>} `causes` has a few lines that say what failed
  */

@@ -10,9 +10,4 @@ export default preset({
     "test/disk-index/rebuild-memory.long.test.ts",
     "test/golden/later-release.long.test.ts",
   ],
-  thorough: [
-    "test/behaviour/full-of-small-values.long.test.ts",
-    "test/behaviour/large-clear.long.test.ts",
-    "test/planted/index-bugs.long.test.ts",
-  ],
 });

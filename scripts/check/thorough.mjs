@@ -7,7 +7,7 @@
  * `--deployment` adds the tests that need root and the programs of `.ci/install`. The variable
  * `NEWER_NODE_BIN` names the folder of a second Node.js, which runs some of the jobs.
  */
-import { availableParallelism, constants, getPriority } from "node:os";
+import { availableParallelism } from "node:os";
 import { canBuildRelease } from "../../test/released/build-release.mjs";
 import { readReleases } from "../project.mjs";
 import { ensureInstalled, runNode, turboChecks } from "../toolchain.mjs";
@@ -22,50 +22,60 @@ const except = (task, ...names) => [task, ...names.map((name) => `--filter=!@tit
 const onNewerNode = (job) => Object.assign(job, { path: process.env.NEWER_NODE_BIN });
 const withArguments = (job, ...words) => Object.assign(job, { passed: ["--", ...words] });
 
-/** The packages whose long tests share one job on the newer Node.js, which runs them faster. */
-const ON_NEWER_NODE = ["collections", "examples", "kv-common", "raft"];
+/** The libraries whose long tests share one job of the first phase. */
+const SIMULATED_LIBRARIES = ["collections", "kv-common", "raft"];
+/** The packages whose long tests are not in the job for all others. */
+const WITH_OWN_JOB = [
+  "node",
+  "bitcask",
+  "sim",
+  "backend-tests",
+  "examples",
+  ...SIMULATED_LIBRARIES,
+];
 
 const DEPLOYMENT = ["//#test:runtimes", "//#test:kubernetes", "test:browser", "//#test:containers"];
 
 /**
- * A `wide` job has a worker for each core, and runs before the `foreground`. Jobs in the `background`
- * have no tight deadlines, so they run at a lower priority, which turbo cannot give them. Each list
- * has its long jobs first, so that no core is idle while the last job ends.
+ * Each part has two phases. The jobs in `virtualTime` keep the cores busy, but have no deadlines that
+ * a slow machine could miss. Those in `realTime` run real nodes, and start when the first phase has
+ * ended. Each list has its long jobs first, so that no core is idle while the last job ends.
  */
 const PARTS = {
   packages: {
-    wide: [onNewerNode(only("test:long", "node"))],
-    foreground: [
+    virtualTime: [
+      onNewerNode(only("test:long", "bitcask")),
+      onNewerNode(only("test:long", "sim")),
+      onNewerNode(only("test:long", ...SIMULATED_LIBRARIES)),
+      onNewerNode(["//#test:differential"]),
+      withArguments(["//#install-check"], "npm-tarballs"),
+      ["//#pack-check"],
+    ],
+    realTime: [
+      onNewerNode(only("test:long", "node")),
       onNewerNode(["//#test:released"]),
       onNewerNode(only("test:long", "backend-tests")),
-      except("test:long", "node", "bitcask", "sim", "backend-tests", ...ON_NEWER_NODE),
-      onNewerNode(only("test:long", ...ON_NEWER_NODE)),
+      except("test:long", ...WITH_OWN_JOB),
       ["//#test:docs:long"],
+      ["test:memory"],
+      onNewerNode(only("test:long", "examples")),
       ["test:chaos"],
       ["test:kills"],
       // Node.js 24 has a new AsyncLocalStorage, so these tests run on both versions.
       withArguments(only("test:long", "backend-tests"), "async-context"),
     ],
-    background: [
-      onNewerNode(only("test:long", "bitcask")),
-      onNewerNode(only("test:long", "sim")),
-      onNewerNode(["//#test:differential"]),
-      withArguments(["//#install-check"], "npm-tarballs"),
-      ["//#pack-check"],
-    ],
   },
   system: {
-    wide: [],
-    foreground: [
-      only("test:thorough", "node"),
-      onNewerNode(except("test:thorough", "node", "sim")),
-      ...(given.includes("--deployment") ? DEPLOYMENT.map((task) => [task]) : []),
-    ],
-    background: [
+    virtualTime: [
       onNewerNode(only("test:thorough", "sim")),
+      onNewerNode(except("test:thorough", "node", "sim")),
       ["//#install-check"],
-      ["//#test:frameworks"],
       ["//#test:site"],
+    ],
+    realTime: [
+      only("test:thorough", "node"),
+      ...(given.includes("--deployment") ? DEPLOYMENT.map((task) => [task]) : []),
+      ["//#test:frameworks"],
     ],
   },
 };
@@ -74,42 +84,23 @@ if (part !== undefined && !Object.hasOwn(PARTS, part)) {
   process.exit(2);
 }
 const parts = part === undefined ? Object.values(PARTS) : [PARTS[part]];
-const [wide, foreground, background] = ["wide", "foreground", "background"].map((kind) =>
-  parts.flatMap((jobs) => jobs[kind]).values(),
-);
-const LOWER_PRIORITY = Math.min(getPriority() + 3, constants.priority.PRIORITY_LOW);
 
 const results = [];
 const failed = () => results.some(({ code }) => code !== 0);
 
-async function run(queue, workers, priority) {
+/** Runs as many jobs at a time as there are cores. */
+async function runPhase(jobs) {
+  const queue = jobs.values();
   const work = async () => {
     for (const job of queue) {
       if (failed() && !options.includes("--continue")) return;
       const start = performance.now();
       const args = [...job, "--only", "--concurrency=1", ...options, ...(job.passed ?? [])];
-      const result = await turboChecks(args, { priority, path: job.path });
+      const result = await turboChecks(args, { path: job.path });
       results.push({ job, ...result, seconds: Math.round((performance.now() - start) / 1000) });
     }
   };
-  await Promise.all(Array.from({ length: workers }, work));
-}
-
-/** Clusters have real deadlines, so few jobs compete with them. */
-async function runForeground() {
-  await run(wide, 1);
-  await run(foreground, Math.max(2, availableParallelism()));
-  await run(background, 1);
-}
-
-/**
- * Runs the background jobs on two workers. The first worker to run out of jobs then takes
- * foreground jobs.
- */
-async function runBackground() {
-  const workers = [run(background, 1, LOWER_PRIORITY), run(background, 1, LOWER_PRIORITY)];
-  await Promise.race(workers);
-  await Promise.all([...workers, run(foreground, 1)]);
+  await Promise.all(Array.from({ length: availableParallelism() }, work));
 }
 
 await ensureInstalled();
@@ -120,11 +111,14 @@ const builds = readReleases()
   .filter(({ commit }) => canBuildRelease(commit))
   .map(({ commit }) => runNode(["test/released/build-release.mjs", commit]));
 if ((await Promise.all(builds)).some((code) => code !== 0)) process.exit(1);
-await Promise.all([runForeground(), runBackground()]);
+await runPhase(parts.flatMap(({ virtualTime }) => virtualTime));
+await runPhase(parts.flatMap(({ realTime }) => realTime));
 
 // Failures come last, because a CI log may show only its end.
 for (const { job, code, causes, seconds } of results.toSorted((a, b) => a.code - b.code)) {
-  console.log(`${code === 0 ? "passed" : "FAILED"} in ${seconds} s: ${job.join(" ")}`);
+  console.log(
+    `${code === 0 ? "passed" : "FAILED"} in ${seconds} s: ${[...job, ...(job.passed ?? [])].join(" ")}`,
+  );
   for (const cause of causes) console.log(`  ${cause}`);
 }
 process.exitCode = failed() ? 1 : 0;

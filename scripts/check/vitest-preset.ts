@@ -9,8 +9,6 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 interface PresetOptions extends TestUserConfig {
   /** Files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
-  /** The slowest files. They form a project, which a script can select or omit with `--project`. */
-  readonly thorough?: string[];
 }
 
 /** Keeps the spools of followers out of the user's home directory. */
@@ -51,7 +49,7 @@ function inMode(files: string[], mode: string): string[] {
   return files.filter((file) => file.endsWith(".long.test.ts") === (mode === "long"));
 }
 
-export function preset({ isolated = [], thorough = [], ...overrides }: PresetOptions = {}) {
+export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
   return defineConfig(({ mode }) => ({
     test: {
       projects: [
@@ -63,7 +61,7 @@ export function preset({ isolated = [], thorough = [], ...overrides }: PresetOpt
           test: {
             name: "shared",
             include: mode === "long" ? LONG : ALL,
-            exclude: [...isolated, ...thorough, ...(mode === "quick" ? LONG : [])],
+            exclude: [...isolated, ...(mode === "quick" ? LONG : [])],
             isolate: false,
           },
         },
@@ -72,16 +70,6 @@ export function preset({ isolated = [], thorough = [], ...overrides }: PresetOpt
           mode,
           test: { name: "isolated", include: inMode(isolated, mode) },
         },
-        // Each project takes time to start, so most packages do without this one.
-        ...(thorough.length === 0
-          ? []
-          : [
-              {
-                extends: true as const,
-                mode,
-                test: { name: "thorough", include: inMode(thorough, mode) },
-              },
-            ]),
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },

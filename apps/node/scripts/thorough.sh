@@ -11,6 +11,5 @@ node scripts/suite.mjs growth --keys 10000 --shards 8 --kills 2
 node scripts/suite.mjs histories --seconds 0
 node scripts/suite.mjs lifecycle --rounds 3
 node scripts/suite.mjs backup-restore --megabytes 4
-node scripts/suite.mjs memory --scale 0.4 --only 'stalled (gets|watches)|consistent|^scan|^cas|quorum get'
 node scripts/manual.mjs cluster
 node scripts/manual.mjs operating
