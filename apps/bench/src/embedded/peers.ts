@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { PEERS_DIRECTORY } from "../checkout.js";
-import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
+import { isPeer, type Peer } from "./engines/engine.js";
 
 /** Without `--foreground-scripts`, npm hides why an optional dependency failed to build. */
 const INSTALL = ["install", "--no-package-lock", "--no-audit", "--no-fund", "--foreground-scripts"];
@@ -18,7 +18,9 @@ export const loadPeer: (name: string) => unknown = createRequire(
 );
 
 /** Installs missing peers, and returns the versions of those that can be loaded. */
-export function preparePeers(stores: readonly StoreName[]): ReadonlyMap<PeerName, string> {
+export function preparePeers<Name extends string>(
+  stores: readonly Name[],
+): ReadonlyMap<Peer<Name>, string> {
   const names = stores.filter(isPeer);
   if (!names.every((name) => name === BUILT_IN || canLoad(name))) {
     console.error(`installing the other stores in ${PEERS_DIRECTORY}`);
@@ -28,7 +30,7 @@ export function preparePeers(stores: readonly StoreName[]): ReadonlyMap<PeerName
       timeout: INSTALL_TIMEOUT_MS,
     });
   }
-  const versions = new Map<PeerName, string>();
+  const versions = new Map<Peer<Name>, string>();
   for (const name of names) {
     if (canLoad(name)) versions.set(name, versionOf(name));
     else console.error(`skipping ${name}: it could not be installed or loaded`);
@@ -36,13 +38,13 @@ export function preparePeers(stores: readonly StoreName[]): ReadonlyMap<PeerName
   return versions;
 }
 
-function versionOf(name: PeerName): string {
+function versionOf(name: string): string {
   if (name === BUILT_IN) return process.versions["sqlite"] ?? "";
   return (loadPeer(`./node_modules/${name}/package.json`) as { version: string }).version;
 }
 
 /** Uses a child process, because an incompatible native add-on can crash. */
-function canLoad(name: PeerName): boolean {
+function canLoad(name: string): boolean {
   const options = { cwd: PEERS_DIRECTORY, timeout: LOAD_TIMEOUT_MS };
   return spawnSync(process.execPath, ["-e", `require("${name}")`], options).status === 0;
 }

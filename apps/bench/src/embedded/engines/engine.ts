@@ -11,7 +11,10 @@ export type PeerName = (typeof PEERS)[number];
 export const STORES = ["titan", "titan-before", ...PEERS] as const;
 export type StoreName = (typeof STORES)[number];
 
-export function isPeer(store: StoreName): store is PeerName {
+/** The names in `Name` that are not Titan's. */
+export type Peer<Name extends string> = Exclude<Name, "titan" | "titan-before">;
+
+export function isPeer<Name extends string>(store: Name): store is Peer<Name> {
   return store !== "titan" && store !== "titan-before";
 }
 
