@@ -41,7 +41,10 @@ export interface JobContext {
    * was interrupted while other jobs ran in its process, or with `countInterruptions: false`.
    */
   readonly attempt: number;
-  /** Fires when the lease is lost, so that another worker may run the job. A stop does not fire it. */
+  /**
+   * Fires when the lease is lost, so that another worker may run the job. A stop does not fire it.
+   * A handler that ends early because of it should throw, as `signal.throwIfAborted()` does.
+   */
   readonly signal: AbortSignal;
 }
 

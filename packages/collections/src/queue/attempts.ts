@@ -24,11 +24,8 @@ export interface AttemptPlan {
   readonly extras: number;
   /** Whether the job's key must record if it runs alone, which decides about an extra attempt. */
   readonly recordsAlone: boolean;
-  /**
-   * How long other jobs wait for this attempt, in lease durations. It is 0 if the job need not run
-   * alone.
-   */
-  readonly isolationLeases: number;
+  /** Whether other jobs wait, so that this attempt runs alone. */
+  readonly isIsolated: boolean;
   /** The pause before the next attempt if this one throws. If there is none, the job has failed. */
   readonly pauseMs?: number | undefined;
   /** If it is set, the job becomes a dead letter with this error, without running. */
@@ -47,7 +44,7 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
   if (left > 0) {
     const recordsAlone = allowsExtras && left === 1;
     const pauseMs = backoffMs[counted];
-    return { interruptions, extras: 0, recordsAlone, isolationLeases: 0, pauseMs };
+    return { interruptions, extras: 0, recordsAlone, isIsolated: false, pauseMs };
   }
 
   // `backoffMs` may have changed. An attempt is extra only if it exceeded the limit when it ran, and
@@ -65,13 +62,11 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
     interruptions,
     extras: extras + 1,
     recordsAlone: true,
-    // The isolation time doubles with each extra attempt, so that even a job that crashes late in
-    // its run is eventually alone when it crashes.
-    isolationLeases: isInterrupted ? 2 ** extras : 0,
+    isIsolated: isInterrupted,
     pauseMs: extras + 1 < MAX_EXTRA_ATTEMPTS ? backoffMs[counted] : undefined,
   };
 }
 
 export function refuse(refusal: string, extras = 0): AttemptPlan {
-  return { interruptions: 0, extras, recordsAlone: false, isolationLeases: 0, refusal };
+  return { interruptions: 0, extras, recordsAlone: false, isIsolated: false, refusal };
 }

@@ -12,6 +12,7 @@
  */
 import { waitFor } from "@titan/platform";
 import type { QueueClock } from "./ports.js";
+import { MAX_EXTRA_ATTEMPTS } from "./queue-keys.js";
 
 export interface IsolatedRun {
   /** How long the job should run alone. It is 0 for a job that may run beside others. */
@@ -39,6 +40,10 @@ const THIS_PROCESS = {};
  * job's store does not hold up the queues of other stores.
  */
 const MAX_CORRECTION_MS = 500;
+/** How long the first extra attempt runs alone, unless a lease is shorter. */
+const FIRST_ISOLATION_MS = 1_000;
+/** How long the last extra attempt runs alone, in leases. */
+const LAST_ISOLATION_LEASES = 64;
 
 const instances = new WeakMap<object, Isolation>();
 
@@ -77,11 +82,17 @@ export class Isolation {
   }
 
   /**
-   * The shortest lease among the workers. Isolation times are multiples of it, so that a queue with
-   * a long lease does not stall the others.
+   * How long an extra attempt runs alone. The first is brief, because a restart interrupts healthy
+   * jobs too, and all queues wait. The time then grows by a constant factor, so that even a job that
+   * crashes late in its run is eventually alone when it crashes. It depends on the shortest lease
+   * among the workers, so that a queue with a long lease does not stall the others.
+   * @param extra the number of the extra attempt, from 1
    */
-  get shortestLeaseMs(): number {
-    return Math.min(...Array.from(this.#workers, ({ leaseMs }) => leaseMs));
+  durationMs(extra: number): number {
+    const leaseMs = Math.min(...Array.from(this.#workers, (worker) => worker.leaseMs));
+    const firstMs = Math.min(FIRST_ISOLATION_MS, leaseMs);
+    const lastMs = LAST_ISOLATION_LEASES * leaseMs;
+    return Math.round(firstMs * (lastMs / firstMs) ** ((extra - 1) / (MAX_EXTRA_ATTEMPTS - 1)));
   }
 
   /** Admits a run if it need not wait. */

@@ -20,6 +20,7 @@ import {
   shorten,
 } from "./failures.js";
 import type { IsolatedRun } from "./isolation.js";
+import { LeaseSignal } from "./lease-signal.js";
 import type { Move } from "./moves.js";
 import type { QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, type JobStatus, toText } from "./queue-keys.js";
@@ -41,6 +42,12 @@ export interface RunOwner {
   report(error: unknown, job?: Omit<JobContext, "signal">): void;
 }
 
+/** What is known, at the moment that a handler returns, of whether its signal made it return. */
+interface Return {
+  readonly hasStopped: boolean;
+  readonly mayHaveStopped: boolean;
+}
+
 export class JobRun implements IsolatedRun {
   readonly id: string;
   readonly isolationMs: number;
@@ -51,7 +58,7 @@ export class JobRun implements IsolatedRun {
   readonly #plan: AttemptPlan;
   /** The job's status before this attempt. `reserve` keeps it in the key of an interrupted job. */
   readonly #interrupted: JobStatus;
-  readonly #lost = new AbortController();
+  readonly #lost = new LeaseSignal();
   #key: Key;
   /** The key of a claim or renewal whose outcome may not be known yet. */
   #nextKey: string | undefined;
@@ -83,9 +90,8 @@ export class JobRun implements IsolatedRun {
       interruptions: fields?.interruptions ?? 0,
       extras: fields?.extras ?? 0,
     };
-    const { isolationLeases } = this.#plan;
-    this.isolationMs =
-      isolationLeases > 0 ? isolationLeases * context.isolation.shortestLeaseMs : 0;
+    const { isIsolated, extras } = this.#plan;
+    this.isolationMs = isIsolated ? context.isolation.durationMs(extras) : 0;
   }
 
   get reserveEveryMs(): number {
@@ -120,7 +126,7 @@ export class JobRun implements IsolatedRun {
 
   abort(reason: unknown): void {
     this.#context.isolation.stopWaitingFor(this);
-    if (!this.#hasHandled) this.#lost.abort(reason);
+    if (!this.#hasHandled) this.#lost.fire(reason);
   }
 
   /**
@@ -141,6 +147,9 @@ export class JobRun implements IsolatedRun {
 
     // Another worker has taken the job, and may have made it a dead letter.
     if (outcome.status === "fulfilled") {
+      // If the handler has only returned because of its signal, the dead letter is the last copy
+      // of an unfinished job.
+      if (outcome.value.mayHaveStopped) return;
       await this.#repeat(() => recordLateSuccess(this.#context, this.id), isOversized);
     } else if (this.#attempt > backoffMs.length) {
       const error = describeFailure(outcome.reason);
@@ -149,20 +158,26 @@ export class JobRun implements IsolatedRun {
   }
 
   /** @returns false if the job's key was gone */
-  #storeOutcome(outcome: PromiseSettledResult<void>): Promise<boolean> {
-    if (outcome.status === "fulfilled") return this.#move(() => []);
+  #storeOutcome(outcome: PromiseSettledResult<Return>): Promise<boolean> {
+    if (outcome.status === "rejected") return this.#storeFailure(outcome.reason);
+    if (outcome.value.hasStopped) return this.#storeFailure(this.#lost.reason);
+    return this.#move(() => []);
+  }
+
+  #storeFailure(error: unknown): Promise<boolean> {
     const { interruptions, extras, pauseMs } = this.#plan;
-    if (pauseMs === undefined) return this.#bury(describeFailure(outcome.reason), this.#attempt);
+    if (pauseMs === undefined) return this.#bury(describeFailure(error), this.#attempt);
     const status = { state: "waiting", interruptions, extras } as const;
     const key = this.#context.keys.newJobKey(this.id, this.#attempt, pauseMs, status);
     return this.#move(() => [{ key, value: this.#value }]);
   }
 
-  async #handle(): Promise<void> {
+  async #handle(): Promise<Return> {
     const { handler } = this.#owner;
     const job = { id: this.id, attempt: this.#attempt };
     try {
-      await handler(this.#context.codec.decode(this.#value), { ...job, signal: this.#lost.signal });
+      await handler(this.#context.codec.decode(this.#value), this.#lost.contextOf(job));
+      return { hasStopped: this.#lost.isNoticed, mayHaveStopped: this.#lost.mayBeNoticed };
     } catch (error) {
       this.#owner.report(error, job);
       throw error;
@@ -204,7 +219,7 @@ export class JobRun implements IsolatedRun {
   }
 
   #onLeaseLost(): void {
-    if (this.#lost.signal.aborted) return;
+    if (this.#lost.hasFired) return;
     const error = new Error(
       `the job's lease of ${this.#context.leaseMs} ms (leaseMs) was not renewed in time, so another worker may run it`,
     );

@@ -339,6 +339,35 @@ test("a queue with a long lease does not stall one with a short lease", async ()
   expect([worker.jobs(), await statesOf(db)]).toEqual([["job"], ["shared"]]);
 });
 
+test.each([
+  { lease: 30_000, extra: 1, waitMs: 1_000 },
+  { lease: 30_000, extra: 2, waitMs: 3_525 },
+  { lease: 30_000, extra: 7, waitMs: 64 * 30_000 },
+  { lease: 3_600_000, extra: 1, waitMs: 1_000 },
+  { lease: 3_600_000, extra: 7, waitMs: 64 * 3_600_000 },
+  { lease: 300, extra: 1, waitMs: 300 },
+  { lease: 300, extra: 3, waitMs: 1_200 },
+])(
+  "with a lease of $lease ms, other queues wait $waitMs ms for extra attempt $extra",
+  async ({ lease, extra, waitMs }) => {
+    const { db, advance, settle } = await manualStore();
+    const status = `#000${extra + 2}#e51${extra}${extra - 1}`;
+    await db.put(SUSPECT_KEY.replace("#0003#e5120", status), "0");
+    startWorker(await openQueue(db, "q", { leaseMs: lease, backoffMs: [0, 0] }), hang);
+    await settle();
+    const other = await openQueue(db, "other", { leaseMs: lease });
+    const worker = startWorker(other);
+    await other.add("job");
+    // The lease must be renewed on the way.
+    for (let leftMs = waitMs - 1; leftMs > 0; leftMs -= lease / 2) {
+      await advance(Math.min(leftMs, lease / 2));
+    }
+    expect(worker.jobs()).toEqual([]);
+    await advance(1);
+    expect(worker.jobs()).toEqual(["job"]);
+  },
+);
+
 test("a job's key no longer says that it is alone by the time another job starts", async () => {
   const { db, settle } = await manualStore();
   await db.put(SUSPECT_KEY, "0");
@@ -425,8 +454,9 @@ test("after backoffMs is shortened, a dead letter leaves out only the attempts t
 
 test.each([
   { retries: 0, fails: false, ends: "during", errors: [] },
-  { retries: 0, fails: false, ends: "after", errors: [] },
-  { retries: 2, fails: false, ends: "after", errors: [] },
+  // `startWorker` takes the signal. See `signals.test.ts` for handlers that do not.
+  { retries: 0, fails: false, ends: "after", errors: [UNFINISHED] },
+  { retries: 2, fails: false, ends: "after", errors: ["Error: other"] },
   { retries: 0, fails: true, ends: "during", errors: ["Error: late"] },
   { retries: 2, fails: true, ends: "after", errors: ["Error: other"] },
 ])(
