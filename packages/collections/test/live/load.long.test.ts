@@ -22,21 +22,45 @@ function stopRealTime() {
   onTestFinished(() => void (realTime.isStopped = false));
 }
 
-/** Opens a view that has just read a change. Each read takes 10 ms. */
-async function openBusyView() {
+/** Opens a view that has just read this many changes. Each read takes 10 ms. */
+async function openBusyView(changes = 100) {
   const clock = new ManualClock();
   const db = await Bitcask.open(":memory:", { values: "string", ports: { clock } });
   onTestFinished(() => db.close());
   const observed = new ObservedStore(db);
   const orders = await openOrders(observed.db);
   observed.afterRead = () => clock.advance(10);
-  const put = (id: number) => orders.put({ id, customer: "ada" });
+  let total = 0;
+  const put = (id: number) => orders.put({ id, customer: "ada", total: ++total });
   const view = orders.live();
   await view.next();
-  await put(1);
-  await view.next();
+  for (let change = 0; change < changes; change++) {
+    await put(1);
+    await view.next();
+  }
   return { clock, orders, view, put };
 }
+
+test("a live query rests only after 100 reads without a pause of two seconds", async () => {
+  stopRealTime();
+  const { clock, view, put } = await openBusyView(0);
+  const countPromptPages = async () => {
+    for (let pages = 0; ; pages++) {
+      const page = view.next();
+      await put(1);
+      if (!(await isPending(page))) continue;
+      clock.advance(40);
+      await page;
+      await turns(1);
+      return pages;
+    }
+  };
+  expect(await countPromptPages()).toBe(100);
+  clock.advance(1999);
+  expect(await countPromptPages()).toBe(1);
+  clock.advance(2000);
+  expect(await countPromptPages()).toBe(100);
+});
 
 test("under continuous writes, a live query pauses for four times the duration of its last read", async () => {
   stopRealTime();
@@ -86,6 +110,7 @@ test.each([
   const clock = new ManualClock();
   const rested: number[] = [];
   const rests = new Rests<number>(clock, new AbortController().signal, (one) => rested.push(one));
+  for (let read = 0; read < 100; read++) rests.noteRead(0, clock.monotonicMs());
   const beginMs = clock.monotonicMs() + 10;
   for (let query = 0; rested.length === 0; query++) {
     clock.advance(10);

@@ -2,7 +2,8 @@
  * Throttles live queries while writes keep coming. A query that becomes outdated again soon after a
  * read pauses, or *rests*, before its next read. The queries of a collection share one rest, and
  * each query lengthens it. So the fraction of time spent on reading does not grow with the number
- * of queries.
+ * of queries. A short burst of reads causes no rest, since it costs little, and a test expects the
+ * page of each write at once.
  */
 import { type Timers, waitFor } from "@titan/platform";
 import { scheduleInRealTime } from "../context/context.js";
@@ -10,6 +11,10 @@ import { scheduleInRealTime } from "../context/context.js";
 /** A rest lasts this many times as long as the reads before it. */
 const REST_PER_READ = 4;
 const MAX_REST_MS = 1000;
+/** Rests begin after this many reads of one burst. */
+const FREE_READS = 100;
+/** A burst ends after this time without a read. It is longer than a rest, which must not end one. */
+const BURST_GAP_MS = 2000;
 
 interface LastRead {
   /** From this time on, the query may read without a rest. */
@@ -25,6 +30,7 @@ export class Rests<Query> {
   readonly #lastReads = new Map<Query, LastRead>();
   readonly #resting = new Set<Query>();
   #lastReadEndMs = Number.NEGATIVE_INFINITY;
+  #readsInBurst = 0;
   /** The length of the current rest, or 0 if there is none. */
   #restMs = 0;
 
@@ -37,6 +43,8 @@ export class Rests<Query> {
   /** Notes a read that has just ended. */
   noteRead(query: Query, startMs: number): void {
     const nowMs = this.#timers.monotonicMs();
+    if (startMs - this.#lastReadEndMs >= BURST_GAP_MS) this.#readsInBurst = 0;
+    this.#readsInBurst += 1;
     this.#lastReads.set(query, {
       restedAtMs: nowMs + Math.min(REST_PER_READ * (nowMs - startMs), MAX_REST_MS),
       costMs: Math.max(0, nowMs - Math.max(startMs, this.#lastReadEndMs)),
@@ -48,7 +56,7 @@ export class Rests<Query> {
   hold(query: Query): boolean {
     if (this.#resting.has(query)) return true;
     const read = this.#lastReads.get(query);
-    if (read === undefined) return false;
+    if (read === undefined || this.#readsInBurst < FREE_READS) return false;
     const leftMs = read.restedAtMs - this.#timers.monotonicMs();
     if (leftMs <= 0) return false;
     this.#resting.add(query);
