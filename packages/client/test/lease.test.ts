@@ -114,6 +114,7 @@ function leaseOf(): RenewedLease<string> {
     calls,
     clock,
     holdings: new Set(),
+    usedAtMs: () => clock.monotonicMs(),
     encode: (text) => Buffer.from(text),
   });
 }

@@ -143,6 +143,7 @@ function deps(store: Store, seed = 1) {
     clock: store.clock,
     random: seeded(seed),
     holdings: new Set<HeldLease>(),
+    usedAtMs: () => store.clock.monotonicMs(),
   };
 }
 

@@ -23,7 +23,10 @@ test("a pipeline withdraws a queued request, and keeps a sent one", async () => 
   for (const waits of [false, true]) {
     const stop = new AbortController();
     const scope = new CallScope(clock, 1_000, stop.signal, new ChurnSet());
-    const cleanup = new Cleanup({ clock, holdings: new Set() }, async () => false);
+    const cleanup = new Cleanup(
+      { clock, holdings: new Set(), usedAtMs: () => 0 },
+      async () => false,
+    );
     const result = cleanup.send(scope, (signal) => {
       signals.push(signal);
       return pipeline.call(call, signal, 1_000);

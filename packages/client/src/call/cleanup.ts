@@ -5,6 +5,10 @@
  * The call itself rejects on time, but a request that was already sent continues in the background.
  * Only its response says what was acquired, and a release that was sent at once could arrive before the
  * request.
+ *
+ * A request in flight keeps the process alive, but the pauses between requests do not. So once the
+ * program has stopped using the client, a cleanup *drops* each request that is not answered soon. If
+ * the process is still running after the next pause, the cleanup continues.
  */
 
 import { onAbort, waitFor } from "@titan/platform";
@@ -20,9 +24,11 @@ export interface HeldLease {
   giveBack(options: CallOptions): Promise<void>;
 }
 
-interface CleanupDeps {
+export interface CleanupDeps {
   readonly clock: Clock;
   readonly holdings: Set<HeldLease>;
+  /** The monotonic time at which the program last used the client. */
+  readonly usedAtMs: () => number;
 }
 
 /** What is known about the requests of a call. */
@@ -39,11 +45,22 @@ type Release<Answer> = (effect: Effect<Answer>, options?: CallOptions) => Promis
 /** The key under which a call's options carry the `Cleanup` that tracks its requests. */
 export const CLEANUP: unique symbol = Symbol("cleanup");
 
+/** Marks the calls that a `Cleanup` makes, which are no sign that the program is still running. */
+export const IS_RELEASE: unique symbol = Symbol("release");
+
 export interface CleanupOptions extends CallOptions {
+  readonly [IS_RELEASE]?: true;
   readonly [CLEANUP]?: Pick<Cleanup<unknown>, "send"> | undefined;
 }
 
 const RETRY_MS = 1_000;
+/** How long an unused client waits for a late answer, and then for a release, as `close()` does. */
+const UNUSED_MS = 500;
+/**
+ * The shortest pause after a dropped release. It outlasts the probes and connection attempts that
+ * the release has caused, which also keep the process alive.
+ */
+const SLOW_RETRY_MS = 3_000;
 /**
  * Limits on the retries of one cleanup and on concurrent cleanups. Beyond them, the resource is
  * left to expire.
@@ -70,6 +87,7 @@ export class Cleanup<Answer> implements HeldLease {
   readonly #requests = new Set<AbortController>();
   #answer: Answer | undefined;
   #hasLostAnswer = false;
+  #hasDroppedRequest = false;
   #isClosing = false;
   #wake: () => void = nothing;
 
@@ -160,7 +178,13 @@ export class Cleanup<Answer> implements HeldLease {
     const others = running.get(holdings) ?? 0;
     if (others < MAX_RUNNING) {
       running.set(holdings, others + 1);
+      const cancelDrop = this.#onceUnused(() => {
+        if (this.#isClosing) return;
+        this.#hasDroppedRequest = this.#requests.size > 0;
+        this.#abortRequests("timeout");
+      });
       await this.#releaseWithRetries();
+      cancelDrop();
       running.set(holdings, (running.get(holdings) ?? 1) - 1);
     }
     if (!this.#isClosing) this.#finish("timeout");
@@ -168,27 +192,69 @@ export class Cleanup<Answer> implements HeldLease {
 
   async #releaseWithRetries(): Promise<void> {
     let checks = 0;
+    let isReleaseDropped = false;
     for (let round = 0; round < MAX_ROUNDS && !this.#isClosing; round += 1) {
-      if (round > 0 || this.#requests.size > 0) await this.#pause();
+      if (round > 0) await this.#pause(this.#retryDelayMs(isReleaseDropped));
+      else if (this.#requests.size > 0) await this.#pause(RETRY_MS);
       if (this.#isClosing) return;
       const effect = this.#effect;
-      const hasEnded = this.#requests.size === 0;
+      // A dropped request may be applied at any time.
+      const hasEnded = this.#requests.size === 0 && !this.#hasDroppedRequest;
+      const drop = new AbortController();
+      const cancelDrop = this.#onceUnused(() => drop.abort());
+      const options: CleanupOptions = { signal: drop.signal, [IS_RELEASE]: true };
       try {
-        if ((await this.#release(effect)) || !effect.isUncertain) return;
+        if ((await this.#release(effect, options)) || !effect.isUncertain) return;
         // A request that has failed may still be on its way between nodes, so it is checked twice.
         if (hasEnded) checks += 1;
         if (checks === 2) return;
       } catch (error) {
         if (isPermanent(error)) return;
+      } finally {
+        cancelDrop();
       }
+      isReleaseDropped = drop.signal.aborted;
     }
   }
 
-  /** Waits for the next round or the last answer, without keeping the process alive. */
-  #pause(): Promise<void> {
+  /**
+   * The retries of unused clients begin at multiples of their interval. Otherwise several cleanups
+   * could take turns at keeping the process alive.
+   */
+  #retryDelayMs(isReleaseDropped: boolean): number {
+    const nowMs = Math.floor(this.#deps.clock.monotonicMs());
+    if (isReleaseDropped) return 2 * SLOW_RETRY_MS - (nowMs % SLOW_RETRY_MS);
+    if (this.#untilUnusedMs() > 0) return RETRY_MS;
+    return RETRY_MS - (nowMs % RETRY_MS);
+  }
+
+  #untilUnusedMs(): number {
+    return Math.ceil(this.#deps.usedAtMs() + UNUSED_MS - this.#deps.clock.monotonicMs());
+  }
+
+  /**
+   * Calls `callback` once `UNUSED_MS` have passed both since now and since the client's last use.
+   * @returns a function that cancels the call
+   */
+  #onceUnused(callback: () => void): () => void {
+    const check = (): void => {
+      const leftMs = this.#untilUnusedMs();
+      if (leftMs > 0) cancel = this.#scheduleIdle(leftMs, check);
+      else callback();
+    };
+    let cancel = this.#scheduleIdle(UNUSED_MS, check);
+    return () => cancel();
+  }
+
+  #scheduleIdle(delayMs: number, callback: () => void): () => void {
     const { clock } = this.#deps;
+    return clock.scheduleIdle?.(delayMs, callback) ?? clock.schedule(delayMs, callback);
+  }
+
+  /** Waits for the next round or the last answer, without keeping the process alive. */
+  #pause(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = clock.scheduleIdle?.(RETRY_MS, resolve) ?? clock.schedule(RETRY_MS, resolve);
+      const cancel = this.#scheduleIdle(delayMs, resolve);
       this.#wake = () => {
         cancel();
         resolve();
@@ -198,6 +264,10 @@ export class Cleanup<Answer> implements HeldLease {
 
   #finish(reason: ScopeEnd["kind"]): void {
     this.#deps.holdings.delete(this);
+    this.#abortRequests(reason);
+  }
+
+  #abortRequests(reason: ScopeEnd["kind"]): void {
     for (const request of this.#requests) request.abort(new ScopeEnd(reason));
   }
 }

@@ -382,8 +382,6 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   lease(options: LeaseOptions = {}): Lease<V> {
     checkOptions(options, LEASE_OPTIONS, "lease()");
-    const { context, holdings } = this.shared.caller;
-    const { clock } = context;
     const encode = (value: V): Uint8Array => this.codec.value(value);
     const bytes: KvClient<Uint8Array, Key> = this.view({ values: "bytes", keys: "bytes" });
     const calls: LeaseCalls = {
@@ -404,7 +402,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     if (typeof undoAbandonedPuts !== "boolean") {
       throw new TypeError("undoAbandonedPuts must be true or false");
     }
-    const deps = { calls, clock, holdings, encode, undoAbandonedPuts };
+    const deps = { ...this.shared.caller.cleanupDeps, calls, encode, undoAbandonedPuts };
     return new RenewedLease<V>(leaseTtlOf(options), deps);
   }
 
@@ -472,9 +470,9 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   private lockDeps(): LockDeps & { readonly calls: api.TitanClient } {
-    const { context, holdings } = this.shared.caller;
-    const { clock, random } = context;
-    return { calls: this.view({ values: "string", keys: "bytes" }), clock, random, holdings };
+    const { context, cleanupDeps } = this.shared.caller;
+    const calls = this.view({ values: "string", keys: "bytes" });
+    return { ...cleanupDeps, calls, random: context.random };
   }
 
   private read(key: Uint8Array, options: api.GetOptions | undefined) {

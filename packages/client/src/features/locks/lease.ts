@@ -7,12 +7,11 @@
  */
 import { setMaxListeners } from "node:events";
 import { captureContext, type InContext, outsideTransactions } from "@titan/platform";
-import { CLEANUP, Cleanup, type HeldLease } from "../../call/cleanup.js";
+import { CLEANUP, Cleanup, type CleanupDeps, type HeldLease } from "../../call/cleanup.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../../model/keys.js";
 import { asUncertain, isUncertain } from "../../model/outcomes.js";
-import type { Clock } from "../../model/ports.js";
 import type {
   CallOptions,
   CasRequest,
@@ -79,10 +78,8 @@ export interface LeaseCalls<V = Uint8Array> {
   getEntry(key: Key, options?: CallOptions): Promise<Entry<V, Key> | undefined>;
 }
 
-export interface LeaseDeps<V> {
+export interface LeaseDeps<V> extends CleanupDeps {
   readonly calls: LeaseCalls;
-  readonly clock: Clock;
-  readonly holdings: Set<HeldLease>;
   readonly undoAbandonedPuts?: boolean;
   encode(value: V): Uint8Array;
 }
@@ -224,7 +221,10 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     const asked = momentOf(clock);
     leased.isWanted ||= !undoAbandonedPuts;
     leased.unsure = [...unsure, value].slice(-MAX_UNSURE);
-    const cleanup = new Cleanup<WriteResult>(this.#deps, ({ answer }, last) =>
+    // The renewals of a lease with keys keep the process alive, so waiting for an answer is free.
+    const usedAtMs = (): number =>
+      this.#held.size > 0 && !this.signal.aborted ? clock.monotonicMs() : this.#deps.usedAtMs();
+    const cleanup = new Cleanup<WriteResult>({ ...this.#deps, usedAtMs }, ({ answer }, last) =>
       this.#undoPut(leased, answer, last),
     );
     try {

@@ -14,13 +14,13 @@ import {
   waitFor,
 } from "@titan/platform";
 import type { CompareAndSetResponse } from "@titan/proto";
-import { CLEANUP, Cleanup, type HeldLease } from "../../call/cleanup.js";
+import { CLEANUP, Cleanup, type CleanupDeps, type HeldLease } from "../../call/cleanup.js";
 import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
 import { ClientError, closedError, isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
 import { MAX_TIMER_MS } from "../../model/options.js";
 import { asUncertain, isUncertain } from "../../model/outcomes.js";
-import type { Clock, Random } from "../../model/ports.js";
+import type { Random } from "../../model/ports.js";
 import type { CallOptions, CasRequest, CasResult } from "../../model/requests.js";
 import type { KeyWatchEvent, WatchOptions } from "../watch/watch.js";
 import {
@@ -62,11 +62,9 @@ export interface LockCalls {
   ): AsyncIterableIterator<KeyWatchEvent<Key>>;
 }
 
-export interface LockDeps {
+export interface LockDeps extends CleanupDeps {
   readonly calls: LockCalls;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly holdings: Set<HeldLease>;
 }
 
 export interface LockRequest {

@@ -152,7 +152,7 @@ function newCleanup(caller: Caller): Cleanup<OpenSnapshotResponse> {
   // A serverless runtime may discard a request and its timers, which would leak its entry in
   // `holdings`.
   const holdings = caller.options.isolatesCalls === true ? new Set<HeldLease>() : caller.holdings;
-  return new Cleanup({ clock: caller.context.clock, holdings }, async ({ answer }, options) => {
+  return new Cleanup({ ...caller.cleanupDeps, holdings }, async ({ answer }, options) => {
     if (answer === undefined) return false;
     await caller.call("releaseSnapshot", { snapshotId: answer.snapshotId }, options, READ);
     return true;
