@@ -2,6 +2,7 @@ import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
   isolated: [
+    "test/atomic/range-warning.test.ts",
     "test/behaviour/abandoned-scans.long.test.ts",
     "test/behaviour/compression.test.ts",
     "test/behaviour/in-memory.test.ts",

@@ -15,6 +15,7 @@
  */
 
 import { type Clock, captureContext, type InContext } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
@@ -22,6 +23,9 @@ import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { AFTER_HELD_CALLS, type Fences, type Scope } from "./fences.js";
 import { maxEncodedBytes } from "./record-buffer.js";
 import type { GroupKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
+
+/** A range deletion that delays the writes of other keys for this long causes a warning. */
+const LONG_DELAY_MS = 100;
 
 /** Upper bounds of a call's bytes, of the new keys that it may add, and of their bytes. */
 export interface WriteSize {
@@ -75,6 +79,8 @@ export class WaitingCalls {
    * next admission, so a hung disk does not extend any deadline.
    */
   #stoppedSinceMs: number | undefined;
+  /** Since when the stopped line has had a write that `allowOvertaking` would let pass. */
+  #delaysOthersSinceMs: number | undefined;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
   readonly #blocked = new Set<WaitingCall>();
@@ -122,6 +128,22 @@ export class WaitingCalls {
     if (this.#stoppedSinceMs === undefined) return;
     this.#fences.stoppedMs += this.#clock.monotonicMs() - this.#stoppedSinceMs;
     this.#stoppedSinceMs = undefined;
+  }
+
+  /** Notes if a new call waits only because an earlier one has stopped the line. */
+  #noteDelay({ kind, scope, validated }: WaitingCall): void {
+    if (this.#stoppedSinceMs === undefined || this.#delaysOthersSinceMs !== undefined) return;
+    if (kind === "sync" || this.#isFenced(scope, validated)) return;
+    this.#delaysOthersSinceMs = this.#clock.monotonicMs();
+  }
+
+  #warnOfLongDelay(): void {
+    if (this.#delaysOthersSinceMs === undefined) return;
+    if (this.#clock.monotonicMs() - this.#delaysOthersSinceMs < LONG_DELAY_MS) return;
+    warnOnce(
+      `deleteRange() has delayed the writes of other keys for ${LONG_DELAY_MS} ms, because they wait behind a write to its range. ` +
+        "With maxWaitMs or timeoutMs, they can fail. If they need not keep their order, pass allowOvertaking: true to deleteRange()",
+    );
   }
 
   /** @returns whether the call is now held at a fence */
@@ -207,6 +229,7 @@ export class WaitingCalls {
     const waiting = { ...call, onDecided: this.#backlog.onDecided, answer, resolve, reject };
     const staysInLine = this.#calls.length > 0 || this.#stopsLine(waiting);
     if (staysInLine || !this.#holdIfFenced(waiting)) this.#calls.push(waiting);
+    this.#noteDelay(waiting);
     this.bytes += bytes;
     return waiting;
   }
@@ -214,6 +237,7 @@ export class WaitingCalls {
   /** Hands calls to `enqueue`, in order, for as long as their bytes fit. */
   admit(enqueue: (call: WaitingCall) => void): void {
     this.#countStop();
+    this.#warnOfLongDelay();
     let removed = 0;
     this.#isAdmitting = true;
     for (const call of this.#calls) {
@@ -228,6 +252,7 @@ export class WaitingCalls {
       removed += 1;
     }
     this.#isAdmitting = false;
+    if (this.#stoppedSinceMs === undefined) this.#delaysOthersSinceMs = undefined;
     if (removed > 0) this.#calls.splice(0, removed);
   }
 
@@ -235,6 +260,7 @@ export class WaitingCalls {
   drain(): WaitingCall[] {
     const calls = this.#fences.drain().concat(this.#calls);
     this.#countStop();
+    this.#delaysOthersSinceMs = undefined;
     this.#calls = [];
     this.#blocked.clear();
     this.bytes = 0;
