@@ -5,7 +5,15 @@ import { outageOf, RemovalDelay } from "../../src/cluster/balancer/lost-nodes.js
 import { moveStep } from "../../src/cluster/balancer/move-step.js";
 import type { SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
-import { advance, clusterOf, liveReplicas, lose, OPTIONS, settle } from "./support/layouts.js";
+import {
+  advance,
+  clusterOf,
+  type Layout,
+  liveReplicas,
+  lose,
+  OPTIONS,
+  settle,
+} from "./support/layouts.js";
 import type { ToyCluster } from "./support/toy-cluster.js";
 
 const SHARD = { keys: 10, liveBytes: 900, deadBytes: 100, indexBytes: 500 };
@@ -118,6 +126,66 @@ test("while all nodes respond, a move needs only room for the finished replica",
     lackOfRoom(reporting(cluster, () => report)(), { shard: 0, add: 1, remove: 2 });
   expect(lackWith({ room: { diskBytes: 1_000 }, writeRate: 1 })).toBeUndefined();
   expect(lackWith({ room: { diskBytes: 999 } })).toContain("disk space");
+});
+
+describe("a move that only separates hosts leaves a quarter of the receiver's room", () => {
+  const ROOMS = {
+    "--max-key-memory": (fitting: number, replicas: number) => ({
+      keyMemory: { usedBytes: 500 * replicas, maxBytes: 500 * fitting },
+    }),
+    "--min-free-bytes": (fitting: number, replicas: number) => ({
+      diskBytes: 1_000 * (fitting - replicas),
+    }),
+  };
+
+  describe.each(Object.entries(ROOMS))("by %s", (flag, roomOf) => {
+    /** Each node has room for `fitting` replicas. */
+    const withRoom = (cluster: ToyCluster, fitting: number) =>
+      reporting(cluster, (_node, replicas) => ({ room: roomOf(fitting, replicas) }));
+
+    test("it waits after an upgrade, says why, and continues when there is more room", () => {
+      const cluster = clusterOf({ hosts: "aaabc", level: 9 });
+      cluster.map = { ...cluster.map, featureLevel: FEATURE_LEVEL };
+      const facts = withRoom(cluster, 8);
+      expect(settle(cluster, facts).type).toBe("wait");
+      expect([heldBy(cluster, 4), heldBy(cluster, 5)]).toEqual([6, 6]);
+      expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining(flag)]);
+      expect(blockedWork(facts(), OPTIONS)[0]).toMatch(/^[^:;]*a quarter free[^:;]*: [^;]*$/);
+
+      expect(settle(cluster, withRoom(cluster, 11)).type).toBe("even");
+      expect([heldBy(cluster, 4), heldBy(cluster, 5)]).toEqual([8, 8]);
+    });
+
+    test("it also waits within a zone, and says why", () => {
+      const cluster = clusterOf({ hosts: "aabcc", zones: "xxxyy", level: 9 }, 16);
+      cluster.map = { ...cluster.map, featureLevel: FEATURE_LEVEL };
+      const facts = reporting(cluster, (node, replicas) =>
+        node === 3 ? { room: roomOf(replicas + 1, replicas) } : {},
+      );
+      expect(settle(cluster, facts).type).toBe("wait");
+      expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining("a quarter free")]);
+    });
+
+    test("other moves may fill the receiver", () => {
+      const lackAfter = (layout: Layout, change: (cluster: ToyCluster) => void = () => {}) => {
+        const cluster = clusterOf(layout);
+        const shards = cluster.map.shards.map((one) => ({ ...one, replicas: [1, 2, 3] }));
+        cluster.map = { ...cluster.map, shards };
+        change(cluster);
+        const facts = reporting(cluster, (node) => (node === 4 ? { room: roomOf(30, 27) } : {}))();
+        const held = Array.from({ length: 27 }, (_, shard) => ({ shard, ...SHARD }));
+        facts.reports.set(4, { ...facts.reports.get(4), shards: held } as unknown as SplitReport);
+        return lackOfRoom(facts, { shard: 0, add: 4, remove: 1 });
+      };
+      const leave = (cluster: ToyCluster) => cluster.perform({ type: "drain", node: 1 });
+      expect(lackAfter({ hosts: "aabc" })).toContain(flag);
+      expect(lackAfter({ hosts: "abcd" })).toBeUndefined();
+      expect(lackAfter({ hosts: "aabc", zones: "xxyz" })).toBeUndefined();
+      expect(lackAfter({ hosts: "aabc", level: 9 })).toBeUndefined();
+      expect(lackAfter({ hosts: "aabc" }, leave)).toBeUndefined();
+      expect(lackAfter({ hosts: "aabc" }, (cluster) => lose(cluster, [1]))).toBeUndefined();
+    });
+  });
 });
 
 describe("a join or a leave waits only if the replica certainly does not fit", () => {

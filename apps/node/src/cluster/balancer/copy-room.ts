@@ -7,10 +7,13 @@
  *   For sizes that are not measured, a lower bound is used.
  *
  * For example, a shard of 4 GiB needs 9 GiB to be rebuilt automatically, and 4 GiB to be moved.
+ *
+ * A move that only separates hosts must also leave a part of the receiver's room free. A cluster
+ * begins such moves by itself after an upgrade, and they can put all its data on one node.
  */
 import { formatSize } from "@titan/platform";
-import { nodeOf } from "../../model/map/cluster-map.js";
-import { hostOfNode } from "../../model/map/zones.js";
+import { type MapNode, nodeOf } from "../../model/map/cluster-map.js";
+import { hostOfNode, separatesHosts } from "../../model/map/zones.js";
 import type { ClusterFacts, Move } from "./facts.js";
 import { silentNodes } from "./lost-nodes.js";
 
@@ -29,6 +32,8 @@ const MIN_KEY_BYTES = 64;
  * single silent node without a reserve, so none is kept in that case.
  */
 const MEMORY_RESERVE = 0.1;
+/** The fraction of a node's key memory and disk space that a move leaves free if it only separates hosts. */
+const SEPARATION_RESERVE = 0.25;
 
 interface Size {
   readonly snapshotBytes: number;
@@ -60,9 +65,17 @@ export function lackOfRoom(
     diskBytes += size.diskBytes;
     if (receiver === node && !recentCopies.includes(other)) memoryBytes += size.memoryBytes;
   }
-  const { diskBytes: freeBytes = Infinity, keyMemory } = report.room ?? {};
+  const { diskBytes: freeBytes = Infinity, keyMemory, quorumBytes = 0 } = report.room ?? {};
+  let goal = `shard ${shard}`;
+  if (onlySeparatesHosts(facts, move)) {
+    const heldBytes = report.shards.reduce((sum, one) => sum + one.liveBytes + one.deadBytes, 0);
+    if (freeBytes < Infinity)
+      diskBytes += SEPARATION_RESERVE * (freeBytes + heldBytes + quorumBytes);
+    memoryBytes += SEPARATION_RESERVE * (keyMemory?.maxBytes ?? 0);
+    goal += " (a move that only separates hosts must leave a quarter free)";
+  }
   if (report.isDiskLow === true || freeBytes < diskBytes) {
-    return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for shard ${shard} and has ${shown(freeBytes)}: free some, or add a node`;
+    return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for ${goal} and has ${shown(freeBytes)}: free some, or add a node`;
   }
   const isAutomatic =
     remove !== undefined && !facts.reachable.has(remove) && nodeOf(map, remove)?.state === "active";
@@ -71,7 +84,7 @@ export function lackOfRoom(
   }
   const freeMemory = keyMemory === undefined ? Infinity : keyMemory.maxBytes - keyMemory.usedBytes;
   if (freeMemory < memoryBytes) {
-    return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for shard ${shard} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
+    return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for ${goal} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
   }
   if (report.writeRate === undefined || !needsMargin(facts, move)) return undefined;
   return `node ${node.id}, which is too near its memory limit to take shard ${shard}: raise --max-memory, or add a node`;
@@ -88,6 +101,25 @@ export function lackOfRoomToSend(facts: ClusterFacts, shard: number): string | u
   const { snapshotBytes } = sizeOf(facts, shard, "estimate");
   if (freeBytes >= snapshotBytes) return undefined;
   return `node ${nodeOf(facts.map, leader)?.id}, which needs ${shown(snapshotBytes)} of disk space above --min-free-bytes to send shard ${shard} and has ${shown(freeBytes)}: free some`;
+}
+
+/**
+ * Whether a move takes a working replica to a host that has fewer replicas of its shard, without
+ * spreading the shard over more of the zones that `--zone` names.
+ */
+function onlySeparatesHosts({ map, reachable }: ClusterFacts, move: Move): boolean {
+  const { shard, add, remove } = move;
+  if (add === undefined || remove === undefined || !separatesHosts(map)) return false;
+  const [from, to] = [nodeOf(map, remove), nodeOf(map, add)];
+  if (from?.state !== "active" || !reachable.has(remove) || to === undefined) return false;
+  const others = (map.shards[shard]?.replicas ?? [])
+    .filter((number) => number !== remove)
+    .flatMap((number) => nodeOf(map, number) ?? []);
+  const onHostOf = (node: MapNode): number =>
+    others.filter((other) => hostOfNode(other) === hostOfNode(node)).length;
+  const inZoneOf = ({ zone }: MapNode): number =>
+    others.filter((other) => zone !== "" && other.zone === zone).length;
+  return onHostOf(to) < onHostOf(from) && inZoneOf(to) >= inZoneOf(from);
 }
 
 function needsMargin(facts: ClusterFacts, { remove }: Move): boolean {

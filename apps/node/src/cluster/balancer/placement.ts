@@ -46,8 +46,12 @@ export function placementOf(facts: ClusterFacts, lost: readonly number[]): Place
   }
   const moving = new Set([...moves, ...blocked].map(({ shard }) => shard));
   for (const { shard, move } of avoidsHosts ? map.shards : []) {
-    const better = move === undefined && !moving.has(shard) ? toOtherHost(facts, shard) : undefined;
+    if (move !== undefined || moving.has(shard)) continue;
+    const candidates = movesToOtherHost(facts, shard);
+    const better = candidates.find((one) => canReceive(facts, one));
+    const [wanted] = candidates;
     if (better !== undefined) moves.push(better);
+    else if (wanted !== undefined) blocked.push({ ...wanted, lack: lackOfRoom(facts, wanted) });
   }
   return { target, staying, moves, blocked };
 }
@@ -74,32 +78,30 @@ function redirected(
   const departing = replicas.filter((node) => !staying.has(node));
   if (replicas.length - departing.length >= map.replicationFactor) return undefined;
   const remove = departing.find((node) => node === move.remove) ?? departing[0];
-  return bestMove(facts, { shard, remove }, crowdingOf(map, { shard, add, remove }));
+  const limit = crowdingOf(map, { shard, add, remove });
+  return rankedMoves(facts, { shard, remove }, limit).find((other) => canReceive(facts, other));
 }
 
-/** Separates two replicas that share both a zone and a host. */
-function toOtherHost(facts: ClusterFacts, shard: number): Move | undefined {
-  for (const remove of facts.map.shards[shard]?.replicas.toReversed() ?? []) {
+/** The moves that would separate two replicas that share both a zone and a host, the best first. */
+function movesToOtherHost(facts: ClusterFacts, shard: number): readonly Move[] {
+  return (facts.map.shards[shard]?.replicas.toReversed() ?? []).flatMap((remove) => {
     const { zone, host } = crowdingOf(facts.map, { shard, add: remove, remove });
-    const move =
-      host > 0 ? bestMove(facts, { shard, remove }, { zone, host: host - 1 }) : undefined;
-    if (move !== undefined) return move;
-  }
-  return undefined;
+    return host > 0 ? rankedMoves(facts, { shard, remove }, { zone, host: host - 1 }) : [];
+  });
 }
 
 /**
- * Chooses the receiving node that spreads the shard best over zones and hosts. Ties go to the node
- * with the fewest replicas for its weight.
+ * Orders the receiving nodes by how well they spread the shard over zones and hosts. Ties go to the
+ * node with the fewest replicas for its weight.
  */
-function bestMove(
+function rankedMoves(
   facts: ClusterFacts,
   { shard, remove }: Omit<Move, "add">,
   limit: Crowding,
-): Move | undefined {
+): readonly Move[] {
   const { map, reports } = facts;
   const replicas = map.shards[shard]?.replicas ?? [];
-  const [best] = respondingNodes(facts)
+  return respondingNodes(facts)
     .filter(({ number }) => !replicas.includes(number))
     .map(({ number, weight }) => {
       const other = { shard, add: number, remove };
@@ -107,9 +109,8 @@ function bestMove(
       return { other, load, ...crowdingOf(map, other) };
     })
     .filter(({ zone, host }) => zone <= limit.zone && host <= limit.host)
-    .filter(({ other }) => canReceive(facts, other))
-    .toSorted((a, b) => a.zone - b.zone || a.host - b.host || a.load - b.load);
-  return best?.other;
+    .toSorted((a, b) => a.zone - b.zone || a.host - b.host || a.load - b.load)
+    .map(({ other }) => other);
 }
 
 /**
