@@ -59,12 +59,6 @@ function setUp(options: ClientOptions<"string", "string"> = {}) {
     finish: async <T>(call: Promise<T>) => {
       return (await Promise.all([call, server.advance(200)]))[0];
     },
-    /** Lets time pass while the program makes other calls. */
-    keepUsing: async (ms: number) => {
-      for (let passedMs = 0; passedMs < ms; passedMs += 200) {
-        await Promise.all([client.get("other key"), server.advance(200)]);
-      }
-    },
     taken: async () => {
       return { value: await other.get(KEY), snapshots: snapshots.size, watches: watches.size };
     },
@@ -133,16 +127,7 @@ describe.each(Object.entries(CALLS))(
   },
 );
 
-test("a client in use undoes a timed-out snapshot that reaches the server seconds later", async () => {
-  const { client, delays, finish, keepUsing, taken } = setUp();
-  await finish(client.get(KEY));
-  delays.push(3_500);
-  await finish(expect(client.snapshot({ timeoutMs: 10 })).rejects.toThrow());
-  await keepUsing(4_000);
-  expect(await taken()).toEqual(NOTHING);
-});
-
-test.each(["lock", "lease.put"])(
+test.each(["lock", "lease.put", "snapshot"])(
   "a timed-out %s is undone if it reaches the server seconds later",
   async (name) => {
     const { server, client, other, delays, finish, taken } = setUp();
@@ -209,14 +194,14 @@ test.each(["timeout", "abort"])(
   },
 );
 
-test("by default, a client in use undoes a put that arrives after its lease was revoked", async () => {
-  const { client, delays, finish, keepUsing, taken } = setUp();
+test("a put that arrives after its lease was revoked is undone by default", async () => {
+  const { server, client, delays, finish, taken } = setUp();
   await finish(client.get(KEY));
   const lease = client.lease({ ttlMs });
   delays.push(3_500);
   await finish(expect(lease.put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
   await finish(lease.revoke());
-  await keepUsing(4_000);
+  await server.advance(4_000);
   expect(await taken()).toEqual(NOTHING);
 });
 

@@ -43,7 +43,7 @@ export interface JobContext {
   readonly attempt: number;
   /**
    * Fires when the lease is lost, so that another worker may run the job. A stop does not fire it.
-   * A handler that ends early because of it should throw, as `signal.throwIfAborted()` does.
+   * A handler that ends early because of it must throw, as `signal.throwIfAborted()` does.
    */
   readonly signal: AbortSignal;
 }

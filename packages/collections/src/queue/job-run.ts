@@ -44,7 +44,6 @@ export interface RunOwner {
 
 /** What is known, at the moment that a handler returns, of whether its signal made it return. */
 interface Return {
-  readonly hasStopped: boolean;
   readonly mayHaveStopped: boolean;
 }
 
@@ -159,14 +158,9 @@ export class JobRun implements IsolatedRun {
 
   /** @returns false if the job's key was gone */
   #storeOutcome(outcome: PromiseSettledResult<Return>): Promise<boolean> {
-    if (outcome.status === "rejected") return this.#storeFailure(outcome.reason);
-    if (outcome.value.hasStopped) return this.#storeFailure(this.#lost.reason);
-    return this.#move(() => []);
-  }
-
-  #storeFailure(error: unknown): Promise<boolean> {
+    if (outcome.status === "fulfilled") return this.#move(() => []);
     const { interruptions, extras, pauseMs } = this.#plan;
-    if (pauseMs === undefined) return this.#bury(describeFailure(error), this.#attempt);
+    if (pauseMs === undefined) return this.#bury(describeFailure(outcome.reason), this.#attempt);
     const status = { state: "waiting", interruptions, extras } as const;
     const key = this.#context.keys.newJobKey(this.id, this.#attempt, pauseMs, status);
     return this.#move(() => [{ key, value: this.#value }]);
@@ -177,7 +171,7 @@ export class JobRun implements IsolatedRun {
     const job = { id: this.id, attempt: this.#attempt };
     try {
       await handler(this.#context.codec.decode(this.#value), this.#lost.contextOf(job));
-      return { hasStopped: this.#lost.isNoticed, mayHaveStopped: this.#lost.mayBeNoticed };
+      return { mayHaveStopped: this.#lost.mayBeNoticed };
     } catch (error) {
       this.#owner.report(error, job);
       throw error;

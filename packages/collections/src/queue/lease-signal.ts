@@ -6,26 +6,15 @@ import type { JobContext } from "./api.js";
 
 export class LeaseSignal {
   readonly #controller = new AbortController();
-  #hasFired = false;
   #isTaken = false;
-  #isSeenFired = false;
 
   get hasFired(): boolean {
-    return this.#hasFired;
-  }
-
-  get reason(): unknown {
-    return this.#controller.signal.reason;
+    return this.#controller.signal.aborted;
   }
 
   /** Whether the signal has fired, and the handler has taken it from its context. */
   get mayBeNoticed(): boolean {
-    return this.#hasFired && this.#isTaken;
-  }
-
-  /** Whether `signal.aborted` has been read as true. */
-  get isNoticed(): boolean {
-    return this.#isSeenFired;
+    return this.hasFired && this.#isTaken;
   }
 
   /**
@@ -49,15 +38,6 @@ export class LeaseSignal {
   }
 
   fire(reason: unknown): void {
-    if (this.#hasFired) return;
-    this.#hasFired = true;
-    const { signal } = this.#controller;
-    const get = (): boolean => {
-      const isAborted = Reflect.get(Object.getPrototypeOf(signal), "aborted", signal) === true;
-      this.#isSeenFired ||= isAborted;
-      return isAborted;
-    };
-    Object.defineProperty(signal, "aborted", { get, configurable: true });
     this.#controller.abort(reason);
   }
 }

@@ -111,17 +111,8 @@ test("a handler that returns before its signal fires deletes its dead letter", a
   expect(errors).toEqual([]);
 });
 
-test("a handler that returns after it has seen its signal fire has failed, even without another worker", async () => {
-  const last = await runThroughOutage(returnsIfAborted, { hasRival: false });
-  expect(last.errors).toEqual([expect.stringContaining("was not renewed in time")]);
-
-  const first = await runThroughOutage(returnsIfAborted, { hasRival: false, backoffMs: [0] });
-  expect((await drain(first.queue)).runs).toMatchObject([{ job: "job", attempt: 2 }]);
-});
-
-test("a handler that last checked its signal before it fired succeeds if no worker has taken the job", async () => {
-  const handler: Handler = ({ signal }, work) => (signal.aborted ? undefined : work());
-  const { queue, errors } = await runThroughOutage(handler, { hasRival: false });
+test("a handler that returns succeeds if no worker has taken its job, even after its signal has fired", async () => {
+  const { queue, errors } = await runThroughOutage(returnsIfAborted, { hasRival: false });
   expect([errors, await queue.count()]).toEqual([[], 0]);
 });
 
