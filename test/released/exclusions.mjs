@@ -221,13 +221,5 @@ export const EXCLUSIONS = {
         "A write overtook an earlier one that waited for deleteRange, which broke programs for b4920257. Today's copy passes allowOvertaking.",
     },
   ],
-  aeb374e7: [
-    "a timed-out snapshot is undone if it reaches the server seconds later",
-    "a put that arrives after its lease was revoked is undone by default",
-  ].map((test) => ({
-    file: "packages/client/test/giving-up.long.test.ts",
-    test,
-    corrected:
-      "An unused client waited ten seconds for a late answer, which kept scripts for 06984175 from exiting. Today's copy keeps using the client.",
-  })),
+  aeb374e7: [],
 };

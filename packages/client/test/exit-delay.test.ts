@@ -1,7 +1,8 @@
 /** How long the cleanup of a call that has given up keeps its process alive. */
 import { unlessAborted, waitFor } from "@titan/platform";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type CallOptions, TitanClient } from "../src/index.js";
+import { setDetacher } from "../src/model/detached-requests.js";
 import type { Clock, Connection } from "../src/model/ports.js";
 import { createTestServer } from "../src/testing/index.js";
 
@@ -10,11 +11,14 @@ const ttlMs = 120_000;
 const STEP_MS = 50;
 const NEVER = new AbortController().signal;
 
+/** A gRPC connection can let a request continue without keeping the process alive, unlike `fetch`. */
+type Detaching = "continue" | "abort";
+
 /**
  * Like Node.js, the simulated process lives while it has a request in flight or a timer that is not
  * idle. Its node answers probes, but delivers other requests only while it is not stalled.
  */
-async function setUp() {
+async function setUp(detaching: Detaching) {
   const server = createTestServer({ clock: "stopped", shards: 1 });
   const { clock: time, transport } = server.ports;
   const node = { isStalled: false, served: [] as string[] };
@@ -53,6 +57,7 @@ async function setUp() {
       call(method, request, signal, leftMs) {
         const answer = unlessAborted(deliver(method, request, signal, leftMs), signal);
         handles.add(answer);
+        setDetacher(signal, detaching === "abort" ? "abort" : () => handles.delete(answer));
         return answer.finally(() => handles.delete(answer));
       },
     };
@@ -82,44 +87,58 @@ const CALLS: Record<string, (client: TitanClient, limit: CallOptions) => Promise
   snapshot: (client, limit) => client.snapshot(limit),
 };
 
-test.each(Object.entries(CALLS))(
-  "an unanswered %s delays the exit by at most a second",
-  async (_, call) => {
-    const { client, giveUp, untilExitMs } = await setUp();
-    await giveUp((limit) => call(client, limit));
+describe.each(["continue", "abort"] as const)("if detached requests %s", (detaching) => {
+  test.each(Object.entries(CALLS))(
+    "an unanswered %s delays the exit by at most a second",
+    async (_, call) => {
+      const { client, giveUp, untilExitMs } = await setUp(detaching);
+      await giveUp((limit) => call(client, limit));
+      expect(await untilExitMs()).toBeLessThanOrEqual(1_000);
+    },
+  );
+
+  test("an unanswered revocation of a lease delays the exit by at most a second", async () => {
+    const { client, giveUp, untilExitMs } = await setUp(detaching);
+    const lease = client.lease({ ttlMs });
+    await lease.put(KEY, "up");
+    await giveUp(() => lease.revoke(), 5_000);
     expect(await untilExitMs()).toBeLessThanOrEqual(1_000);
-  },
-);
+  });
 
-test("an unanswered revocation of a lease delays the exit by at most a second", async () => {
-  const { client, giveUp, untilExitMs } = await setUp();
-  const lease = client.lease({ ttlMs });
-  await lease.put(KEY, "up");
-  await giveUp(() => lease.revoke(), 5_000);
-  expect(await untilExitMs()).toBeLessThanOrEqual(1_000);
+  test("the cleanups of many calls do not take turns at delaying the exit", async () => {
+    const { client, giveUp, untilExitMs } = await setUp(detaching);
+    for (let lock = 0; lock < 30; lock += 1) {
+      await giveUp((limit) => client.tryLock(`lock ${lock}`, limit), 350);
+    }
+    expect(await untilExitMs()).toBeLessThanOrEqual(1_500);
+  });
+
+  test("a process that keeps running releases its lock after a long stall", async () => {
+    const { server, client, other, node, giveUp } = await setUp(detaching);
+    await giveUp((limit) => client.tryLock(KEY, { ttlMs, ...limit }));
+    await server.advance(40_000);
+    node.isStalled = false;
+    await server.advance(6_000);
+    expect([node.served.includes("compareAndSet"), await other.get(KEY)]).toEqual([
+      true,
+      undefined,
+    ]);
+  });
+
+  test("a client that is in use waits for a late answer, and releases its snapshot", async () => {
+    const { server, client, node, giveUp } = await setUp(detaching);
+    await giveUp((limit) => client.snapshot(limit));
+    for (let call = 0; call < 15; call += 1) await giveUp((limit) => client.get(KEY, limit), 400);
+    node.isStalled = false;
+    await server.advance(1_000);
+    expect(node.served).toContain("releaseSnapshot");
+  });
 });
 
-test("the cleanups of many calls do not take turns at delaying the exit", async () => {
-  const { client, giveUp, untilExitMs } = await setUp();
-  for (let lock = 0; lock < 30; lock += 1) {
-    await giveUp((limit) => client.tryLock(`lock ${lock}`, limit), 350);
-  }
-  expect(await untilExitMs()).toBeLessThanOrEqual(1_500);
-});
-
-test("a process that keeps running releases its lock after a long stall", async () => {
-  const { server, client, other, node, giveUp } = await setUp();
-  await giveUp((limit) => client.tryLock(KEY, { ttlMs, ...limit }));
-  await server.advance(40_000);
-  node.isStalled = false;
-  await server.advance(6_000);
-  expect([node.served.includes("compareAndSet"), await other.get(KEY)]).toEqual([true, undefined]);
-});
-
-test("a client that is in use waits for a late answer, and releases its snapshot", async () => {
-  const { server, client, node, giveUp } = await setUp();
+test("an unused client releases a snapshot whose detached request is answered", async () => {
+  const { server, client, node, giveUp } = await setUp("continue");
   await giveUp((limit) => client.snapshot(limit));
-  for (let call = 0; call < 15; call += 1) await giveUp((limit) => client.get(KEY, limit), 400);
+  await server.advance(6_000);
   node.isStalled = false;
   await server.advance(1_000);
   expect(node.served).toContain("releaseSnapshot");

@@ -7,12 +7,14 @@
  * request.
  *
  * A request in flight keeps the process alive, but the pauses between requests do not. So once the
- * program has stopped using the client, a cleanup *drops* each request that is not answered soon. If
- * the process is still running after the next pause, the cleanup continues.
+ * program has stopped using the client, a cleanup detaches the call's requests, and *drops* each
+ * release that is not answered soon. If the process is still running after the next pause, the cleanup
+ * continues.
  */
 
 import { onAbort, waitFor } from "@titan/platform";
 import { type CallScope, nothing, ScopeEnd } from "../model/call-scope.js";
+import { detacherOf } from "../model/detached-requests.js";
 import { type ClientErrorCode, isClientError } from "../model/errors.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
 import type { CallOptions } from "../model/requests.js";
@@ -54,7 +56,7 @@ export interface CleanupOptions extends CallOptions {
 }
 
 const RETRY_MS = 1_000;
-/** How long an unused client waits for a late answer, and then for a release, as `close()` does. */
+/** How long a late answer, and then a release, keep the process of an unused client alive. */
 const UNUSED_MS = 500;
 /**
  * The shortest pause after a dropped release. It outlasts the probes and connection attempts that
@@ -178,16 +180,27 @@ export class Cleanup<Answer> implements HeldLease {
     const others = running.get(holdings) ?? 0;
     if (others < MAX_RUNNING) {
       running.set(holdings, others + 1);
-      const cancelDrop = this.#onceUnused(() => {
-        if (this.#isClosing) return;
-        this.#hasDroppedRequest = this.#requests.size > 0;
-        this.#abortRequests("timeout");
-      });
+      const cancelDetach = this.#onceUnused(() => this.#detachRequests());
       await this.#releaseWithRetries();
-      cancelDrop();
+      cancelDetach();
       running.set(holdings, (running.get(holdings) ?? 1) - 1);
     }
     if (!this.#isClosing) this.#finish("timeout");
+  }
+
+  /** Also ends the wait for their answers, so that a release is tried before the process exits. */
+  #detachRequests(): void {
+    if (this.#isClosing || this.#requests.size === 0) return;
+    for (const request of this.#requests) {
+      const detach = detacherOf(request.signal);
+      if (detach === "abort") {
+        this.#hasDroppedRequest = true;
+        request.abort(new ScopeEnd("timeout"));
+      } else {
+        detach?.();
+      }
+    }
+    this.#wake();
   }
 
   async #releaseWithRetries(): Promise<void> {
@@ -264,10 +277,6 @@ export class Cleanup<Answer> implements HeldLease {
 
   #finish(reason: ScopeEnd["kind"]): void {
     this.#deps.holdings.delete(this);
-    this.#abortRequests(reason);
-  }
-
-  #abortRequests(reason: ScopeEnd["kind"]): void {
     for (const request of this.#requests) request.abort(new ScopeEnd(reason));
   }
 }

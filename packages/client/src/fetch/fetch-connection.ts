@@ -20,6 +20,7 @@ import {
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { nothing, wholeMs } from "../model/call-scope.js";
+import { setDetacher } from "../model/detached-requests.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, type Connection, RpcFailure } from "../model/ports.js";
 import { markUnsent } from "../model/unsent-requests.js";
@@ -128,6 +129,8 @@ export class FetchConnection implements Connection {
   ): Promise<UnaryCalls[M][1]> {
     const endMs = this.#clock.monotonicMs() + timeLeftMs;
     const markSent = markUnsent(signal);
+    // `fetch` has no way to let the process exit during a request.
+    setDetacher(signal, "abort");
     const liveness = this.#liveness;
     const { mayResend } = this.#options;
     const canOverlap = mayOverlap(method, request);

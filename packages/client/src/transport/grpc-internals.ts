@@ -99,6 +99,40 @@ export function answerPingsByData(session: ClientHttp2Session): (bytes: number) 
   };
 }
 
+/**
+ * Decides whether a channel keeps the process alive. grpc-js lets it do so while any request is in
+ * flight. After `detachCalls`, only scans and watches do, because each call that the program waits
+ * for has a timer that keeps the process alive.
+ */
+export class ProcessHold {
+  readonly #channel: Channel;
+  #streams = 0;
+  #areCallsDetached = false;
+
+  constructor(channel: Channel) {
+    this.#channel = channel;
+  }
+
+  readonly detachCalls = (): void => {
+    this.#areCallsDetached = true;
+    this.#update();
+  };
+
+  /** Counts a scan or watch that begins (1) or ends (-1). */
+  countStream(change: 1 | -1): void {
+    this.#streams += change;
+    this.#update();
+  }
+
+  #update(): void {
+    if (!this.#areCallsDetached) return;
+    for (const session of sessionsOf(this.#channel)) {
+      if (this.#streams > 0) session.ref();
+      else session.unref();
+    }
+  }
+}
+
 function sessionsOf(channel: Channel): ClientHttp2Session[] {
   const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } =
     channel as object;

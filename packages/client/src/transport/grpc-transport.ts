@@ -32,8 +32,9 @@ import {
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type CallEnd, type FinishTry, signalOf, wholeMs } from "../model/call-scope.js";
+import { type CallEnd, CallScope, type FinishTry, signalOf, wholeMs } from "../model/call-scope.js";
 import type { ResolvedCredentials } from "../model/credential-options.js";
+import { setDetacher } from "../model/detached-requests.js";
 import { traceparentOf } from "../model/interceptors.js";
 import {
   type Clock,
@@ -45,7 +46,7 @@ import {
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
-import { adaptWindow, keepAliveWhileDraining } from "./grpc-internals.js";
+import { adaptWindow, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
 import {
   isSmall,
   Pipeline,
@@ -217,6 +218,7 @@ class GrpcConnection implements Connection {
   readonly #channel: Channel;
   readonly #options: ConnectionOptions;
   readonly #credentials: ConnectionCredentials;
+  readonly #hold: ProcessHold;
   readonly takesScopes = true;
   readonly #rpc: Rpc;
   #closed = false;
@@ -243,6 +245,7 @@ class GrpcConnection implements Connection {
     this.#channel = channel;
     this.#options = options;
     this.#credentials = credentials;
+    this.#hold = new ProcessHold(channel);
     const clients = Object.values(SERVICES).map((service) => createClient(service, channel));
     this.#rpc = Object.assign({}, ...clients) as Rpc;
   }
@@ -253,6 +256,7 @@ class GrpcConnection implements Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
+    if (!(end instanceof CallScope)) setDetacher(end, this.#hold.detachCalls);
     if (method === "getClusterMap") return this.#askForMap(request, signalOf(end), timeLeftMs);
     const isUnary = !this.#options.pipelining || this.#isUnaryOnly || !CALLS[method].isPipelined;
     if (isUnary) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
@@ -334,7 +338,7 @@ class GrpcConnection implements Connection {
     if (this.#pipeline === undefined || this.#pipeline.isOver) {
       this.#pipeline = new Pipeline(
         (requests, signal) =>
-          this.#frames(requests, (call) => this.#rpc.pipeline(requests, call), signal),
+          this.#frames(requests, (call) => this.#rpc.pipeline(requests, call), signal, "pipeline"),
         this.#options,
       );
     }
@@ -367,25 +371,27 @@ class GrpcConnection implements Connection {
   }
 
   /**
-   * Yields the messages of a server stream.
-   * @param isEndless counts the stream as reset from the start, since it can only end that way.
-   *   Thousands of watches thus spread over several connections, and each connection survives if
-   *   all its streams are cancelled at once.
+   * Yields the messages of a server stream. A watch counts as reset from the start, since it can only
+   * end that way. Thousands of watches thus spread over several connections, and each connection
+   * survives if all its streams are cancelled at once.
    */
   async *#frames<Frame>(
     request: object,
     open: (options: CallOptions) => AsyncIterable<Frame>,
     signal: AbortSignal,
-    isEndless = false,
+    kind: "pipeline" | "scan" | "watch",
   ): AsyncGenerator<Frame, void> {
+    const isEndless = kind === "watch";
     if (isEndless) this.#resets += 1;
     const { options, fail } = this.#prepare(request, signal);
     this.#begun();
+    if (kind !== "pipeline") this.#hold.countStream(1);
     let isOver = false;
     const end = (isReset: boolean): void => {
       if (isOver) return;
       isOver = true;
       if (isReset && !isEndless) this.#resets += 1;
+      if (kind !== "pipeline") this.#hold.countStream(-1);
       this.#ended();
     };
     // The reader may never ask for the next frame, so the signal has to end the stream too.
@@ -438,7 +444,7 @@ class GrpcConnection implements Connection {
   }
 
   scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
-    return this.#frames(request, (options) => this.#rpc.scan(request, options), signal);
+    return this.#frames(request, (options) => this.#rpc.scan(request, options), signal, "scan");
   }
 
   watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse> {
@@ -449,7 +455,7 @@ class GrpcConnection implements Connection {
       stream = new WatchStream({
         clock: this.#options.clock,
         open: (requests, end) =>
-          this.#frames(requests, (call) => this.#rpc.watchMany(requests, call), end, true),
+          this.#frames(requests, (call) => this.#rpc.watchMany(requests, call), end, "watch"),
         openAlone: (one, end) => this.#watchAlone(one, end),
         fail: (failure, end) => this.#credentials.fail(failure, authorization, end),
       });
@@ -459,7 +465,7 @@ class GrpcConnection implements Connection {
   }
 
   #watchAlone(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
-    return this.#frames(request, (options) => this.#rpc.watch(request, options), signal, true);
+    return this.#frames(request, (options) => this.#rpc.watch(request, options), signal, "watch");
   }
 
   isUp(): boolean {
