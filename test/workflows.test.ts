@@ -9,6 +9,7 @@ const JOBS_THAT_HAVE_PASSED = ["thorough"];
 /** The first major version of each action that does not need Node.js 20, which the runners lack. */
 const OLDEST_VERSIONS: Readonly<Record<string, number>> = {
   "actions/attest-build-provenance": 3,
+  "actions/cache": 5,
   "actions/checkout": 5,
   "actions/configure-pages": 6,
   "actions/deploy-pages": 5,

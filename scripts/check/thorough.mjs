@@ -38,8 +38,8 @@ const DEPLOYMENT = ["//#test:runtimes", "//#test:kubernetes", "test:browser", "/
 
 /**
  * Each part has two phases. The jobs in `virtualTime` keep the cores busy, but have no deadlines that
- * a slow machine could miss. Those in `realTime` run real nodes, and start when the first phase has
- * ended. Each list has its long jobs first, so that no core is idle while the last job ends.
+ * a slow machine could miss. Those in `realTime` have such deadlines, and start when the first
+ * phase has ended. Each list has its long jobs first, so that no core is idle while the last job ends.
  */
 const PARTS = {
   packages: {
@@ -48,7 +48,6 @@ const PARTS = {
       onNewerNode(only("test:long", "sim")),
       onNewerNode(only("test:long", ...SIMULATED_LIBRARIES)),
       onNewerNode(["//#test:differential"]),
-      withArguments(["//#install-check"], "npm-tarballs"),
       ["//#pack-check"],
     ],
     realTime: [
@@ -59,6 +58,7 @@ const PARTS = {
       ["//#test:docs:long"],
       ["test:memory"],
       onNewerNode(only("test:long", "examples")),
+      withArguments(["//#install-check"], "npm-tarballs"),
       ["test:chaos"],
       ["test:kills"],
       // Node.js 24 has a new AsyncLocalStorage, so these tests run on both versions.
@@ -69,11 +69,11 @@ const PARTS = {
     virtualTime: [
       onNewerNode(only("test:thorough", "sim")),
       onNewerNode(except("test:thorough", "node", "sim")),
-      ["//#install-check"],
       ["//#test:site"],
     ],
     realTime: [
       only("test:thorough", "node"),
+      ["//#install-check"],
       ...(given.includes("--deployment") ? DEPLOYMENT.map((task) => [task]) : []),
       ["//#test:frameworks"],
     ],

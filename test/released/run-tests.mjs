@@ -147,35 +147,21 @@ function testsOf(release) {
   return JSON.parse(execFileSync(process.execPath, args, options));
 }
 
-/** @returns whether the run passed, and the files in which a test failed */
-function runVitest(cwd, args) {
-  const report = join(cwd, "vitest-report.json");
-  rmSync(report, { force: true });
-  const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
-  const env = { ...process.env, XDG_STATE_HOME: join(cwd, "node_modules", ".state") };
-  const options = { cwd, env, stdio: "inherit" };
-  const { status } = spawnSync(process.execPath, [VITEST, "run", ...reporters, ...args], options);
-  const files = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")).testResults : [];
-  const failedFiles = files.filter((file) => file.status === "failed").map((file) => file.name);
-  return { hasPassed: status === 0, failedFiles };
-}
-
 /**
- * A race in a release's copy of a test cannot be corrected, so each file that fails runs once more,
- * alone. Today's own tests are never repeated.
+ * A race in a release's copy of a test cannot be corrected, so files that fail as a group run once
+ * more, one at a time. All of them do, because an unhandled error fails no particular file.
  */
 function passes(cwd, mode, tests, exclusions) {
   if (tests.length === 0) return true;
   const titles = exclusions.map(({ test }) => test.replaceAll(/[^\w ]/g, "\\$&"));
   const skip = titles.length === 0 ? [] : ["--testNamePattern", `^(?!.*(${titles.join("|")}))`];
-  const args = ["--mode", mode, ...skip];
-  const { hasPassed, failedFiles } = runVitest(cwd, [...args, "--passWithNoTests", ...tests]);
-  if (hasPassed) return true;
-  if (failedFiles.length === 0) return false;
-  return failedFiles.every((file) => {
-    process.stderr.write(`NOTICE: ${file} has failed, and runs once more, alone\n`);
-    return runVitest(cwd, [...args, file]).hasPassed;
-  });
+  const args = [VITEST, "run", "--mode", mode, "--passWithNoTests", ...skip, ...tests];
+  const env = { ...process.env, XDG_STATE_HOME: join(cwd, "node_modules", ".state") };
+  const run = (...more) =>
+    spawnSync(process.execPath, [...args, ...more], { cwd, env, stdio: "inherit" }).status === 0;
+  if (run()) return true;
+  process.stderr.write(`NOTICE: the ${mode} tests of ${cwd} have failed, and run once more\n`);
+  return run("--no-file-parallelism");
 }
 
 /** @returns the number of test files that the arguments select */

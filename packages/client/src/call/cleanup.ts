@@ -231,14 +231,14 @@ export class Cleanup<Answer> implements HeldLease {
   }
 
   /**
-   * The retries of unused clients begin at multiples of their interval. Otherwise several cleanups
-   * could take turns at keeping the process alive.
+   * The retries of unused clients begin at a multiple of their interval, after at least one interval.
+   * Otherwise several cleanups could take turns at keeping the process alive.
    */
   #retryDelayMs(isReleaseDropped: boolean): number {
+    if (!isReleaseDropped && this.#untilUnusedMs() > 0) return RETRY_MS;
+    const intervalMs = isReleaseDropped ? SLOW_RETRY_MS : RETRY_MS;
     const nowMs = Math.floor(this.#deps.clock.monotonicMs());
-    if (isReleaseDropped) return 2 * SLOW_RETRY_MS - (nowMs % SLOW_RETRY_MS);
-    if (this.#untilUnusedMs() > 0) return RETRY_MS;
-    return RETRY_MS - (nowMs % RETRY_MS);
+    return Math.ceil((nowMs + intervalMs) / intervalMs) * intervalMs - nowMs;
   }
 
   #untilUnusedMs(): number {
