@@ -1,10 +1,17 @@
 /** The parts of the differential test that decide its verdict. No build runs here. */
-import { describe, expect, test } from "vitest";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeAll, describe, expect, test } from "vitest";
 import { ACCEPTED } from "./released/differential/accepted.mjs";
+import { judgeCoverage } from "./released/differential/api/coverage.mjs";
+import { readApi } from "./released/differential/api/declared.mjs";
+import { Recorder } from "./released/differential/api/recorder.mjs";
 import { array, code, orSimpler, size, statementOf } from "./released/differential/code.mjs";
 import { changesBetween, compare } from "./released/differential/compare.mjs";
-import { normalize } from "./released/differential/execute/normalize.mjs";
+import { Normalizer } from "./released/differential/execute/normalize.mjs";
 import { shrink } from "./released/differential/shrink.mjs";
+import { EXCLUSIONS } from "./released/exclusions.mjs";
 
 type Program = Parameters<typeof shrink>[0];
 
@@ -14,6 +21,9 @@ const programOf = (...codes: Program["steps"][number]["code"][]): Program => ({
 });
 const observed = (parts: object) => ({ stored: {}, events: {}, ...parts });
 const failure = (message: string, fields: object) => Object.assign(new Error(message), fields);
+const normalize = (value: unknown) =>
+  new Normalizer({ isSimulated: false, nowMs: () => 0 }).normalize(value);
+const ids = (...digits: string[]) => digits.map((digit) => digit.repeat(32));
 const differ = (before: unknown, after: unknown) =>
   changesBetween(normalize(before), normalize(after)).length > 0;
 
@@ -31,12 +41,16 @@ describe("the differential comparison", () => {
     ["a string for a date", new Date(0), new Date(0).toJSON()],
     ["another code", failure("", { code: "A" }), failure("", { code: "B" })],
     ["another outcome", failure("", { outcome: "applied" }), failure("", { outcome: "unknown" })],
+    ["a new ID for the same job", ids("a", "a"), ids("a", "b")],
+    ["other bytes that are not UTF-8", Uint8Array.of(254), Uint8Array.of(255)],
+    ["the end of a long text", `${"x".repeat(999)}y`, `${"x".repeat(999)}z`],
   ])("notices %s", (_, before, after) => expect(differ(before, after)).toBe(true));
 
   test.each<[string, unknown, unknown]>([
     ["a field that a result gains", { applied: true }, { applied: true, shard: 1 }],
     ["another message", new Error("one"), new Error("other")],
     ["the time that a run takes", { ttlMs: 86_400_000 }, { ttlMs: 86_000_000 }],
+    ["other random IDs", ids("a", "b", "a"), ids("c", "a", "c")],
   ])("ignores %s", (_, before, after) => expect(differ(before, after)).toBe(false));
 
   test("finds an incompatibility after an accepted difference, but ignores that difference's consequences", async () => {
@@ -58,139 +72,72 @@ test("shrinking removes steps and items, and simplifies sizes and alternatives",
   expect(textOf(shortest)).toBe("await fill(110, [b], plain); await read();");
 });
 
-describe("an accepted difference from 0.5.0", () => {
-  const definition = (oldestWriter: number) => ({
-    "items#definition": {
-      value: { oldestWriter, indexes: [{ id: "email.1", fields: ["email"] }] },
-    },
-  });
-  const record = (fields: object) => ({ stored: { "items#r#0": { value: { id: 0, ...fields } } } });
-  const schema = (type: string) =>
-    `schema: object({ id: number, email: ${type} }), indexes: { email: { fields: ["email"] } }`;
-  const MIGRATIONS = ", migrations: [(old) => old]";
-  const REFUSED = { error: { code: "COLLECTION_INDEX_NOT_READY", index: "email" } };
-  const BURST = 'texts.put("a", "8"), texts.put("b", "9").then(() => texts.get("a"))])';
+test("differences are accepted only from the last release", () => {
+  const lastRelease = Object.keys(EXCLUSIONS).at(-1);
+  expect(Object.keys(ACCEPTED).filter((release) => release !== lastRelease)).toEqual([]);
+});
 
-  interface Case {
-    options: string;
-    call: string;
-    records?: number;
-    before: object;
-    after: object;
-  }
-
-  /** For each entry in turn: a difference that it matches, and changes after which none may match. */
-  const CASES: [string, Case, Partial<Case>[]][] = [
-    [
-      "an unrepeatable migration",
-      {
-        options: MIGRATIONS,
-        call: "app1.build()",
-        records: 101,
-        before: {},
-        after: { stored: definition(1) },
-      },
-      [{ records: 100 }, { options: "" }, { after: { stored: definition(1), result: 1 } }],
-    ],
-    [
-      "an overlooked default",
-      {
-        options: schema('v.exactOptional(v.string(), "none")'),
-        call: "app1.build()",
-        before: {},
-        after: record({ email: "none" }),
-      },
-      [
-        { options: schema('v.optional(v.string(), "none")') },
-        { options: schema("v.exactOptional(v.pipe(v.string(), v.trim()))") },
-        { after: record({ email: "none", plan: "free" }) },
-        { after: REFUSED },
-      ],
-    ],
-    [
-      "a removed value",
-      {
-        options: schema("z.string().transform((text) => text || undefined)") + MIGRATIONS,
-        call: "app1.build()",
-        before: record({ email: "" }),
-        after: record({}),
-      },
-      [{ before: record({ email: "a@x" }) }, { options: schema("z.string()") + MIGRATIONS }],
-    ],
-    [
-      "the order of writes",
-      {
-        options: "",
-        call: `together([texts.deleteRange({}), ${BURST}`,
-        before: { result: [1, null, "7"], putOrder: ["b", "a"] },
-        after: { result: [1, null, "8"], putOrder: ["a", "b"] },
-      },
-      [
-        { call: `together([texts.take({}), ${BURST}` },
-        { after: { result: [2, null, "8"], putOrder: ["a", "b"] } },
-        { after: { result: [1, null, "8"], putOrder: ["a"] } },
-      ],
-    ],
-    [
-      "a unique lookup",
-      {
-        options: `${MIGRATIONS}, build: false`,
-        call: 'app1.by.email.get("a@x")',
-        before: REFUSED,
-        after: { result: { id: 0 } },
-      },
-      [
-        { call: "app1.by.email.count({})" },
-        { options: MIGRATIONS },
-        { after: { error: { name: "TypeError" } } },
-      ],
-    ],
-    [
-      "a query beside a default",
-      {
-        options: `${schema('z.string().default("none")')}, build: false`,
-        call: 'app1.by.email.count({ prefix: ["a@x"] })',
-        before: REFUSED,
-        after: { result: 1 },
-      },
-      [
-        { call: "app1.by.email.count({})" },
-        { call: 'app1.by.email.count({ prefix: ["none"] })' },
-        { options: `${schema("z.string()")}, build: false` },
-        { before: { result: 0 } },
-      ],
-    ],
+describe("the coverage of the API", () => {
+  const DECLARATIONS = `
+    interface Clock { now(): number }
+    interface Transaction { commit(): void }
+    declare class Store {
+      private constructor();
+      private flush(): void;
+      static open(options?: { clock: Clock }): Promise<Store>;
+      readonly admin: { drop(): void };
+      get(key: string): Promise<{ value: string }>;
+      transaction(callback: (tx: Transaction) => void): void;
+      [Symbol.dispose](): void;
+    }
+    declare class Internal { run(): void }
+    export { Store, type Internal };`;
+  const METHODS = [
+    "kv class Store.open",
+    "kv Store.get",
+    "kv Store.transaction",
+    "kv Store.@dispose",
+    "kv Store.admin.drop",
+    "kv Transaction.commit",
   ];
-  const entries = ACCEPTED["06984175"]!;
+  let api: ReturnType<typeof readApi>;
 
-  async function acceptedBy({ options, call, records = 1, before, after }: Case) {
-    const program = programOf(`openCollection(db, "items", { ${options} })`, call);
-    program.steps[0]!.name = "app1";
-    const all = Array.from({ length: records }, (_, id) => [`items#r#${id}`, { value: { id } }]);
-    const opened = observed({ stored: { ...definition(0), ...Object.fromEntries(all) } });
-    const run = async () => [before, after].map((last) => [opened, observed(last)]);
-    return (await compare(program, run, entries)).used;
-  }
+  beforeAll(() => {
+    const folder = mkdtempSync(join(tmpdir(), "titan-api-"));
+    writeFileSync(join(folder, "index.d.ts"), DECLARATIONS);
+    api = readApi([["kv", join(folder, "index.d.ts"), ["Store"]]]);
+    rmSync(folder, { recursive: true });
+  }, 600_000);
 
-  test("has an example in this file", async () => {
-    const used = await Promise.all(CASES.map(([, example]) => acceptedBy(example)));
-    expect(used.flat()).toEqual(entries);
+  test("needs each method that a program can reach, and no other", () => {
+    expect(judgeCoverage(api, new Set(), {}).missing).toEqual(METHODS);
+    expect(judgeCoverage(api, new Set(METHODS), {})).toMatchObject({ missing: [], stale: [] });
   });
 
-  test.each(CASES)(
-    "does not hide a difference that only resembles %s",
-    async (_, example, variations) => {
-      const { before, after } = example;
-      const general = [
-        { before: after, after: before },
-        { after: { ...after, stored: { ...observed(after).stored, other: { value: "1" } } } },
-        { after: { ...after, events: { other: [{ type: "delete" }] } } },
-      ];
-      for (const variation of [...variations, ...general]) {
-        expect(await acceptedBy({ ...example, ...variation }), JSON.stringify(variation)).toEqual(
-          [],
-        );
-      }
-    },
-  );
+  test("excuses a listed method or handle, unless it is called or does not exist", () => {
+    const listed = { "kv Store.get": "", "kv Transaction": "", "kv Store.gone": "" };
+    const others = METHODS.filter((method) => !/get|commit/.test(method));
+    expect(judgeCoverage(api, new Set(others), listed)).toMatchObject({
+      missing: [],
+      stale: ["kv Store.gone"],
+    });
+    expect(judgeCoverage(api, new Set(METHODS), listed).stale).toEqual(Object.keys(listed));
+  });
+
+  test("counts what a program executes, but no internal or refused call", async () => {
+    class Store {
+      static open = async () => new Store();
+      readonly admin = { drop: () => this[Symbol.dispose]() };
+      get = async (_: string) => Promise.reject(new TypeError("refused"));
+      transaction = (callback: (tx: object) => void) => callback({ commit() {} });
+      [Symbol.dispose]() {}
+    }
+    const recorder = new Recorder(api);
+    const store = await recorder.wrap({ Store }, ["kv"]).Store.open();
+    store.admin.drop();
+    store.transaction((tx: { commit(): void }) => tx.commit());
+    await expect(store.get("")).rejects.toThrow("refused");
+    const { missing } = judgeCoverage(api, new Set(recorder.takeCalls()), {});
+    expect(missing).toEqual(["kv Store.get", "kv Store.@dispose"]);
+  });
 });

@@ -23,27 +23,35 @@ const FLAGS = [
   ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=2000000"] : []),
 ];
 
-function startWorker(name, folder) {
+function startWorker(name, folder, api) {
   const options = { execArgv: FLAGS };
   const child = fork(join(import.meta.dirname, "execute/worker.mjs"), [folder], options);
   let pending;
-  child.on("message", (observations) => pending.resolve(observations));
+  child.send(api);
+  child.on("message", (answer) => pending.resolve(answer));
   child.on("error", (error) => pending?.reject(error));
   child.on("exit", () => pending?.reject(new Error(`the process of ${name} crashed or hung`)));
   const stop = () => child.kill("SIGKILL");
 
-  function run({ backend, steps }) {
+  /** @returns the observation of each step, and the methods that were called */
+  function run({ steps, ...program }) {
     const timer = setTimeout(stop, PROGRAM_TIMEOUT_MS);
     return new Promise((resolve, reject) => {
       pending = { resolve, reject };
-      child.send({ backend, steps: steps.map((step) => ({ ...step, code: sourceOf(step.code) })) });
+      child.send({
+        ...program,
+        steps: steps.map((step) => ({ ...step, code: sourceOf(step.code) })),
+      });
     }).finally(() => clearTimeout(timer));
   }
   return { run, stop };
 }
 
-/** @param {string} name a commit, or {@link THIS_BUILD} */
-export function startBuild(name) {
+/**
+ * @param {string} name a commit, or {@link THIS_BUILD}
+ * @param {import("./api/declared.mjs").Api} api
+ */
+export function startBuild(name, api) {
   const folder = name === THIS_BUILD ? ROOT : buildRelease(name).folder;
   const manifest = JSON.parse(readFileSync(join(folder, "packages/bitcask/package.json"), "utf8"));
   let worker;
@@ -51,7 +59,7 @@ export function startBuild(name) {
   function run(program) {
     if (runs++ % RUNS_PER_PROCESS === 0) {
       worker?.stop();
-      worker = startWorker(name, folder);
+      worker = startWorker(name, folder, api);
     }
     return worker.run(program);
   }

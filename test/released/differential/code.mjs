@@ -5,7 +5,8 @@
  *
  * @typedef {string | { parts: Code[] } | { items: Code[] } | { chosen: Code, simpler: Code[] }} Code
  * @typedef {{ id: number, name?: string, code: Code }} Step
- * @typedef {{ backend: "store" | "grpc" | "fetch", steps: Step[] }} Program
+ * @typedef {"store" | "shared" | "memory" | "grpc" | "fetch"} Backend
+ * @typedef {{ backend: Backend, hasOwnNode?: boolean, steps: Step[] }} Program
  */
 
 /** A template of source text, whose placeholders are code or numbers. */

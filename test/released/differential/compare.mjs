@@ -6,6 +6,7 @@
  * @property {{ name: string, code?: string, outcome?: string }} [error] what it threw instead
  * @property {Record<string, unknown>} stored the keys that it changed, with `null` for a deleted one
  * @property {Record<string, unknown[]>} events the watch events of each key
+ * @property {number} tookMs the simulated time that it took
  *
  * @typedef {object} Difference
  * @property {import("./code.mjs").Step} step
@@ -27,17 +28,30 @@ const TITAN_FIELDS = [
   "attempt",
   "attempts",
   "cursor",
+  "due",
   "fields",
+  "files",
+  "filesMerged",
+  "isChanged",
   "key",
+  "keyspace",
+  "kind",
+  "mode",
   "name",
+  "nodeId",
   "problemCount",
   "revision",
   "revisions",
+  "shard",
+  "siblings",
   "succeeded",
+  "token",
   "type",
   "value",
 ];
 
+/** `typesOf` marks the fields of the results that it describes. */
+const isTitanField = (field) => TITAN_FIELDS.includes(field) || field.startsWith("type of ");
 const isObject = (value) => typeof value === "object" && value !== null;
 
 /** The innermost places in which two values differ. */
@@ -45,7 +59,8 @@ export function changesBetween(before, after, path = []) {
   if (before === after) return [];
   const haveSameShape = isObject(before) && isObject(after) && before.length === after.length;
   if (!haveSameShape) return [{ path, before, after }];
-  const mayGrow = path[0] !== "stored" && TITAN_FIELDS.some((field) => field in before);
+  const mayGrow =
+    path[0] !== "stored" && !Array.isArray(before) && Object.keys(before).some(isTitanField);
   return Object.keys(mayGrow ? before : { ...before, ...after }).flatMap((name) =>
     changesBetween(before[name], after[name], [...path, name]),
   );
@@ -89,7 +104,7 @@ export async function compare(program, runOnBoth, entries) {
       return { difference, program: { ...program, steps: program.steps.slice(0, at + 1) }, used };
     }
     used.push(entry);
-    if (step.name || changes.some(({ path }) => path[0] === "stored")) {
+    if (step.name || changes.some(({ path }) => ["stored", "tookMs"].includes(path[0]))) {
       const steps = program.steps.toSpliced(at, 1);
       const rest = await compare({ ...program, steps }, runOnBoth, entries);
       return { ...rest, used: [...used, ...rest.used] };

@@ -1,8 +1,11 @@
 /** Runs generated programs on two builds, and prints the shortest that differ. See README.md. */
 import { parseArgs } from "node:util";
+import { ROOT } from "../../../scripts/toolchain.mjs";
 import { canBuildRelease } from "../build-release.mjs";
 import { EXCLUSIONS } from "../exclusions.mjs";
 import { ACCEPTED } from "./accepted.mjs";
+import { judgeCoverage, UNCOMPARED } from "./api/coverage.mjs";
+import { declaredApi } from "./api/declared.mjs";
 import { startBuild, THIS_BUILD } from "./builds.mjs";
 import { statementOf } from "./code.mjs";
 import { compare, symptomOf } from "./compare.mjs";
@@ -10,7 +13,7 @@ import { generateProgram } from "./generate/program.mjs";
 import { describeDifference } from "./report.mjs";
 import { shrink } from "./shrink.mjs";
 
-const CI_SEEDS = "1..700";
+const CI_SEEDS = "1..1000";
 /** Shrinking takes seconds, so further differences are only listed by their seeds. */
 const MAX_SHRUNK = 5;
 const USAGE = `Usage: run.mjs [OLDER [NEWER]] [--seeds N | FIRST..LAST] [--minutes N] [--print] [--strict]
@@ -39,8 +42,11 @@ function readArguments() {
   if (positionals.length > 2) throw new Error("only two builds can be compared");
   const missing = positionals.find((name) => name !== THIS_BUILD && !canBuildRelease(name));
   if (missing !== undefined) throw new Error(`"${missing}" is not a commit of this checkout`);
-  const [older = Object.keys(EXCLUSIONS).at(-1), newer = THIS_BUILD] = positionals;
-  return { ...values, names: [older, newer], first, last, minutes };
+  const lastRelease = Object.keys(EXCLUSIONS).at(-1);
+  const [older = lastRelease, newer = THIS_BUILD] = positionals;
+  const isRunOfCi =
+    older === lastRelease && newer === THIS_BUILD && !values.seeds && !values.minutes;
+  return { ...values, names: [older, newer], first, last, minutes, isRunOfCi };
 }
 
 async function shortestOf({ program, difference }, check) {
@@ -56,14 +62,32 @@ async function shortestOf({ program, difference }, check) {
   return shortest;
 }
 
-/** @returns whether the builds agree */
-async function compareSeeds(builds, options) {
+/** @returns whether the programs have called the whole API */
+function reportCoverage(api, called) {
+  const { calledCount, missing, stale } = judgeCoverage(api, called, UNCOMPARED);
+  print(`The programs called ${calledCount} public methods.`);
+  for (const method of missing) {
+    print(`FAILED: no program calls ${method}. Generate a call, or list it in api/coverage.mjs.`);
+  }
+  for (const entry of stale) {
+    print(`FAILED: ${entry} is called or does not exist. Remove it from api/coverage.mjs.`);
+  }
+  return missing.length === 0 && stale.length === 0;
+}
+
+/**
+ * @param {Set<string>} called receives the methods that the newer build has executed
+ * @returns whether the builds agree
+ */
+async function compareSeeds(builds, options, called) {
   const { names, first, last, minutes } = options;
   const entries = options.strict || names[0] === names[1] ? [] : (ACCEPTED[names[0]] ?? []);
   const seedsOfEntries = new Map(entries.map((entry) => [entry, new Set()]));
   const steps = { run: 0, succeeded: 0 };
   async function runOnBoth(program) {
-    const observations = await Promise.all(builds.map((build) => build.run(program)));
+    const runs = await Promise.all(builds.map((build) => build.run(program)));
+    const observations = runs.map((run) => run.observations);
+    for (const method of runs[1].calls) called.add(method);
     steps.run += observations[0].length;
     steps.succeeded += observations[0].filter(({ error }) => error === undefined).length;
     return observations;
@@ -116,9 +140,13 @@ try {
   process.exit(2);
 }
 if (options.names.every((name) => name === THIS_BUILD || canBuildRelease(name))) {
-  const builds = options.names.map(startBuild);
+  const api = await declaredApi(ROOT);
+  const builds = options.names.map((name) => startBuild(name, api));
   try {
-    process.exitCode = (await compareSeeds(builds, options)) ? 0 : 1;
+    const called = new Set();
+    const isSame = await compareSeeds(builds, options, called);
+    const isCovered = !options.isRunOfCi || reportCoverage(api, called);
+    process.exitCode = isSame && isCovered ? 0 : 1;
   } finally {
     for (const build of builds) build.stop();
   }

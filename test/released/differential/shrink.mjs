@@ -3,6 +3,8 @@ import { simplerForms } from "./code.mjs";
 
 /** A bound in runs rather than in time, so that every machine prints the same program. */
 const MAX_ATTEMPTS = 1_000;
+/** Each run of such a program starts a node. */
+const MAX_ATTEMPTS_WITH_OWN_NODE = 60;
 
 /**
  * @param {import("./code.mjs").Program} program
@@ -10,9 +12,9 @@ const MAX_ATTEMPTS = 1_000;
  */
 export async function shrink(program, stillDiffers) {
   let { steps } = program;
-  let attempts = 0;
+  let attemptsLeft = program.hasOwnNode ? MAX_ATTEMPTS_WITH_OWN_NODE : MAX_ATTEMPTS;
   async function adopt(candidate) {
-    if (attempts++ >= MAX_ATTEMPTS) return false;
+    if (attemptsLeft-- <= 0) return false;
     if (!(await stillDiffers({ ...program, steps: candidate }))) return false;
     steps = candidate;
     return true;

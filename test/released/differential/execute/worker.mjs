@@ -1,64 +1,118 @@
 /**
- * The child process for one build. It runs each program that it receives, and replies with an
- * observation of each step.
+ * The child process for one build. Its first message is the declared API. It then runs each program
+ * that it receives, and replies with an observation of each step and the methods that were called.
  */
 import { compileFunction } from "node:vm";
-import { createHelpers } from "./helpers.mjs";
-import { importEntry, schemaLibraries } from "./libraries.mjs";
+import { Recorder, unwrap } from "../api/recorder.mjs";
+import * as helpers from "./helpers.mjs";
+import { loadBuild, schemaLibraries } from "./libraries.mjs";
+import { startMemoryBackend } from "./memory-backend.mjs";
 import { startNodeBackend } from "./node-backend.mjs";
-import { normalize } from "./normalize.mjs";
+import { Normalizer } from "./normalize.mjs";
 import { Observer } from "./observer.mjs";
+import { startSharedBackend } from "./shared-backend.mjs";
+import { TICK_MS } from "./simulation.mjs";
 import { startStoreBackend } from "./store-backend.mjs";
+import { createTimedHelpers } from "./timed-helpers.mjs";
 
+const BACKENDS = {
+  store: startStoreBackend,
+  shared: startSharedBackend,
+  memory: startMemoryBackend,
+  grpc: startNodeBackend,
+  fetch: startNodeBackend,
+};
 const NEVER_SETTLED = { error: { name: "(never settled)" }, stored: {}, events: {} };
-const folder = process.argv[2];
-const { openCollection } = await importEntry(folder, "packages/collections");
-const { openQueue } = await importEntry(folder, "packages/collections", "./queue");
-const libraries = { ...schemaLibraries(), openCollection, openQueue };
+const schemas = schemaLibraries();
 
 /** A step that does not compile is a mistake of the generator, and ends the process. */
-async function evaluate({ name, code }, scope) {
-  const body = `"use strict"; return (async () => ${code})();`;
+async function evaluate({ name, code }, scope, normalizer) {
+  const body = `"use strict"; return (async () => (${code}))();`;
   const run = compileFunction(body, Object.keys(scope));
   try {
     const result = await run(...Object.values(scope));
     if (name) scope[name] = result;
-    return { result: name ? "(opened)" : normalize(result) };
+    return { result: normalizer.normalize(result) };
   } catch (error) {
-    return { error: normalize(error) };
+    return { error: normalizer.normalize(error) };
   }
 }
 
-async function execute(program) {
-  const start = program.backend === "store" ? startStoreBackend : startNodeBackend;
-  const backend = await start(folder, program.backend);
-  const observer = new Observer(backend);
+/** The names that a program can use. @param {object[]} opened receives its stores and clients */
+function createScope({ recorded }, backend, observer, opened) {
+  const keeping =
+    (open) =>
+    async (...args) => {
+      const db = await open(...args);
+      opened.push(unwrap(db));
+      return db;
+    };
   const scope = {
-    ...libraries,
+    ...schemas,
+    ...helpers,
+    ...createTimedHelpers(backend, () => observer.hasDueJobs()),
     ...backend.scope,
-    ...createHelpers(backend.scope.sleep, () => observer.hasDueJobs()),
-    /** Opens the store or a client, after closing the previous one. */
+    titan: backend.library,
+    REMOVE: backend.library.REMOVE,
+    libraries: recorded,
+    openCollection: recorded.collections.openCollection,
+    openQueue: recorded.queue.openQueue,
+    /** Opens a further store or client, which is not observed. */
+    connect: keeping(backend.connect),
+    openReadOnly: keeping(backend.openReadOnly),
+    openEmbedded: keeping(backend.openEmbedded),
+    /** Opens the observed store or client with JSON values, after closing the previous one. */
     async open(options) {
-      observer.detach();
-      await scope.db?.close();
-      const db = await backend.open(options);
-      await observer.attach(db);
+      await scope.close();
+      const db = await scope.connect({ values: "json", ...options });
+      await observer.attach(unwrap(db));
       return db;
     },
+    close() {
+      observer.detach();
+      return scope.db?.close();
+    },
+    exits({ shouldStay } = {}) {
+      observer.detach();
+      return backend.exits(shouldStay);
+    },
   };
+  return scope;
+}
+
+async function execute(build, program) {
+  const backend = await BACKENDS[program.backend](build, program);
+  const normalizer = new Normalizer(backend);
+  const observer = new Observer(backend, normalizer);
+  const opened = [];
+  const scope = createScope(build, backend, observer, opened);
   const observations = [];
   for (const step of program.steps) {
-    const observation = await backend.drive(async () => ({
-      ...(await evaluate(step, scope)),
-      ...(await observer.effects(step === program.steps.at(-1))),
-    }));
+    const observation = await backend.drive(async () => {
+      const startMs = backend.nowMs();
+      const outcome = await evaluate(step, scope, normalizer);
+      const ticks = backend.isSimulated ? Math.floor((backend.nowMs() - startMs) / TICK_MS) : 0;
+      const effects = await observer.effects(step === program.steps.at(-1));
+      return { ...outcome, ...effects, tookMs: ticks * TICK_MS };
+    });
     observations.push(observation ?? NEVER_SETTLED);
     if (observation === undefined) break;
   }
   observer.detach();
-  await backend.drive(backend.close);
+  await backend.drive(async () => {
+    await Promise.allSettled(opened.reverse().map((db) => db.close()));
+    await backend.close();
+  });
   return observations;
 }
 
-process.on("message", (program) => void execute(program).then((all) => process.send(all)));
+process.once("message", (api) => {
+  const recorder = new Recorder(api);
+  const loading = loadBuild(process.argv[2], recorder);
+  async function answer(program) {
+    const observations = await execute(await loading, program);
+    process.send({ observations, calls: recorder.takeCalls() });
+  }
+  process.on("message", (program) => void answer(program));
+});
 process.on("disconnect", () => process.exit());

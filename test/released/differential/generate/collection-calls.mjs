@@ -58,10 +58,7 @@ function writeOfRecord(random, { name, release: { shape } }, id) {
     [3, () => code`${name}.put(${recordOf(random, shape, id)})`],
     [1, () => code`${name}.insert(${recordOf(random, shape, id)})`],
     [5, () => code`${name}.update(${id}, ${updaterOf(random, shape)})`],
-    [
-      random.has("patch") && 2,
-      () => `${name}.patch(${id}, { ${field}: ${randomValue(random, field)} })`,
-    ],
+    [2, () => `${name}.patch(${id}, { ${field}: ${randomValue(random, field)} })`],
     [1, () => `${name}.delete(${id})`],
   ]);
 }
@@ -113,9 +110,7 @@ function subscription(random, handle) {
     `initialEvents(${name}.watch({ initial: true, onError() {} }))`,
     code`eventOf(${name}.watch({ key: ${id} }), ${put})`,
     // Only a simulated clock can tell that no further page is coming.
-    random.isStore &&
-      random.has("live") &&
-      code`pagesAround(${target}.live(${object([condition])}), ${put})`,
+    random.isSimulated && code`pagesAround(${target}.live(${object([condition])}), ${put})`,
   ]);
 }
 

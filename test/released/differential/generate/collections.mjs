@@ -50,6 +50,7 @@ export function* collectionSteps(random, open) {
     yield* random.repeat(1, 4, () => read(random, reader));
   }
 
+  yield open;
   const releases = [firstRelease(random)];
   let handles = [yield* deploy(releases[0], false)];
   if (count > ids.length) yield load(random, handles[0], count);

@@ -17,7 +17,7 @@ function anyCall(random) {
     // The model's transactions are closures, which cannot be printed.
     if (method === "transaction" || !random.has(method)) continue;
     const isRace = wrong?.path.endsWith("Ms") && (wrong.value === 0 || wrong.value === 0.5);
-    if (!isRace) return callOn(call.values === "json" ? "db" : "texts", call);
+    if (random.isSimulated || !isRace) return callOn(call.values === "json" ? "db" : "texts", call);
   }
 }
 
@@ -111,7 +111,7 @@ function commutingBurst(random) {
   return code`together(range(${count}, (n) => ${call})).then((results) => results.sort())`;
 }
 
-/** Reads an earlier state after a write. A node's snapshots expire by the real clock. */
+/** Reads an earlier state after a write. */
 function earlierState(random) {
   const [source, end] = random.pick([
     ["texts.snapshot()", "earlier.release()"],
@@ -124,7 +124,7 @@ function earlierState(random) {
 export function* keyValueSteps(random, open) {
   const { isStore } = random;
   const texts = { name: "texts", code: 'db.view({ values: "string" })' };
-  yield texts;
+  yield* [open, texts];
   const isLarge = random.oneIn(4);
   if (isLarge) yield fill(random);
   const next = () =>

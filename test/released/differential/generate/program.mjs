@@ -1,66 +1,49 @@
 /** Turns a seed into a program. */
 import { code, object } from "../code.mjs";
+import { adminSteps } from "./admin.mjs";
+import { Choices } from "./choices.mjs";
+import { clientSteps, failureSteps } from "./client.mjs";
+import { collectionDetailSteps } from "./collection-details.mjs";
 import { collectionSteps } from "./collections.mjs";
+import { coordinationSteps } from "./coordination.mjs";
+import { endingSteps } from "./endings.mjs";
+import { functionSteps } from "./functions.mjs";
 import { keyValueSteps } from "./key-values.mjs";
-import { SeededRandom } from "./models.mjs";
 import { queueSteps } from "./queue.mjs";
+import { quorumSteps } from "./quorum.mjs";
+import { storeSteps } from "./store.mjs";
 import { typedValueSteps } from "./typed-values.mjs";
+import { workerSteps } from "./workers.mjs";
 
-/**
- * The first version with each feature that 0.4.0 lacks, including the methods and options that the
- * models generate. A program uses only what both builds have.
- */
-const FEATURES = {
-  count: "0.5.0",
-  live: "0.5.0",
-  namedMigrations: "0.5.0",
-  patch: "0.5.0",
-  queue: "0.5.0",
-};
-
-/** The random choices of one program, and what limits them. */
-class Choices extends SeededRandom {
-  #versions;
-
-  constructor(seed, versions) {
-    super(seed);
-    this.#versions = versions;
-    // A program on a node costs as much as ten on a store.
-    this.backend = this.oneIn(20) ? this.pick(["grpc", "grpc", "fetch"]) : "store";
-    this.isStore = this.backend === "store";
-  }
-
-  has(feature) {
-    const isRecent = (version) =>
-      version.localeCompare(FEATURES[feature] ?? "0", "en", { numeric: true }) >= 0;
-    return this.#versions.every(isRecent);
-  }
-
-  oneIn(count) {
-    return this.nextInt(count) === 0;
-  }
-
-  /** One of the items that are not `false`. */
-  pick(items) {
-    const possible = items.filter((item) => item !== false);
-    return possible[this.nextInt(possible.length)];
-  }
-
-  /** Calls one function of `[weight, function]` pairs. A weight of `false` excludes its function. */
-  weighted(pairs) {
-    return this.pick(pairs.flatMap(([weight, make]) => Array(Number(weight)).fill(make)))();
-  }
-
-  repeat(min, max, make) {
-    return Array.from({ length: min + this.nextInt(max - min + 1) }, (_, at) => make(at));
-  }
-}
+/** The share of each generator on each backend. A real node costs as much as ten simulations. */
+const SHARES = new Map([
+  [collectionSteps, { store: 66, memory: 4, shared: 1, grpc: 1, fetch: 1 }],
+  [collectionDetailSteps, { store: 30, memory: 5, grpc: 1 }],
+  [keyValueSteps, { store: 8, memory: 4, shared: 1, grpc: 1, fetch: 1 }],
+  [typedValueSteps, { store: 9, memory: 3 }],
+  [storeSteps, { store: 44, shared: 6 }],
+  [queueSteps, { store: 8, memory: 3, shared: 1, grpc: 1 }],
+  [workerSteps, { store: 36, memory: 12 }],
+  [clientSteps, { memory: 24, grpc: 2, fetch: 1 }],
+  [failureSteps, { memory: 48 }],
+  [coordinationSteps, { memory: 36, grpc: 1, fetch: 1 }],
+  [quorumSteps, { memory: 18, grpc: 2, fetch: 1 }],
+  [adminSteps, { memory: 4, grpc: 2, fetch: 1 }],
+  [functionSteps, { store: 16 }],
+]);
+const KINDS = [...SHARES].flatMap(([generator, shares]) =>
+  Object.entries(shares).flatMap(([backend, share]) => Array(share).fill({ generator, backend })),
+);
+/** Seeds take the kinds in turn, so that a range has exact shares. This prime mixes their order. */
+const STRIDE = 7_919;
 
 function openStep(random) {
   const options = {
     store: ['sync: "never"', 'index: "disk"', "dataFileMaxBytes: 65_536", "valueCacheBytes: 0"],
+    shared: ['sync: "always"', 'index: "disk"'],
+    memory: ["exactlyOnce: true"],
     grpc: ["exactlyOnce: true", "pipelining: false"],
-    fetch: ["exactlyOnce: false"],
+    fetch: ["exactlyOnce: false", "multiplexing: true"],
   }[random.backend];
   return { name: "db", code: code`open(${object(options.filter(() => random.oneIn(8)))})` };
 }
@@ -72,15 +55,14 @@ function openStep(random) {
  */
 export function generateProgram(seed, versions) {
   const random = new Choices(seed, versions);
-  const open = openStep(random);
-  const steps = random.weighted([
-    [random.isStore ? 15 : 4, () => collectionSteps(random, open)],
-    [3, () => keyValueSteps(random, open)],
-    [2, () => typedValueSteps(random)],
-    [random.has("queue"), () => queueSteps(random, open)],
-  ]);
+  const { generator, backend } = KINDS[(seed * STRIDE) % KINDS.length];
+  random.useBackend(backend);
+  const hasOwnNode = generator === adminSteps;
+  const steps = [...generator(random, openStep(random))];
+  if (generator !== functionSteps && !hasOwnNode) steps.push(...endingSteps(random));
   return {
-    backend: random.backend,
-    steps: [open, ...steps].map((step, id) => (step.name ? { id, ...step } : { id, code: step })),
+    backend,
+    hasOwnNode,
+    steps: steps.map((step, id) => (step.name ? { id, ...step } : { id, code: step })),
   };
 }

@@ -5,7 +5,7 @@ import { firstShape, nextShape, recordOf, schemaOf } from "./schemas.mjs";
 const HANDLERS = [
   "() => {}",
   '() => { throw new Error("failed"); }',
-  'async (job, attempt) => { if (attempt <= job.id % 4) throw new Error("failed"); }',
+  'async (job, { attempt }) => { if (attempt <= job.id % 4) throw new Error("failed"); }',
   '(job) => db.increment("done")',
 ];
 
@@ -22,23 +22,31 @@ function call(random, { name, shape }, id) {
   const count = size(random.pick([3, 10, 70, random.isStore && random.oneIn(3) && 300]));
   const many = recordOf(random, shape, `${id * 1_000} + n`);
   const delay = random.pick(["0", "DAY_MS", "2 * DAY_MS", "-1"]);
-  const end = random.pick(["", "", ' throw new Error("cancelled");']);
+  const end = random.pick(["return id;", "return id;", 'throw new Error("cancelled");']);
   // The order of jobs follows the clock, so it is compared only where that is simulated.
-  const concurrency = random.pick([random.isStore && 1, 4, 100]);
+  const concurrency = random.pick([random.isSimulated && 1, 4, 100]);
   const letters = `(await collect(${name}.deadLetters())).sort((a, b) => a.json.localeCompare(b.json))`;
   return random.weighted([
     [5, () => code`${name}.add(${job})`],
     [2, () => code`${name}.add(${job}, { delayMs: ${delay} })`],
     [1, () => code`together(range(${count}, (n) => ${name}.add(${many})))`],
-    [2, () => code`db.transaction(async (tx) => { await ${name}.in(tx).add(${job});${end} })`],
+    [
+      2,
+      () =>
+        code`db.transaction(async (tx) => { const id = await ${name}.in(tx).add(${job}); ${end} })`,
+    ],
     [1, () => code`db.transaction(() => ${name}.add(${job}))`],
     [4, () => `drain(${name}, ${random.pick(HANDLERS)}, { concurrency: ${concurrency} })`],
-    [2, () => `${name}.count()`],
+    [2, () => `sleep(2).then(() => ${name}.${random.pick(["count", "stats"])}())`],
     [
       2,
       () => `${letters}.map((letter) => ({ ...letter, error: letter.error.endsWith("failed") }))`,
     ],
-    [2, () => `${name}.retry(${letters}[0]?.id ?? "0".repeat(32))`],
+    [
+      2,
+      () =>
+        `${name}.${random.pick(["retry", "retry", "discard"])}(${letters}[0]?.id ?? "0".repeat(32))`,
+    ],
     [random.isStore, () => "passDays(1)"],
   ]);
 }
@@ -50,6 +58,6 @@ export function* queueSteps(random, open) {
   const opens = versions.map((version) => openStep(random, queueName, version));
   const next = (at) =>
     random.oneIn(20) ? [open, ...opens] : call(random, random.pick(versions), at + 1);
-  yield* opens;
+  yield* [open, ...opens];
   yield* random.repeat(6, 20, next).flat();
 }

@@ -72,7 +72,7 @@ export function nextRelease(random, release) {
     hasSchema: !random.oneIn(5),
     indexes: random.oneIn(3) ? withIndex(random, kept, shape) : kept,
     migrations: random.nextInt(5) < 2 ? release.migrations : [...release.migrations, migration],
-    isNamed: release.isNamed || (random.oneIn(3) && random.has("namedMigrations")),
+    isNamed: release.isNamed || random.oneIn(3),
   };
 }
 

@@ -36,7 +36,8 @@ function call(random, { name, shape }) {
   ]);
 }
 
-export function* typedValueSteps(random) {
+export function* typedValueSteps(random, open) {
+  yield open;
   const older = { name: "older", shape: firstShape(random) };
   const newer = { name: "newer", shape: nextShape(random, older.shape) };
   const serializer = random.oneIn(6) && random.pick(["superjson", "devalue"]);
