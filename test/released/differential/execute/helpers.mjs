@@ -79,6 +79,12 @@ export async function nextChange(watch) {
   }
 }
 
+/** Dead letters, with only those error texts that a handler has made. */
+export async function lettersOf(deadLetters) {
+  const textOf = (error) => (/failed$|xxx|^text$/.test(error) ? error : "(message)");
+  return (await collect(deadLetters)).map((letter) => ({ ...letter, error: textOf(letter.error) }));
+}
+
 export async function firstOf(items) {
   for await (const item of items) return item;
 }

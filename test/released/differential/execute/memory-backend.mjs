@@ -14,15 +14,18 @@ export function startMemoryBackend({ recorded, storeTesting }) {
   const ids = new storeTesting.SeededRandom(1);
   // Without jitter, a pause does not depend on how many numbers the build has drawn before.
   const nextInt = (bound) => (bound === ID_RANGE ? ids.nextInt(bound) : bound - 1);
-  const ports = { ...server.ports, clock: simulation.clientClock, random: { nextInt } };
+  const ports = { clock: simulation.clientClock, random: { nextInt } };
   const library = recorded.grpc;
 
   return {
     ...simulation.backendParts(),
     library,
-    scope: { server, clock: simulation.serverClock },
+    scope: { server, ports },
     connect: (options) =>
-      new library.TitanClient({ ...options, endpoints: [server.endpoint] }, ports),
+      new library.TitanClient(
+        { ...options, endpoints: [server.endpoint] },
+        { ...server.ports, ...ports },
+      ),
     close: () => unwrap(server).close(),
   };
 }

@@ -31,7 +31,8 @@ const SIMULATED_ERROR_FIELDS = [...ERROR_FIELDS, "attempts", "retryAfterMs"];
  */
 const VARYING_FIELDS = new Set([
   ...["revision", "revisions", "token", "position", "context"],
-  ...["endpoint", "grpcAddr", "takenAt", "writtenAtMs", "message"],
+  ...["endpoint", "grpcAddr", "takenAt", "writtenAtMs"],
+  ...["message", "what", "warnings"],
 ]);
 const DURATION_FIELDS = new Set(["ttlMs", "oldestWaitMs"]);
 const TIME_FIELDS = new Set(["failedAt", "createdAtMs", "expiresAtMs"]);

@@ -112,6 +112,7 @@ export function* clientSteps(random, open) {
       [2, () => watchSteps(random, "view")],
       [2, () => revisionSteps(random)],
       [random.oneIn(2), () => largeCall(random)],
+      [random.isSimulated && random.oneIn(4), () => MANY_WATCHES],
       [1, () => code`${random.call("db.keyspace", [['"default"', '"none"']])}.get("a")`],
       [1, () => code`${random.call("db.withValues", [VIEW.values])}.get("a")`],
       [1, () => ["db.view().close()", "db.view()[Symbol.asyncDispose]()"]],
@@ -172,6 +173,23 @@ function clientOptions(random) {
   };
 }
 
+/** A call of the fetch client, whose `fetch` answers as a failing proxy or network would. */
+function failedFetch(random) {
+  const status = random.pick([200, 400, 401, 403, 404, 408, 413, 429, 500, 502, 503, 504]);
+  const fetch = random.oneIn(6)
+    ? '() => Promise.reject(new TypeError("fetch failed"))'
+    : `async () => new Response("", { status: ${status} })`;
+  const options = random.options(
+    { exactlyOnce: ["true", "false"], timeoutMs: 700 },
+    { url: '"http://127.0.0.1:1"', fetch },
+  );
+  const client = code`new libraries.fetch.TitanClient(${options}, ports)`;
+  return code`Promise.resolve(${client}).then((db) => ${random.pick(PLAIN_CALLS)}.finally(() => db.close()))`;
+}
+
+/** One more watch than a client allows by default. */
+const MANY_WATCHES =
+  'Promise.resolve(range(257, () => db.watch({ key: "none" }))).then((all) => together(all.map((watch) => watch.next())).then((firsts) => firsts.slice(-3)).finally(() => together(all.map((watch) => watch.return()))))';
 const PLAIN_CALLS = ['db.put("n", "1")', 'db.increment("n")', 'db.delete("a")', 'db.get("a")'];
 
 /** These programs have no observer, whose calls would meet the failures. */
@@ -193,6 +211,7 @@ export function* failureSteps(random) {
       [1, () => 'server.client({ retry: { maxAttempts: 1 } }).get("a")'],
       [1, () => "server.clear()"],
       [2, () => "takeNotes()"],
+      [2, () => failedFetch(random)],
     ]);
   yield* random.repeat(4, 12, next).flat();
   yield* ["server.start()", "server.delay(0)", "collect(db.entries())", "takeNotes()"];

@@ -138,6 +138,7 @@ export function write(random, target) {
     random.options({}, { expected, remove: "true" }),
   ]);
   const changes = ["(old) => old", '() => "5"', "() => REMOVE", "() => undefined"];
+  if (isSimulated) changes.push(`() => sleep(${random.pick([4_800, 5_200])}).then(() => "6")`);
   const taking = { ...RANGE, ...ON_ERROR, ...writing, holdMs: ttls, waitMs: isSimulated && 700 };
   const call = (method, ...rest) => random.call(`${target}.${method}`, ...rest);
   const operations = array(random.repeat(0, 3, () => operation(random, "delete")));

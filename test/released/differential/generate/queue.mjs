@@ -25,7 +25,7 @@ function call(random, { name, shape }, id) {
   const end = random.pick(["return id;", "return id;", 'throw new Error("cancelled");']);
   // The order of jobs follows the clock, so it is compared only where that is simulated.
   const concurrency = random.pick([random.isSimulated && 1, 4, 100]);
-  const letters = `(await collect(${name}.deadLetters())).sort((a, b) => a.json.localeCompare(b.json))`;
+  const letters = `(await lettersOf(${name}.deadLetters())).sort((a, b) => a.json.localeCompare(b.json))`;
   return random.weighted([
     [5, () => code`${name}.add(${job})`],
     [2, () => code`${name}.add(${job}, { delayMs: ${delay} })`],
@@ -38,10 +38,7 @@ function call(random, { name, shape }, id) {
     [1, () => code`db.transaction(() => ${name}.add(${job}))`],
     [4, () => `drain(${name}, ${random.pick(HANDLERS)}, { concurrency: ${concurrency} })`],
     [2, () => `sleep(2).then(() => ${name}.${random.pick(["count", "stats"])}())`],
-    [
-      2,
-      () => `${letters}.map((letter) => ({ ...letter, error: letter.error.endsWith("failed") }))`,
-    ],
+    [2, () => letters],
     [
       2,
       () =>

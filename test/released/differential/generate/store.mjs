@@ -138,6 +138,16 @@ function careSteps(random, target, reopen) {
   ];
 }
 
+/** Ends a shared store's owner. The observer goes first, since its watch could end at any time. */
+function* takeoverSteps() {
+  yield "close()";
+  yield { name: "owner", code: "connect({ timeoutMs: DAY_MS })" };
+  yield { name: "db", code: 'connect({ values: "json" })' };
+  yield '[await db.increment("sum"), db.isOwner, owner.isOwner]';
+  yield '[await owner.close(), await db.increment("sum"), db.isOwner]';
+  yield 'libraries.store.Bitcask.open(":memory:").then((store) => store.count().finally(() => store.close()))';
+}
+
 export function* storeSteps(random) {
   const { isStore } = random;
   const options = isStore ? fewOf(random, storeOptions(random)) : {};
@@ -220,4 +230,5 @@ export function* storeSteps(random) {
   yield* random.repeat(isStore ? 8 : 40, isStore ? 30 : 60, next).flat();
   yield "collect(db.view({ values: 'bytes', keys: 'bytes' }).entries())";
   yield "takeNotes()";
+  if (!isStore) yield* takeoverSteps();
 }

@@ -109,11 +109,11 @@ export function* workerSteps(random, open) {
         3,
         () => random.call(`jobs.${random.pick(["count", "stats", "stats"])}`, [], random.deadline),
       ],
-      [2, () => code`collect(${letters})`],
+      [2, () => code`lettersOf(${letters})`],
       [3, () => repair(random)],
       [1, () => otherOpening(random)],
       [random.oneIn(2), () => [interruption(random), "takeNotes()"]],
     ]);
   yield* random.repeat(6, 14, next).flat();
-  yield* ["collect(jobs.deadLetters())", "takeNotes()"];
+  yield* ["lettersOf(jobs.deadLetters())", "takeNotes()"];
 }
