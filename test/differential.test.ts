@@ -19,7 +19,7 @@ const programOf = (...codes: Program["steps"][number]["code"][]): Program => ({
   backend: "store",
   steps: codes.map((code, id) => ({ id, code })),
 });
-const observed = (parts: object) => ({ stored: {}, events: {}, ...parts });
+const observed = (parts: object) => ({ stored: {}, events: {}, tookMs: 0, ...parts });
 const failure = (message: string, fields: object) => Object.assign(new Error(message), fields);
 const normalize = (value: unknown) =>
   new Normalizer({ isSimulated: false, nowMs: () => 0 }).normalize(value);
@@ -128,7 +128,7 @@ describe("the coverage of the API", () => {
     class Store {
       static open = async () => new Store();
       readonly admin = { drop: () => this[Symbol.dispose]() };
-      get = async (_: string) => Promise.reject(new TypeError("refused"));
+      get = async () => Promise.reject(new TypeError("refused"));
       transaction = (callback: (tx: object) => void) => callback({ commit() {} });
       [Symbol.dispose]() {}
     }
@@ -136,7 +136,7 @@ describe("the coverage of the API", () => {
     const store = await recorder.wrap({ Store }, ["kv"]).Store.open();
     store.admin.drop();
     store.transaction((tx: { commit(): void }) => tx.commit());
-    await expect(store.get("")).rejects.toThrow("refused");
+    await expect(store.get()).rejects.toThrow("refused");
     const { missing } = judgeCoverage(api, new Set(recorder.takeCalls()), {});
     expect(missing).toEqual(["kv Store.get", "kv Store.@dispose"]);
   });

@@ -113,7 +113,7 @@ export async function compare(program, runOnBoth, entries) {
   return { difference: undefined, program, used };
 }
 
-export const outcomeOf = ({ error }) => error?.code ?? error?.name ?? "success";
+const outcomeOf = ({ error }) => error?.code ?? error?.name ?? "success";
 
 /**
  * Summarizes a difference. The shrinker must preserve this, so that it does not switch to another

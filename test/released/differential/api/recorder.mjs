@@ -49,7 +49,7 @@ export class Recorder {
     const fitting = candidates.filter((handle) => this.#fits(value, handle));
     const handles = fitting.length > 0 ? fitting : candidates;
     // A proxy could not replace the members of a frozen target, so it has an empty one.
-    const proxy = new Proxy(typeof value === "function" ? class {} : {}, {
+    const proxy = new Proxy(typeof value === "function" ? function () {} : {}, {
       get: (_, key) => this.#read(value, handles, key),
       construct: (_, args) => this.#call(handles, "new", args, (given) => new value(...given)),
     });
