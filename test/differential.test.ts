@@ -77,6 +77,33 @@ test("differences are accepted only from the last release", () => {
   expect(Object.keys(ACCEPTED).filter((release) => release !== lastRelease)).toEqual([]);
 });
 
+describe("the accepted exit before a cleanup", () => {
+  const entries = ACCEPTED.aeb374e7!;
+  const ending = (call: string) =>
+    `[server.delay(DAY_MS), await together([db.${call}("last")]), await exits()]`;
+  const exit = (ms: number, code = "CLIENT_TIMEOUT") => ({
+    result: [null, [{ code }], `exits within ${ms} ms`],
+  });
+  const EXAMPLE = { call: ending("tryLock"), before: exit(60_000), after: exit(2_500) };
+
+  async function acceptedBy({ call, before, after }: typeof EXAMPLE) {
+    const run = async () => [[observed(before)], [observed(after)]];
+    return (await compare(programOf(call), run, entries)).used;
+  }
+
+  test("is the only entry", async () => expect(await acceptedBy(EXAMPLE)).toEqual(entries));
+
+  test.each<[string, object]>([
+    ["a later exit", { before: exit(2_500), after: exit(60_000) }],
+    ["a call without a cleanup", { call: ending("get") }],
+    ["a program that leaves a watch", { call: "exits()" }],
+    ["another error", { after: exit(2_500, "CLIENT_ABORTED") }],
+    ["a changed key", { after: { ...exit(2_500), stored: { last: null } } }],
+  ])("does not hide %s", async (_, variation) => {
+    expect(await acceptedBy({ ...EXAMPLE, ...variation })).toEqual([]);
+  });
+});
+
 describe("the coverage of the API", () => {
   const DECLARATIONS = `
     interface Clock { now(): number }

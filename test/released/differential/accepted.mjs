@@ -10,5 +10,23 @@
  * @property {(difference: import("./compare.mjs").Difference) => boolean} matches
  */
 
+/** Matches a step that gives up a call with a cleanup, and then ends the program. */
+const ABANDONED_CALL =
+  /^\[server\.\w+\(\w*\), await together\(\[db\.(tryLock|lease|snapshot)\(.*exits/;
+
+/** @param {import("./compare.mjs").Difference} difference */
+function isExitBeforeCleanup({ call, changes }) {
+  const isSooner = ({ path, after }) =>
+    path.join() === "result,2" && after === "exits within 2500 ms";
+  return ABANDONED_CALL.test(call) && changes.every(isSooner);
+}
+
 /** @type {Record<string, Entry[]>} */
-export const ACCEPTED = {};
+export const ACCEPTED = {
+  aeb374e7: [
+    {
+      restores: "A script for 0.5.0 exits soon after it has given up a lock, lease or snapshot.",
+      matches: isExitBeforeCleanup,
+    },
+  ],
+};

@@ -91,7 +91,9 @@ async function execute(build, program) {
     const observation = await backend.drive(async () => {
       const startMs = backend.nowMs();
       const outcome = await evaluate(step, scope, normalizer);
-      const ticks = backend.isSimulated ? Math.floor((backend.nowMs() - startMs) / TICK_MS) : 0;
+      // `exits` reports its own time, and more roughly.
+      const isTimed = backend.isSimulated && !step.code.includes("exits(");
+      const ticks = isTimed ? Math.floor((backend.nowMs() - startMs) / TICK_MS) : 0;
       const effects = await observer.effects(step === program.steps.at(-1));
       return { ...outcome, ...effects, tookMs: ticks * TICK_MS };
     });

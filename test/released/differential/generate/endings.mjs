@@ -19,10 +19,22 @@ function leftover(random) {
   ]);
 }
 
+/** Gives up a call that the server does not answer. It is one step, since the observer would wait. */
+function abandonedCall(random) {
+  const call = random.pick([
+    'tryLock("last", { timeoutMs: 500 })',
+    'lease().put("last", "1", { timeoutMs: 500 })',
+    "snapshot({ timeoutMs: 500 })",
+    'get("last", { timeoutMs: 500 })',
+  ]);
+  const outage = random.pick(["server.delay(DAY_MS)", "server.stop()"]);
+  return `[${outage}, await together([db.${call}]), await exits()]`;
+}
+
 function* simulatedEnding(random) {
   if (random.oneIn(2)) yield leftover(random);
   if (random.oneIn(3)) yield "close()";
-  yield "exits()";
+  yield random.isClient && random.oneIn(5) ? abandonedCall(random) : "exits()";
 }
 
 /** What must not hold a real process. */
