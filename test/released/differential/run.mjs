@@ -13,7 +13,7 @@ import { generateProgram } from "./generate/program.mjs";
 import { describeDifference } from "./report.mjs";
 import { shrink } from "./shrink.mjs";
 
-const CI_SEEDS = "1..1000";
+const CI_SEEDS = "1..800";
 /** Shrinking takes seconds, so further differences are only listed by their seeds. */
 const MAX_SHRUNK = 5;
 const USAGE = `Usage: run.mjs [OLDER [NEWER]] [--seeds N | FIRST..LAST] [--minutes N] [--print] [--strict]

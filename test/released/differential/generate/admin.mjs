@@ -27,8 +27,10 @@ function callerOf(random) {
 
 function keyspaceCall(random) {
   const call = callerOf(random);
-  const quorum = ["true", "false", random.options({ r: [1, 2], w: [1, 9], sloppy: "true" })];
-  const count = [1, 2, '"majority"'];
+  // The real node is alone, and a put would wait for a second replica. Ten are refused.
+  const more = random.isSimulated ? 2 : 10;
+  const quorum = ["true", "false", random.options({ r: [1, more], w: [1, 10], sloppy: "true" })];
+  const count = [1, more, '"majority"'];
   const changes = random.options(
     { r: count, w: count },
     random.oneIn(4) ? {} : { defaultTtlMs: ["2 * DAY_MS", "null", 0] },

@@ -5,18 +5,27 @@ import { durations, RANGE, read, write } from "./plain-calls.mjs";
 const KEYS = ['"a"', '"a"', '"a"', '"b"'];
 const SETS = ['["tea"]', '["jam"]', '["egg", "tea"]', "[]"];
 const UNION = "(one, other) => [...new Set([...one, ...other])].sort()";
-const LEVELS = { consistency: ['"one"', '"quorum"', '"all"'], r: [1, 1, 2, 4] };
-const WRITING = { ...LEVELS, w: [1, 1, 2, 4], retryUnknown: ["true", "false"] };
+
+/** The real node is alone, so a call that needs a second replica would wait for its deadline. */
+function levelsOf({ isSimulated }) {
+  const counts = isSimulated ? [1, 1, 2, 4] : [1, 1, 1, 10];
+  const reading = {
+    consistency: ['"one"', '"quorum"', isSimulated ? '"all"' : '"one"'],
+    r: counts,
+  };
+  return { reading, writing: { ...reading, w: counts, retryUnknown: ["true", "false"] } };
+}
 
 /** The newest sibling is chosen by the time of its write, so no two writes may share that. */
 const spaced = (call) => code`(async () => ${call})().finally(() => sleep(3))`;
 
 export function* quorumSteps(random) {
+  const { reading, writing } = levelsOf(random);
   const ttlMs = durations(random);
   const settings = random.options({ r: 1, w: 1, sloppy: "true", savedRules: "true" });
   const deadline = random.oneIn(3) ? random.deadline : {};
   const context = ["seen.context", "seen.context", '""', '"x"'];
-  const handle = { ...(random.oneIn(3) && WRITING), values: '"json"' };
+  const handle = { ...(random.oneIn(3) && writing), values: '"json"' };
   yield { name: "db", code: 'connect({ values: "json" })' };
   yield random.rightCall(
     "db.admin.createKeyspace",
@@ -30,7 +39,7 @@ export function* quorumSteps(random) {
   const look = { name: "seen", code: 'carts.get("a")' };
   yield look;
 
-  const levels = () => (random.oneIn(3) ? WRITING : {});
+  const levels = () => (random.oneIn(3) ? writing : {});
   const changes = [
     '(old = []) => [...old, "oil"]',
     "(old) => old",
@@ -52,11 +61,11 @@ export function* quorumSteps(random) {
         () =>
           spaced(random.call("carts.update", [KEYS, changes], { ...levels(), ...deadline, ttlMs })),
       ],
-      [6, () => random.call("carts.get", [KEYS], { ...LEVELS, ...deadline })],
+      [6, () => random.call("carts.get", [KEYS], { ...reading, ...deadline })],
       [
         2,
         () =>
-          code`collect(${random.call("carts.entries", [], { ...RANGE, ...LEVELS, pageSize: 1 })})`,
+          code`collect(${random.call("carts.entries", [], { ...RANGE, ...reading, pageSize: 1 })})`,
       ],
       [
         4,
