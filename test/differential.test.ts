@@ -166,5 +166,7 @@ describe("the coverage of the API", () => {
     await expect(store.get()).rejects.toThrow("refused");
     const { missing } = judgeCoverage(api, new Set(recorder.takeCalls()), {});
     expect(missing).toEqual(["kv Store.get", "kv Store.@dispose"]);
+    store[Symbol.dispose]();
+    expect(recorder.takeCalls()).toEqual(["kv Store.@dispose"]);
   });
 });

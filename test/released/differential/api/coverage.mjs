@@ -9,6 +9,7 @@ export const UNCOMPARED = {
     "Only the store calls this port. The programs on a shared store use it in that way.",
   "store class NodeProcessTable": "The same, and its answers describe the machine's processes.",
   "store class SystemClock": "Its answers are the real time.",
+  "collections Records.live": "It is declared on `in(tx)`, where it always throws a `TypeError`.",
   "store class Snapshot.new": "It takes an internal object. Programs call `snapshot()`.",
 };
 

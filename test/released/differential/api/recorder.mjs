@@ -24,7 +24,8 @@ export function unwrap(value, depth = OPTION_DEPTH) {
 }
 
 const keyOf = (member) => (member.startsWith("@") ? Symbol[member.slice(1)] : member);
-const memberOf = (key) => (typeof key === "symbol" ? key.description.replace("Symbol.", "@") : key);
+/** Node.js 20 describes the symbols for disposal as "nodejs.NAME" instead of "Symbol.NAME". */
+const memberOf = (key) => (typeof key === "symbol" ? key.description.replace(/^\w+\./, "@") : key);
 
 export class Recorder {
   #api;

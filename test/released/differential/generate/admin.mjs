@@ -141,6 +141,7 @@ function* enforcedSteps(random) {
 export function* adminSteps(random) {
   yield { name: "db", code: "connect()" };
   yield 'db.admin.createKeyspace("one")';
+  yield 'db.locate("a")';
   if (!random.isSimulated) yield 'db.access.createUser("ada")';
   const next = () =>
     random.weighted([

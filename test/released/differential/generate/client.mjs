@@ -24,6 +24,7 @@ function snapshotSteps(random) {
     random.isSimulated ? `sleep(${random.pick([0, 2_000, 40_000])})` : "earlier.isOpen",
     { name: "instant", code: source() },
     ...random.repeat(2, 5, () => read(random, "instant", SNAPSHOT_READS)),
+    "collect(earlier.values())",
     "collect(view.scan({ snapshot: earlier }))",
     `earlier${random.pick(end)}`,
     'fieldsOf(earlier, "isOpen", "takenAt")',

@@ -222,5 +222,8 @@ export function* collectionDetailSteps(random, open) {
       ],
     ]);
   yield* random.repeat(8, 24, next).flat();
+  yield "items.indexes()";
+  const inner = "[await collect(records.iterate()), await records.count(), await records.clear()]";
+  yield `db.transaction(async (tx) => { const records = items.in(tx); return ${inner}; })`;
   yield "takeNotes()";
 }

@@ -144,6 +144,7 @@ function* takeoverSteps() {
   yield { name: "owner", code: "connect({ timeoutMs: DAY_MS })" };
   yield { name: "db", code: 'connect({ values: "json" })' };
   yield '[await db.increment("sum"), db.isOwner, owner.isOwner]';
+  yield 'db.transaction(async (tx) => [tx.delete("a"), await collect(tx.entries({ prefix: "sum" }))])';
   yield '[await owner.close(), await db.increment("sum"), db.isOwner]';
   yield 'libraries.store.Bitcask.open(":memory:").then((store) => store.count().finally(() => store.close()))';
 }
