@@ -130,7 +130,8 @@ describe.each(["continue", "abort"] as const)("if detached requests %s", (detach
     await giveUp((limit) => client.snapshot(limit));
     for (let call = 0; call < 15; call += 1) await giveUp((limit) => client.get(KEY, limit), 400);
     node.isStalled = false;
-    await server.advance(1_000);
+    // The failed calls have begun a back-off, so the first release may be dropped.
+    await server.advance(10_000);
     expect(node.served).toContain("releaseSnapshot");
   });
 });
