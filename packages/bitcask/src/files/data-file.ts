@@ -43,6 +43,8 @@ export class DataFile {
   hintedBytes = DATA_HEADER_BYTES;
   /** Lowest sequence number in the file; Infinity while it holds no record. */
   minSequence = Number.POSITIVE_INFINITY;
+  /** No record with a lower sequence number replaces or deletes a value in the file; 0 if unknown. */
+  liveAtSequence = 0;
   /** A merge found damage in the file. It is left alone, so that reads can report the damage. */
   isUnmergeable = false;
   /** Sealed files never change again. */
@@ -70,6 +72,11 @@ export class DataFile {
   /** The id of the file's encryption key, or 0 if it is not encrypted. */
   get keyId(): number {
     return this.cipher?.keyId ?? 0;
+  }
+
+  /** Only tombstones from this sequence number on can delete a value in the file. */
+  get horizon(): number {
+    return Math.max(this.minSequence, this.liveAtSequence);
   }
 
   /** Bytes of records that nothing points to, tombstones included. */

@@ -25,12 +25,9 @@ export class FileSet {
   /** Replaced files that readers still pin, or whose unlink has not happened yet. */
   readonly #retired = new Set<DataFile>();
   readonly #views = new ChurnSet<FileView>();
-  /**
-   * The position of each file in the order in which files became active. A merge's output has 0,
-   * because it may hold records that any view needs.
-   */
+  /** The position of each file in the order in which they were added. */
   readonly #addedAt = new WeakMap<DataFile, number>();
-  #activeCount = 0;
+  #addedCount = 0;
   readonly #open = new Map<DataFile, Reopenable>();
   #readCount = 0;
   #onReadsDone: (() => void) | undefined;
@@ -48,7 +45,7 @@ export class FileSet {
 
   add(file: DataFile): void {
     this.#files.set(file.id, file);
-    this.#addedAt.set(file, file.isSealed ? 0 : ++this.#activeCount);
+    this.#addedAt.set(file, ++this.#addedCount);
     if (file.handle !== undefined) this.#noteOpen(file);
   }
 
@@ -181,19 +178,26 @@ export class FileSet {
   }
 
   /**
-   * Opens a view that keeps all current files, and the files to which later merges move their
-   * records.
+   * Opens a view that keeps all current files.
+   * @param movedUpTo the view follows the records up to this sequence number to the files that merges
+   *   move them to. It keeps such a file if one of those records was replaced there.
    */
-  openView(): FileView {
-    const view = new FileView(this, this.#views, this.#activeCount);
+  openView(movedUpTo = 0): FileView {
+    const view = new FileView(this, this.#views, this.#addedCount, movedUpTo);
     this.#views.add(view);
     return view;
   }
 
-  /** Takes `file` out of use. @returns whether it may be unlinked now */
-  retire(file: DataFile): boolean {
+  /**
+   * Takes `file` out of use.
+   * @param oldestLeft the lowest sequence number among its values that the merge has not moved
+   * @returns whether it may be unlinked now
+   */
+  retire(file: DataFile, oldestLeft: number): boolean {
     const addedAt = this.#addedAt.get(file) ?? 0;
-    for (const view of this.#views.values()) view.keep(file, addedAt);
+    for (const view of this.#views.values()) {
+      if (view.needs(addedAt, oldestLeft)) view.keep(file);
+    }
     this.#files.delete(file.id);
     this.#retired.add(file);
     return file.pinCount === 0;
@@ -269,26 +273,32 @@ export class FileSet {
 export class FileView {
   readonly #set: FileSet;
   readonly #openViews: ChurnSet<FileView>;
-  readonly #activeCount: number;
+  readonly #addedCount: number;
+  readonly #movedUpTo: number;
   #retired: Map<number, DataFile> | undefined;
 
-  constructor(set: FileSet, openViews: ChurnSet<FileView>, activeCount: number) {
+  constructor(set: FileSet, openViews: ChurnSet<FileView>, addedCount: number, movedUpTo: number) {
     this.#set = set;
     this.#openViews = openViews;
-    this.#activeCount = activeCount;
+    this.#addedCount = addedCount;
+    this.#movedUpTo = movedUpTo;
   }
 
-  /** Pins a file that is being retired, unless it was begun after the view. */
-  keep(file: DataFile, addedAt: number): void {
-    if (addedAt > this.#activeCount) return;
+  /** Whether the view may read a file that is being retired. See {@link FileSet.retire}. */
+  needs(addedAt: number, oldestLeft: number): boolean {
+    return addedAt <= this.#addedCount || oldestLeft <= this.#movedUpTo;
+  }
+
+  /** Pins a file that is being retired. */
+  keep(file: DataFile): void {
     this.#set.pin(file);
     this.#retired ??= new Map();
     this.#retired.set(file.id, file);
   }
 
   copy(): FileView {
-    const view = new FileView(this.#set, this.#openViews, this.#activeCount);
-    for (const file of this.#retired?.values() ?? []) view.keep(file, 0);
+    const view = new FileView(this.#set, this.#openViews, this.#addedCount, this.#movedUpTo);
+    for (const file of this.#retired?.values() ?? []) view.keep(file);
     this.#openViews.add(view);
     return view;
   }

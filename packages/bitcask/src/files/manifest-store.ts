@@ -141,6 +141,7 @@ export class ManifestStore {
     }
     this.#manifest = next;
     this.#amendments.splice(0, amendments);
+    this.#forgettable.clear();
     for (const fileId of unlinked) {
       this.#unlinked.delete(fileId);
       this.#forgettable.add(fileId);
@@ -233,6 +234,7 @@ export function withFiles(
     durableBytes: file.durableSize,
     isSealed: file.isSealed || file === sealed,
     keptTombstoneBytes: file.keptTombstoneBytes,
+    ...(file.liveAtSequence > 0 && { liveAtSequence: file.liveAtSequence }),
   }));
   const others = listed.filter(({ id }) => !files.some((file) => file.id === id));
   return [...others, ...entries].sort((a, b) => a.id - b.id);

@@ -19,6 +19,8 @@ export interface PersistentIndex {
   readonly changes: number;
   /** Present while the key count and the live bytes include entries that have been replaced. */
   readonly pendingCounts: PendingCounts | undefined;
+  /** Whether a run was found damaged. The counts may then stay too high. */
+  readonly isDamaged: boolean;
   /** Set by the store. Watchers need to know at once whether a put replaces an expired value. */
   isWatched: () => boolean;
   /** Whether recent reads of the index missed the page cache. */

@@ -29,12 +29,14 @@ const lastChecks = new WeakMap<FileSystem, Promise<boolean>>();
 
 /** The caller must hold the lock of the node's data directory. */
 export async function openShardStore(path: string, options: StoreOptions): Promise<ShardStore> {
-  const db = await Bitcask.open(path, options).catch(async (error: unknown) => {
+  // A replica must apply its log at once, and runs long enough to merge in the background.
+  const opening = { ...options, mergesBeforeWrites: false };
+  const db = await Bitcask.open(path, opening).catch(async (error: unknown) => {
     // The error names a file if the lock record is damaged. This node holds the data directory's
     // lock, so the record can only be its own, and is safe to remove.
     if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
     await options.ports.fileSystem.unlink(error.file);
-    return Bitcask.open(path, options);
+    return Bitcask.open(path, opening);
   });
   return {
     getSync: (key) => db.getSync(key),

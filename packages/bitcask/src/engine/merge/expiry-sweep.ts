@@ -6,7 +6,7 @@
  */
 
 import { isThenable, toLatin1 } from "@titan/kv-common";
-import { type Clock, yieldToEventLoop } from "@titan/platform";
+import { type Clock, waitFor, yieldToEventLoop } from "@titan/platform";
 import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { expiryChange } from "../watch-feed.js";
@@ -14,8 +14,15 @@ import type { MergeParts } from "./merge-step.js";
 
 /** The minimum pause between two sweeps, since each one visits every expiry. */
 const MIN_PAUSE_MS = 1000;
-/** The pause after a sweep is at least this multiple of its duration. */
+/** The pause after a sweep is this multiple of its duration, unless `EXPIRED_SHARE` ends it. */
 const PAUSE_FACTOR = 200;
+/**
+ * A pause ends when this share of the keys will have expired at the last sweep's rate, or when the
+ * index has grown by this share.
+ */
+const EXPIRED_SHARE = 0.1;
+/** A sweep that has fallen behind works for at most this long without yielding. */
+const MAX_CATCH_UP_MS = 50;
 /**
  * With a disk index, this much time per removed key counts as useful work and does not lengthen the
  * pause, so that sweeps keep up with writes.
@@ -40,17 +47,24 @@ export class ExpirySweep {
   #earliest = Number.POSITIVE_INFINITY;
   #sweptAtMs = 0;
   #pauseMs = 0;
+  /** The keys that the last sweep left in the index, or that the store was opened with. */
+  #remainingKeys: number;
   #hurriesUntilMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
   /** The keys that were written up to `sequence` and expired up to `atMs` have been removed. */
   swept = { atMs: 0, sequence: 0 };
+  /** Whether a sweep has been completed since the store was opened. */
+  hasFinished = false;
+  /** The keys that all sweeps have removed. */
+  removedKeys = 0;
 
   constructor(parts: MergeParts, onSwept: () => void) {
     this.#parts = parts;
     this.#clock = parts.options.clock;
     this.#onSwept = onSwept;
+    this.#remainingKeys = parts.keydir.size;
   }
 
   /** No key in the keydir expires before this time. 0 if that is unknown. */
@@ -83,6 +97,12 @@ export class ExpirySweep {
     return this.#running;
   }
 
+  /** Waits for a sweep, but at most `limitMs`, after which it continues. Never rejects. */
+  runFor(limitMs: number): Promise<void> {
+    const sweep = this.#running ?? this.run();
+    return waitFor(this.#clock, limitMs, undefined, (wake) => void sweep.then(wake, wake));
+  }
+
   /** Resolves when the sweep in flight has ended. Never rejects. */
   async settled(): Promise<void> {
     await this.#running?.catch(() => undefined);
@@ -101,8 +121,10 @@ export class ExpirySweep {
     this.#earliest = Number.POSITIVE_INFINITY;
     const { keydir, files, time, feed, cache } = this.#parts;
     const sweeping = { atMs: time.certainNow(), sequence: keydir.highestSequence };
+    const coveredMs = sweeping.atMs - this.swept.atMs;
     const steps = keydir.expiries.forget(sweeping.atMs, (from, key = keydir.probe) => {
       count += 1;
+      this.removedKeys += 1;
       files.get(from.fileId).liveBytes -= from.size;
       cache?.dropExpired(key);
       // Reads now find the key absent, and it must stay so after a crash.
@@ -115,14 +137,19 @@ export class ExpirySweep {
     let earliest = 0;
     try {
       earliest = await this.#runSteps(steps);
-      if (!this.#isStopped) this.swept = sweeping;
+      if (this.#isStopped) return;
+      this.swept = sweeping;
+      this.hasFinished = true;
     } finally {
       steps.return(0);
       this.#earliest = Math.min(this.#earliest, earliest);
       this.#sweptAtMs = this.#clock.monotonicMs();
       const usefulMs = keydir.persistent === undefined ? 0 : count * DISK_MS_PER_KEY;
       const factor = usefulMs > 0 ? PAUSE_FACTOR / 10 : PAUSE_FACTOR;
-      this.#pauseMs = Math.max(MIN_PAUSE_MS, (this.#sweptAtMs - startedAt - usefulMs) * factor);
+      const restMs = (this.#sweptAtMs - startedAt - usefulMs) * factor;
+      this.#remainingKeys = keydir.size;
+      const shareMs = count === 0 ? Infinity : (EXPIRED_SHARE * keydir.size * coveredMs) / count;
+      this.#pauseMs = Math.max(MIN_PAUSE_MS, Math.min(restMs, shareMs));
       if (count > 0 && !this.#isStopped) this.#onSwept();
     }
   }
@@ -130,14 +157,29 @@ export class ExpirySweep {
   async #runSteps(steps: Generator<Promise<void> | void, number>): Promise<number> {
     const { flusher, health } = this.#parts;
     const slices = new WorkSlices(this.#clock);
+    let worksUntilMs = Number.NEGATIVE_INFINITY;
+    const turn = async (): Promise<void> => {
+      const yieldedAtMs = this.#clock.monotonicMs();
+      await yieldToEventLoop();
+      // A program that adds more keys in a turn than one step removes would outrun the sweep, which
+      // therefore takes as much time as the program does.
+      const nowMs = this.#clock.monotonicMs();
+      if (this.#hasIndexGrown)
+        worksUntilMs = nowMs + Math.min(nowMs - yieldedAtMs, MAX_CATCH_UP_MS);
+    };
     while (!this.#isStopped && !health.isPoisoned) {
       const step = steps.next();
       if (step.done === true) return step.value;
       if (isThenable(step.value)) await step.value;
-      else if (flusher === undefined) await yieldToEventLoop();
-      else await (flusher.isFull() ? flusher.flush() : slices.pause());
+      else if (flusher?.isFull() === true) await flusher.flush();
+      else if (this.#clock.monotonicMs() < worksUntilMs) continue;
+      else await (flusher === undefined ? turn() : slices.pause(turn));
     }
     return Number.POSITIVE_INFINITY;
+  }
+
+  get #hasIndexGrown(): boolean {
+    return this.#parts.keydir.size > (1 + EXPIRED_SHARE) * this.#remainingKeys;
   }
 
   #schedule(): void {
@@ -146,6 +188,7 @@ export class ExpirySweep {
     if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
     const untilExpiry = this.#earliest - this.#parts.time.certainNow();
     const nowMs = this.#clock.monotonicMs();
+    if (this.#hasIndexGrown) this.#pauseMs = Math.min(this.#pauseMs, MIN_PAUSE_MS);
     const usualFactor = this.#parts.feed.isWatched ? WATCHED_FACTOR : 1;
     const pauseMs = this.#pauseMs / (nowMs < this.#hurriesUntilMs ? HURRY_FACTOR : usualFactor);
     const untilResume = this.#sweptAtMs + pauseMs - nowMs;

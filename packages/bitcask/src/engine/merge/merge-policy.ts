@@ -3,13 +3,16 @@
  * those of overwritten and deleted records, reach a fraction of its size or an absolute threshold.
  * Files with half as many are then merged with it. Many small files are also merged, since each costs a
  * descriptor and slows opening. A *step* of a merge rewrites some files into one new file.
+ *
+ * Tombstones that a merge had to keep make no file due, since merging it alone would only copy them
+ * again. When they are many, a *pass* merges all files with dead bytes, oldest first, and drops them.
  */
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import { isDamage, isOutOfSpace } from "../../model/system/io-errors.js";
 
-type MergeThresholds = Pick<
+export type MergeThresholds = Pick<
   ResolvedOptions,
   "mergeDeadFraction" | "mergeDeadBytes" | "mergeSmallFileBytes" | "dataFileMaxBytes"
 >;
@@ -25,6 +28,11 @@ const SMALL_FILES = 8;
 const MIN_GARBAGE_LIMIT = 8 * 1024 * 1024;
 /** The active file may hold this multiple of all live data as garbage. */
 const GARBAGE_PER_LIVE = 4;
+
+/** As `MIN_GARBAGE_LIMIT`, for a store *at rest*, whose garbage has stopped growing. */
+const MIN_RESTING_GARBAGE = 1024 * 1024;
+/** Kept tombstones, and the garbage of the active file at rest, may reach this share of live data. */
+const TOLERATED_SHARE = 1 / 4;
 
 /**
  * Dead bytes at which the active file is sealed although it is not full, so that a small store that
@@ -45,6 +53,63 @@ export function filesToMerge(files: readonly DataFile[], thresholds: MergeThresh
     ? candidates.filter((file) => isDue(file, ALONG))
     : [];
   return small.length < SMALL_FILES ? due : [...new Set([...due, ...small])];
+}
+
+/** Whether a store at rest should seal its active file, whose garbage would slow every opening. */
+export function isWorthSealing(
+  active: DataFile,
+  liveBytes: number,
+  thresholds: MergeThresholds,
+): boolean {
+  const tolerated = Math.max(MIN_RESTING_GARBAGE, TOLERATED_SHARE * liveBytes);
+  return active.deadBytes >= tolerated && isDeadEnough(active, thresholds, 1);
+}
+
+/** The bytes of kept tombstones in the files that can be merged. */
+export function keptTombstoneBytes(files: readonly DataFile[]): number {
+  const mergeable = files.filter(({ isUnmergeable }) => !isUnmergeable);
+  return mergeable.reduce((sum, file) => sum + file.keptTombstoneBytes, 0);
+}
+
+interface PassState {
+  readonly isAtRest: boolean;
+  /** The bytes of tombstones that the last pass had to keep for damaged files. */
+  readonly stuckBytes: number;
+}
+
+/** Returns the files of a pass, or none if no pass is due. */
+export function filesOfPass(
+  files: readonly DataFile[],
+  { mergeDeadFraction, dataFileMaxBytes }: MergeThresholds,
+  { isAtRest, stuckBytes }: PassState,
+): DataFile[] {
+  const keptBytes = keptTombstoneBytes(files) - stuckBytes;
+  const least = Math.min(isAtRest ? MIN_RESTING_GARBAGE : MIN_GARBAGE_LIMIT, dataFileMaxBytes / 2);
+  // Tombstones that are stuck must double before they are copied again.
+  if (keptBytes <= Math.max(least, stuckBytes)) return [];
+  const taken = files.filter((file) => file.isSealed && !file.isUnmergeable && file.deadBytes > 0);
+  const liveBytes = files.reduce((sum, file) => sum + file.liveBytes, 0);
+  const deadBytes = taken.reduce((sum, file) => sum + file.deadBytes, 0) - stuckBytes;
+  // Fewer tombstones suffice if the store as a whole has reached the fraction for one file.
+  const isStoreDue = deadBytes >= mergeDeadFraction * (liveBytes + deadBytes);
+  return isStoreDue || keptBytes > TOLERATED_SHARE * liveBytes ? taken : [];
+}
+
+/** Returns the first of `files` whose sizes total at most `bytes`, and at least one. */
+export function firstFiles(files: readonly DataFile[], bytes: number): DataFile[] {
+  let total = 0;
+  return files.filter(({ size }, index) => {
+    total += size;
+    return index === 0 || total <= bytes;
+  });
+}
+
+/**
+ * Orders files so that each is merged after those with the values that its tombstones delete. At the
+ * same horizon, a merge's output has only tombstones below it.
+ */
+export function oldestFirst(files: readonly DataFile[]): DataFile[] {
+  return [...files].sort((a, b) => a.horizon - b.horizon || a.minSequence - b.minSequence);
 }
 
 /** Bytes that a merge of the file could reclaim, as far as it is known. */
@@ -69,16 +134,15 @@ export function roomFor(inputs: readonly DataFile[] = []): number {
  */
 export function oneByOne(files: readonly DataFile[]): DataFile[][] {
   return [...files]
-    .sort((a, b) => a.liveBytes - b.liveBytes || a.minSequence - b.minSequence)
+    .sort((a, b) => a.liveBytes - b.liveBytes || a.horizon - b.horizon)
     .map((file) => [file]);
 }
 
 /** Groups files, oldest first, into steps whose live bytes fit one data file. */
 export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: number): DataFile[][] {
-  const oldestFirst = [...candidates].sort((a, b) => a.minSequence - b.minSequence);
   const steps: DataFile[][] = [];
   let liveBytes = Number.POSITIVE_INFINITY;
-  for (const file of oldestFirst) {
+  for (const file of oldestFirst(candidates)) {
     if (liveBytes + file.liveBytes > fileBytes) {
       steps.push([]);
       liveBytes = 0;

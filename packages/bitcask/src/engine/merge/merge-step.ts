@@ -6,7 +6,7 @@
  * The step keeps:
  * - each unexpired value that the keydir (the key index) points to;
  * - a tombstone for each deleted or expired key, if a file outside the step may hold an older
- *   record of it. Otherwise that record would reappear at the next opening.
+ *   value of it (`kept-tombstones.ts`).
  *
  * The log is synced before the swap, because a superseded record must not be removed before the
  * newer one is durable.
@@ -49,6 +49,7 @@ import type { StoreParts } from "../store-parts.js";
 import { expiryChange, type WatchFeed } from "../watch-feed.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
+import { firstUnsealedSequence, NeededTombstones } from "./kept-tombstones.js";
 import { LookupQueue } from "./lookup-queue.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";
@@ -76,8 +77,11 @@ export class MergeStep implements ScanPauses {
   readonly #throttle: WriteThrottle;
   readonly #space: MergeSpace;
   #reportedBytes = 0;
-  /** No file outside of the step holds a record older than this. */
-  readonly #oldestElsewhere: number;
+  readonly #tombstones: NeededTombstones;
+  /** The `liveAtSequence` of the output. */
+  readonly #beganAtSequence: number;
+  /** For each input, the lowest sequence number of a value that only snapshots may still read there. */
+  readonly #oldestLeft = new Map<DataFile, number>();
   readonly #found = createLocation();
   readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
   /** For each input, the position in the output at which its copied records end. */
@@ -110,8 +114,8 @@ export class MergeStep implements ScanPauses {
     this.#inputIds = new Set(inputs.map(({ id }) => id));
     this.totalBytes = inputs.reduce((sum, { size }) => sum + size, 0);
     const others = parts.files.list().filter(({ id }) => !this.#inputIds.has(id));
-    const oldest = others.map(({ minSequence }) => minSequence);
-    this.#oldestElsewhere = Math.min(parts.log.upcomingSequence, ...oldest);
+    this.#tombstones = new NeededTombstones(parts, others);
+    this.#beganAtSequence = firstUnsealedSequence(parts);
     const fileId = parts.log.takeFileId();
     const salt = parts.options.random.nextInt(2 ** 32);
     const { storeId } = parts.manifest.current;
@@ -131,9 +135,11 @@ export class MergeStep implements ScanPauses {
     const { flusher } = this.#parts;
     let created: DataFile | undefined;
     try {
+      await this.#tombstones.examineDamagedFiles();
       for (const input of this.#inputs) await this.#readInput(input);
       this.#throttle.enter("finishing");
       created = await this.#output.finish();
+      if (created !== undefined) created.liveAtSequence = this.#beganAtSequence;
       this.#throttle.enter("waiting");
       await this.#parts.queue.settle();
       this.#throttle.enter("finishing");
@@ -160,7 +166,7 @@ export class MergeStep implements ScanPauses {
   /** Takes a merged input out of the store. @returns whether it may be unlinked */
   retire(input: DataFile): boolean {
     this.doubledBytes = Math.max(0, this.doubledBytes - input.size);
-    return this.#parts.files.retire(input);
+    return this.#parts.files.retire(input, this.#oldestLeft.get(input) ?? Infinity);
   }
 
   async #readInput(input: DataFile): Promise<void> {
@@ -233,13 +239,13 @@ export class MergeStep implements ScanPauses {
     const { sequence, expiresAt } = header;
     const key = keyOf(header, buffer, at);
     const { keydir, time } = this.#parts;
-    if (!keydir.get(key, this.#found)) {
-      // The key is deleted, or expired and forgotten. Only the keydir has corrected expiries.
-      if (header.flags & TOMBSTONE || expiresAt !== 0) this.#keepTombstone(key, sequence);
-      return;
-    }
-    const isLive = this.#found.fileId === input.id && this.#found.position === position;
-    if (header.flags & TOMBSTONE || !isLive) return;
+    const isTombstone = (header.flags & TOMBSTONE) !== 0;
+    const exists = keydir.get(key, this.#found);
+    // The key is deleted, or expired and forgotten. Only the keydir has corrected expiries.
+    if (!exists && (isTombstone || expiresAt !== 0)) this.#keepTombstone(key, sequence);
+    if (isTombstone) return;
+    const isLive = exists && this.#found.fileId === input.id && this.#found.position === position;
+    if (!isLive) return this.#leave(input, sequence);
     // Use the time that has certainly been reached. A key that only looks expired because of a
     // wrong clock may come back.
     const expiry = this.#found.expiresAt;
@@ -248,15 +254,25 @@ export class MergeStep implements ScanPauses {
       if (this.#parts.keydir.persistent !== undefined) this.#forget(key, sequence);
       else this.#expired.push({ key: Uint8Array.from(key), sequence });
       this.#keepTombstone(key, sequence);
-      return;
+      return this.#leave(input, sequence);
     }
     const value = storedValueOf(header, buffer, at);
     this.#output.add({ key, value, expiresAt }, sequence, header.flags);
   }
 
   #keepTombstone(key: Uint8Array, sequence: number): void {
-    if (this.#oldestElsewhere > sequence) return;
+    if (!this.#tombstones.take(key, sequence)) return;
     this.#output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
+  }
+
+  /** Notes a value that is not moved to the output. */
+  #leave(input: DataFile, sequence: number): void {
+    if (sequence < (this.#oldestLeft.get(input) ?? Infinity)) this.#oldestLeft.set(input, sequence);
+  }
+
+  /** The input from which the record at `position` of the output was copied. */
+  #sourceOf(position: number): DataFile {
+    return this.#inputs[this.#outputEnds.findIndex((end) => position < end)] as DataFile;
   }
 
   async #swap(created: DataFile | undefined, removedIds: ReadonlySet<number>): Promise<void> {
@@ -339,7 +355,9 @@ export class MergeStep implements ScanPauses {
   ): void {
     const { keydir, files } = this.#parts;
     const found = this.#found;
-    if (!keydir.get(key, found) || found.sequence !== sequence) return;
+    if (!keydir.get(key, found) || found.sequence !== sequence) {
+      return this.#leave(this.#sourceOf(position), sequence);
+    }
     // The size changes if only one of the two files is encrypted.
     if (!keydir.relocate(key, found, { fileId: created.id, position, size })) return;
     files.get(found.fileId).liveBytes -= found.size;

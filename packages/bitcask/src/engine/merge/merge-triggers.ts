@@ -28,6 +28,8 @@ export class GarbageWatch {
   #hasGrown = false;
   #cancel: (() => void) | undefined;
   #isStopped = false;
+  /** Whether garbage has been made, and has since stopped growing. */
+  isAtRest = false;
 
   constructor(clock: Clock, look: () => void) {
     this.#clock = clock;
@@ -47,10 +49,14 @@ export class GarbageWatch {
 
   #wait(waitsLeft: number): void {
     this.#hasGrown = false;
+    this.isAtRest = false;
     this.#cancel = this.#clock.schedule(PAUSE_MS, () => {
       this.#cancel = undefined;
-      if (this.#hasGrown && waitsLeft > 1) this.#wait(waitsLeft - 1);
-      else this.#look();
+      if (this.#hasGrown && waitsLeft > 1) return this.#wait(waitsLeft - 1);
+      this.isAtRest = !this.#hasGrown;
+      // If the writes end here, the pause must still be noticed.
+      if (this.#hasGrown) this.#wait(MOST_WAITS);
+      this.#look();
     });
   }
 }

@@ -18,12 +18,19 @@ import type { MergeStats } from "../../model/stats.js";
 import { isDamage, isOutOfSpace, isShortage, writeFailure } from "../../model/system/io-errors.js";
 import { BOUND_PRESSURE, WriteThrottle } from "../write/write-throttle.js";
 import { ExpirySweep } from "./expiry-sweep.js";
+import { advanceHorizons } from "./kept-tombstones.js";
 import { MergePace } from "./merge-pace.js";
 import {
   activeGarbageLimit,
+  filesOfPass,
   filesToMerge,
+  firstFiles,
   groupIntoSteps,
   isWorthMerging,
+  isWorthSealing,
+  keptTombstoneBytes,
+  type MergeThresholds,
+  oldestFirst,
   oneByOne,
   roomFor,
   stepsAfter,
@@ -43,6 +50,10 @@ const RETRY_MS = 10_000;
 const MERGED_ON_CLOSING_BYTES = 64 * 1024 * 1024;
 /** With a disk index a step may take minutes, so closing waits only this long for it. */
 const CLOSING_MS = 2000;
+/** A program that runs too briefly for the background sweep makes one for this much growth. */
+const SWEPT_EVERY_BYTES = 8 * 1024 * 1024;
+/** How long closing, or the first write, waits for that sweep. */
+const SWEEP_WAIT_MS = 2000;
 const PASSING: ReadonlySet<string> = new Set(["BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES"]);
 
 export interface MergeResult {
@@ -59,6 +70,14 @@ interface AskedMerge {
 
 /** Thrown to stop writing a hint, so that a merge can run first. */
 class HintPutOff extends Error {}
+
+function sumOf(a: MergeResult, b: MergeResult): MergeResult {
+  return {
+    filesMerged: a.filesMerged + b.filesMerged,
+    filesCreated: a.filesCreated + b.filesCreated,
+    bytesReclaimed: a.bytesReclaimed + b.bytesReclaimed,
+  };
+}
 
 export class Merger {
   readonly #parts: MergeParts;
@@ -81,7 +100,13 @@ export class Merger {
   /** The cached result of `activeGarbageLimit`, which is too slow to compute for every write. */
   #garbageLimit = 0;
   #hintsFromMs = Number.NEGATIVE_INFINITY;
+  /** Cancel the timers of the hints that are put off. */
+  readonly #hintTimers = new Set<() => void>();
   #cancelRetry: (() => void) | undefined;
+  /** See `PassState.stuckBytes`. */
+  #stuckBytes = 0;
+  /** The size of the data files when the store was opened. */
+  readonly #openedBytes: number;
   readonly #fullDisk: FullDiskWatch;
   /** The store notifies it of deletes and overwrites. */
   readonly garbage: GarbageWatch;
@@ -93,6 +118,7 @@ export class Merger {
     const { options, queue } = parts;
     this.#parts = parts;
     this.#options = options;
+    this.#openedBytes = parts.files.totalBytes;
     const load = {
       pressure: () => this.#pressure(),
       foregroundWrites: () => queue.written.roundCount,
@@ -112,13 +138,50 @@ export class Merger {
     this.garbage = new GarbageWatch(options.clock, () => this.#collectOnceCounted());
     this.#space = new MergeSpace(parts, this.#throttle);
     queue.throttle = this.#throttle;
-    this.sweep = new ExpirySweep(parts, () => this.#collect());
+    this.sweep = new ExpirySweep(parts, () => {
+      if (options.autoMerge) this.garbage.note();
+      this.#collect();
+    });
   }
 
-  /** Checks a store that has just been opened for garbage and expired keys. */
-  begin(): void {
+  /**
+   * Checks a store that has just been opened for garbage and expired keys. A program that exits
+   * without closing may never finish a merge in the background, so writes wait for urgent work.
+   * @param unclosedBytes what the last program wrote, if it did not close the store
+   */
+  begin(unclosedBytes: number): void {
+    const { autoMerge, mergesBeforeWrites } = this.#options;
     this.sweep.expect(0);
+    const owesSweep = this.#passesSweepMark(this.#openedBytes - unclosedBytes, unclosedBytes);
+    if (autoMerge && mergesBeforeWrites && (owesSweep || this.#pressure() >= 1)) {
+      const resumeWrites = this.#parts.queue.suspend();
+      this.#enqueue(async () => {
+        if (owesSweep) await this.sweep.runFor(SWEEP_WAIT_MS);
+        if (this.sweep.removedKeys > 0 || this.#pressure() >= 1) await this.#catchUp();
+      })
+        .finally(resumeWrites)
+        .catch((error: unknown) => this.#tryLater(error));
+    }
     this.#collectOnceCounted();
+  }
+
+  /** Whether `addedBytes` take a store of `bytes` past a size at which a short program sweeps. */
+  #passesSweepMark(bytes: number, addedBytes: number): boolean {
+    const distance = Math.min(SWEPT_EVERY_BYTES, this.#options.dataFileMaxBytes / 2);
+    return Math.floor((bytes + addedBytes) / distance) > Math.floor(bytes / distance);
+  }
+
+  /** Merges at full speed, but only a part of what is due in a large store. */
+  async #catchUp(): Promise<void> {
+    const { log } = this.#parts;
+    await this.#sealIfMuchGarbage();
+    const budget = Math.max(MERGED_ON_CLOSING_BYTES, 2 * log.disk.fileBytes);
+    this.#pace.liftRateLimit();
+    try {
+      await this.#runSteps(firstFiles(this.#dueFiles(), budget));
+    } finally {
+      if (this.#asked === undefined) this.#pace.limitRate();
+    }
   }
 
   #collectOnceCounted(): void {
@@ -151,14 +214,23 @@ export class Merger {
     // Recompute the limit, since the live data may have shrunk.
     this.#garbageLimit = 0;
     this.#mergeIfDue();
-    if (!this.#options.autoMerge || !this.#hasMuchGarbage()) return;
-    const { queue, log } = this.#parts;
-    // Once it is sealed, the file is due.
-    void this.#enqueue(() =>
-      queue.exclusively(async () => {
-        if (!this.#isStopping && this.#hasMuchGarbage()) await log.rotate();
-      }),
-    ).catch((error: unknown) => this.#tryLater(error));
+    if (!this.#options.autoMerge || !this.#shouldSeal()) return;
+    this.#enqueue(() => this.#sealIfMuchGarbage()).catch((error: unknown) => this.#tryLater(error));
+  }
+
+  /** Once it is sealed, the file is due. */
+  #sealIfMuchGarbage(): Promise<void> {
+    const { queue, log, health } = this.#parts;
+    return queue.exclusively(async () => {
+      if (!this.#isStopping && !health.isPoisoned && this.#shouldSeal()) await log.rotate();
+    });
+  }
+
+  #shouldSeal(): boolean {
+    const { log, files } = this.#parts;
+    if (this.#hasMuchGarbage()) return true;
+    if (!this.garbage.isAtRest) return false;
+    return isWorthSealing(log.file, files.totals().liveBytes, this.#thresholds());
   }
 
   #mergeIfDue(): void {
@@ -167,8 +239,20 @@ export class Merger {
     this.#isAutoQueued = true;
     void this.#enqueue(async () => {
       this.#isAutoQueued = false;
-      await this.#runSteps(this.#dueFiles());
+      await this.#runDue();
     }).catch((error: unknown) => this.#tryLater(error));
+  }
+
+  /** Merges the due files, and schedules a pass if that has left too many tombstones. */
+  async #runDue(): Promise<void> {
+    const isPass = this.#filesOfPass().length > 0;
+    await this.#runSteps(this.#dueFiles());
+    if (isPass) {
+      const files = this.#parts.files.list();
+      const hasDamage = files.some(({ isUnmergeable }) => isUnmergeable);
+      this.#stuckBytes = hasDamage ? keptTombstoneBytes(files) : 0;
+    }
+    if (this.#filesOfPass().length > 0) this.#mergeIfDue();
   }
 
   /** Merges on a full disk every file that is worth it, due or not. */
@@ -211,15 +295,20 @@ export class Merger {
 
   /** Lets the step in progress finish, merges due files if they are small, and then stops. */
   async stop(): Promise<void> {
-    this.sweep.stop();
     this.garbage.stop();
     this.#pace.hurry();
+    const owesSweep = this.#owesSweepOnClosing();
+    if (owesSweep) await this.sweep.runFor(SWEEP_WAIT_MS);
+    this.sweep.stop();
     const counts = this.#parts.keydir.persistent?.pendingCounts;
     if (counts !== undefined && this.#parts.flusher !== undefined) await counts.start();
     // Programs that run only briefly must still keep the garbage within its bound.
     if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
       this.#abortAtMs = this.#options.clock.monotonicMs() + CLOSING_MS;
     }
+    // The next opening may not know that these keys have expired.
+    if (owesSweep && this.sweep.removedKeys > 0)
+      await this.#enqueue(() => this.#catchUp()).catch(() => undefined);
     const due = this.#options.autoMerge ? this.#dueFiles() : [];
     const dueBytes = due.reduce((sum, { size }) => sum + size, 0);
     const isLittle = due.length > 0 && dueBytes <= MERGED_ON_CLOSING_BYTES;
@@ -232,9 +321,16 @@ export class Merger {
     this.#parts.files.onUnpinned = undefined;
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
+    for (const cancel of this.#hintTimers) cancel();
     this.#fullDisk.stop();
     await this.#jobs;
     if (this.#parts.flusher !== undefined) await this.sweep.settled();
+  }
+
+  #owesSweepOnClosing(): boolean {
+    const { queue } = this.#parts;
+    if (!this.#options.autoMerge || this.sweep.hasFinished) return false;
+    return this.#passesSweepMark(this.#openedBytes, queue.written.writtenBytes + queue.queuedBytes);
   }
 
   /** Postpones the hints of files that are sealed within `delayMs`, since they take much CPU time. */
@@ -263,7 +359,14 @@ export class Merger {
     if (this.#parts.keydir.persistent !== undefined) return this.#mergeIfDue();
     const { clock } = this.#options;
     const delayMs = Math.ceil(this.#hintsFromMs - clock.monotonicMs());
-    if (delayMs > 0) return void clock.schedule(delayMs, () => this.#sealed(file));
+    if (delayMs > 0) {
+      const cancel = clock.schedule(delayMs, () => {
+        this.#hintTimers.delete(cancel);
+        this.#sealed(file);
+      });
+      this.#hintTimers.add(cancel);
+      return;
+    }
     void this.#enqueue(async () => {
       if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
         return;
@@ -311,7 +414,11 @@ export class Merger {
     if (keydir.persistent !== undefined) await keydir.persistent.pendingCounts?.finish();
     if (isForced || log.file.deadBytes > 0) await this.#sealActive();
     const taken = files.list().filter((file) => this.#isTaken(file, isForced));
-    const result = await this.#runSteps(taken);
+    const first = await this.#runSteps(taken);
+    // Files without a known horizon, as earlier releases wrote them, may have come in the wrong order.
+    const withTombstones = files.list().filter((file) => keptTombstoneBytes([file]) > 0);
+    const result =
+      withTombstones.length > 0 ? sumOf(first, await this.#runSteps(withTombstones)) : first;
     if (!this.#isStopping) await this.#parts.flusher?.rewriteRuns(isForced);
     return result;
   }
@@ -323,13 +430,25 @@ export class Merger {
     });
   }
 
+  /** The files to merge now. Those that are due by themselves come first, as they free the most. */
   #dueFiles(): DataFile[] {
-    const { files, log } = this.#parts;
+    const due = filesToMerge(this.#parts.files.list(), this.#thresholds());
+    return [...new Set([...oldestFirst(due), ...oldestFirst(this.#filesOfPass())])];
+  }
+
+  #filesOfPass(): DataFile[] {
+    const state = { isAtRest: this.garbage.isAtRest, stuckBytes: this.#stuckBytes };
+    return filesOfPass(this.#parts.files.list(), this.#thresholds(), state);
+  }
+
+  #thresholds(): MergeThresholds {
+    const { log } = this.#parts;
+    const { mergeDeadFraction, mergeDeadBytes } = this.#options;
     // When disk space is short, files are kept small on purpose, so do not merge them for being
     // small.
     const mergeSmallFileBytes = log.disk.isCrowded ? 0 : this.#options.mergeSmallFileBytes;
     const dataFileMaxBytes = log.disk.fileBytes;
-    return filesToMerge(files.list(), { ...this.#options, mergeSmallFileBytes, dataFileMaxBytes });
+    return { mergeDeadFraction, mergeDeadBytes, mergeSmallFileBytes, dataFileMaxBytes };
   }
 
   /**
@@ -362,8 +481,7 @@ export class Merger {
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
-    const counts = this.#parts.keydir.persistent?.pendingCounts;
-    if (counts !== undefined) await counts.finish();
+    await advanceHorizons(this.#parts);
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;
     const { flusher } = this.#parts;

@@ -4,6 +4,7 @@
  */
 
 import { type Clock, type FileSystem, readSmallFile, yieldToEventLoop } from "@titan/platform";
+import { dataFileName } from "../../files/data-file.js";
 import { Descriptors } from "../../files/descriptors.js";
 import { KeyRing } from "../../files/encryption/key-ring.js";
 import { FileSet } from "../../files/file-set.js";
@@ -109,6 +110,8 @@ async function openLocked(
     nextImageCrc: undefined,
     nextSequence: state.nextSequence,
     files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
+    // The replacement syncs the directory first, so files that are gone cannot return.
+    obsoleteFileIds: current.obsoleteFileIds.filter((id) => names.includes(dataFileName(id))),
   }));
   const hasSameIndex = mode.index === found.index && mode.indexState === found.indexState;
   await (hasSameIndex ? unlessFull(replaced, () => manifest.renew()) : replaced);
@@ -128,8 +131,15 @@ async function openLocked(
   };
   const store = new Store({ ...parts, lock, report });
   store.flusher?.begin();
-  store.merger.begin();
+  store.merger.begin(bytesBeyond(found, state));
   return store;
+}
+
+/** The bytes that were appended after the manifest was written, which is 0 after a `close()`. */
+function bytesBeyond(manifest: Manifest, { active }: RecoveredState): number {
+  const listed = manifest.files.find(({ isSealed }) => !isSealed);
+  if (active === undefined || listed === undefined) return 0;
+  return active.size - listed.durableBytes;
 }
 
 /**

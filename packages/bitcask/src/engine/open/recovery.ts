@@ -162,6 +162,7 @@ export class Recovery {
       file.durableSize = Math.max(listed.durableBytes, DATA_HEADER_BYTES);
       file.isSealed = listed.isSealed;
       file.keptTombstoneBytes = listed.keptTombstoneBytes;
+      file.liveAtSequence = listed.liveAtSequence ?? 0;
       file.handle = handle;
       return file;
     } catch (error) {

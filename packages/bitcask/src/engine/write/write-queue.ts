@@ -67,6 +67,7 @@ export class WriteQueue {
   readonly #priorityWrites = new Set<() => void>();
   #isLogBusy = false;
   #isStopped = false;
+  #isSuspended = false;
   #cancelTimedSync: (() => void) | undefined;
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
@@ -236,6 +237,18 @@ export class WriteQueue {
     };
   }
 
+  /**
+   * Queues calls without writing them until the returned function is called. It is for a store that
+   * has written nothing since it was opened, so that its log is durable.
+   */
+  suspend(): () => void {
+    this.#isSuspended = true;
+    return () => {
+      this.#isSuspended = false;
+      this.resume();
+    };
+  }
+
   /** Delays the next round by one iteration of the event loop, since more writes will follow. */
   gather(hasRemoteMembers = false): void {
     if (hasRemoteMembers) this.#committer.pace.noteLoop();
@@ -255,6 +268,7 @@ export class WriteQueue {
 
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
+    if (this.#isSuspended) return;
     if (this.#time.wantsFloor) this.#enqueueFloor();
     // Overtake the calls held at a fence. They wait for a deletion, which may itself be waiting for
     // the merge that called this.
@@ -398,7 +412,8 @@ export class WriteQueue {
 
   resume(): void {
     this.#committer.pace.noteCall();
-    if (this.#isLogBusy || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
+    if (this.#isLogBusy || this.#isSuspended) return;
+    if (this.backlog.next === undefined && !this.#waiting.isNextReady) return;
     this.#isLogBusy = true;
     // Writing starts a microtask later, so that consecutive calls share a round. It avoids
     // `queueMicrotask`, which the fake timers of test runners hold back.
@@ -425,9 +440,10 @@ export class WriteQueue {
     this.#releaseLog();
   }
 
-  /** The next segment to write, unless the store has failed or `exclusively` is waiting. */
+  /** The next segment to write, unless writes are suspended, have failed or must give way. */
   #nextSegment(): WriteSegment | undefined {
-    if (this.#health.isPoisoned || this.#logWaiters.length > 0) return undefined;
+    if (this.#isSuspended || this.#health.isPoisoned || this.#logWaiters.length > 0)
+      return undefined;
     this.#admitWaiting();
     return this.backlog.next;
   }

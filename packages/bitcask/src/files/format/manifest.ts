@@ -25,6 +25,8 @@ export interface ManifestFile {
   readonly isSealed: boolean;
   /** See `DataFile.keptTombstoneBytes`. */
   readonly keptTombstoneBytes: number;
+  /** See `DataFile.liveAtSequence`. Earlier releases neither write nor need it. */
+  readonly liveAtSequence?: number;
 }
 
 /** The counters of a data file that opening cannot compute without reading all of it. */
@@ -171,8 +173,8 @@ function isIndexState(value: unknown): value is IndexState {
 
 function isManifestFile(value: unknown): value is ManifestFile {
   if (!isRecord(value)) return false;
-  const { id, durableBytes, isSealed, keptTombstoneBytes } = value;
-  const counts = [id, durableBytes, keptTombstoneBytes];
+  const { id, durableBytes, isSealed, keptTombstoneBytes, liveAtSequence = 0 } = value;
+  const counts = [id, durableBytes, keptTombstoneBytes, liveAtSequence];
   return counts.every(isCount) && typeof isSealed === "boolean";
 }
 
