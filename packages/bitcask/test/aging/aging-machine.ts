@@ -1,10 +1,10 @@
 /** A simulated machine on which one process after another uses a store, and what can be measured there. */
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { IMAGE_NAME } from "../../src/files/format/image-format.js";
+import { decodeManifest } from "../../src/files/format/manifest.js";
 import type { Bitcask } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { ManualClock, type MemoryDisk } from "../../src/testing/index.js";
-import { manifestOf } from "../crash/index-modes.js";
 import { DIRECTORY, Machine } from "../crash/machine.js";
 
 /** The turns of the event loop without a disk operation after which background work counts as done. */
@@ -14,7 +14,7 @@ export class AgingMachine {
   readonly #options: InternalOptions;
   #machine: Machine;
   #operations = 0;
-  /** The bytes that the current process read while it opened the store. */
+  /** The bytes that the current process read to open the store, apart from an image's fixed tables. */
   openingBytes = 0;
   /** The bytes that merges have written to data files. */
   mergedBytes = 0;
@@ -41,7 +41,7 @@ export class AgingMachine {
     let readBytes = 0;
     this.fileSystem.onOperation = ({ kind, path, length = 0 }) => {
       this.#operations += 1;
-      if (kind === "read") readBytes += length;
+      if (kind === "read" && !path.endsWith(IMAGE_NAME)) readBytes += length;
       if (kind === "write" && path.endsWith(".data.tmp")) this.mergedBytes += length;
     };
     const db = await this.#machine.open(overrides);
@@ -61,9 +61,8 @@ export class AgingMachine {
 
   /** The sizes of the files whose paths match. */
   sizes(pattern: RegExp): number[] {
-    const disk = this.fileSystem.snapshot();
-    const paths = disk.paths().filter((path) => pattern.test(path));
-    return paths.map((path) => disk.file(path).size);
+    const paths = this.fileSystem.paths().filter((path) => pattern.test(path));
+    return paths.map((path) => this.fileSystem.contents(path).length);
   }
 
   bytes(pattern: RegExp): number {
@@ -72,7 +71,8 @@ export class AgingMachine {
 
   /** The number of files that the manifest names, in use or not. */
   get listedFiles(): number {
-    const { files, obsoleteFileIds } = manifestOf(this.fileSystem.snapshot());
+    const bytes = Buffer.from(this.fileSystem.contents(`${DIRECTORY}/manifest`));
+    const { files, obsoleteFileIds } = decodeManifest(bytes, "manifest");
     return files.length + obsoleteFileIds.length;
   }
 

@@ -14,8 +14,8 @@ import { ROUND_MS, TURNOVER_KINDS, Turnover, type TurnoverPlan } from "./turnove
 
 const FIRST_SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 30));
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 8);
-const FILE_BYTES = 8 * 1024;
-const YOUNG_ROUNDS = 20;
+const FILE_BYTES = 4096;
+const YOUNG_ROUNDS = 8;
 const ROUNDS = 11 * YOUNG_ROUNDS;
 const DATA = /\.data(\.tmp)?$/;
 
@@ -39,7 +39,7 @@ const NOISE = {
   indexBytes: 4 * FILE_BYTES,
   files: 16,
   listedFiles: 12,
-  indexEntries: 300,
+  indexEntries: 150,
   openingBytes: 8 * FILE_BYTES,
   /** What an opening reads if it has no saved index. */
   loadedBytes: 8 * FILE_BYTES,
@@ -52,11 +52,11 @@ function choosePlan(index: IndexMode, seed: number, random: Random): Plan {
   const program = PROGRAMS[seed % PROGRAMS.length] as Plan["program"];
   const hasSnapshot = program === "server" && pick(true, false);
   const chosen = 1 + random.nextInt(2 ** TURNOVER_KINDS.length - 1);
-  const lastingKeys = pick(100, 200, 400);
+  const lastingKeys = pick(40, 80, 160);
   const tuning =
     index === "disk"
-      ? { memtableEntries: pick(128, 512), countedIndexBytes: pick(500, 2 ** 20) }
-      : { minImagedKeys: pick(0, 16_384), imageTailRecords: 512 };
+      ? { memtableEntries: pick(100, 400), countedIndexBytes: pick(500, 2 ** 20) }
+      : { minImagedKeys: pick(0, 16_384, 16_384), imageTailRecords: 256 };
   return {
     program,
     hasSnapshot,
@@ -64,7 +64,7 @@ function choosePlan(index: IndexMode, seed: number, random: Random): Plan {
     lastingKeys,
     // A snapshot may keep a file for each version that it sees.
     changingKeys: hasSnapshot ? pick(0, 2) : pick(0, 10, lastingKeys),
-    maxValueBytes: pick(8, 60, 400),
+    maxValueBytes: pick(8, 80, 400),
     roundBytes: FILE_BYTES / 2,
     options: { index, sync: "never", dataFileMaxBytes: FILE_BYTES, minSpareBytes: 0, ...tuning },
   };
@@ -110,7 +110,7 @@ class Life {
       await this.#turnover.writeRound(this.#db, this.#nowMs);
       const figures = this.#measure();
       for (const name of names) peaks[name] = Math.max(peaks[name], figures[name]);
-      if (round % YOUNG_ROUNDS === 0) {
+      if (round % (2 * YOUNG_ROUNDS) === 0 || round === rounds) {
         const readBytes = await this.#checkContents();
         peaks.loadedBytes = Math.max(peaks.loadedBytes, readBytes);
       }

@@ -108,6 +108,31 @@ export function backgroundMergeWorkload(): readonly Step[] {
   ];
 }
 
+/**
+ * Creates and deletes keys beside lasting data in several files, until background merges have first
+ * kept the tombstones and then dropped them. Use it with {@link TINY_FILES} and `autoMerge`. The
+ * deleted keys "a" and "c" stay in files that are not due.
+ */
+export function turnoverWorkload(): readonly Step[] {
+  const w = new Writer();
+  const write = (...writes: Write[]): Step => ({ type: "write", writes, sync: "always" });
+  const later: Step = { type: "advance", milliseconds: 1 };
+  const session = (number: number): Step[] => {
+    const key = `session-${number}-`.padEnd(170, "-");
+    return [write(w.put(key, 1)), write(w.delete(key)), later];
+  };
+  return [
+    write(w.put("a", 20), w.put("b", 350)),
+    write(w.put("c", 20), w.put("d", 350)),
+    write(w.delete("a")),
+    ...session(1),
+    { type: "write", writes: [w.delete("c")], sync: "never" },
+    ...session(2),
+    ...session(3),
+    { type: "reopen" },
+  ];
+}
+
 /** Two saves of the index in the background, over unsynced writes and with a rotation between. */
 export function onlineImageWorkload(): readonly Step[] {
   const w = new Writer();

@@ -80,6 +80,17 @@ export class Subject {
     await this.#compareViews();
   }
 
+  /** Compares what the data files alone yield, since a saved index could hide a revived key. */
+  async compareDataFiles(): Promise<void> {
+    const disk = this.#machine.fileSystem.snapshot();
+    const machine = new Machine({ options: this.#options, disk, clock: this.#clock });
+    const image = machine.fileSystem.paths().find((path) => path.endsWith(IMAGE_NAME));
+    if (image !== undefined) await machine.fileSystem.unlink(image);
+    await using db = await machine.open({ readOnly: true, index: "memory" });
+    const found = [...db.entriesSync()].map((row) => this.#toRow(row.key, row));
+    expectSame(found, this.#model.scan(), "the data files");
+  }
+
   /** The size of the index image, of all other files, and of the live records. */
   get disk(): { readonly image: number; readonly bytes: number; readonly liveBytes: number } {
     const { fileSystem } = this.#machine;

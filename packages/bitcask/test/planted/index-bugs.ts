@@ -1,4 +1,4 @@
-/** Deliberate bugs in the disk index, each with the test file and title pattern that finds it. */
+/** Deliberate bugs in the disk index and in merges, each with the test file and title pattern that finds it. */
 export const INDEX_BUGS = [
   {
     name: "a run is published before its data is synced",
@@ -41,5 +41,54 @@ export const INDEX_BUGS = [
     before: "throw this.noteFailure(error);",
     after: "this.noteFailure(error); return false;",
     foundBy: ["test/faults/bit-flip.long.test.ts", "with a disk index, plain"],
+  },
+  {
+    name: "a merge drops a tombstone whose value is in a file that is not due",
+    file: "src/engine/merge/kept-tombstones.ts",
+    before: " && file.deadBytes === file.keptTombstoneBytes",
+    after: "",
+    foundBy: ["test/crash/turnover.long.test.ts", "memory index"],
+  },
+  {
+    name: "a merge's output counts as free of deleted values for good",
+    file: "src/engine/merge/merge-step.ts",
+    before: "created.liveAtSequence = this.#beganAtSequence",
+    after: "created.liveAtSequence = Number.MAX_SAFE_INTEGER",
+    foundBy: ["test/model/turnover.long.test.ts", "disk index"],
+  },
+  {
+    name: "a merge's output counts as free of the values deleted during its step",
+    file: "src/engine/merge/merge-step.ts",
+    before: "created.liveAtSequence = this.#beganAtSequence",
+    after: "created.liveAtSequence = this.#parts.log.upcomingSequence",
+    foundBy: ["test/aging/rules.test.ts", "memory index.*after a merge has copied it"],
+  },
+  {
+    name: "a damaged file keeps no tombstones",
+    file: "src/engine/merge/kept-tombstones.ts",
+    before: "await this.#listDeadKeys(file).catch(() => false)",
+    after: "true",
+    foundBy: ["test/aging/rules.test.ts", "memory index.*beside a damaged file"],
+  },
+  {
+    name: "a tombstone is never dropped beside older data",
+    file: "src/files/data-file.ts",
+    before: "Math.max(this.minSequence, this.liveAtSequence)",
+    after: "this.minSequence",
+    foundBy: ["test/aging/aging.long.test.ts", "memory index"],
+  },
+  {
+    name: "a restart forgets the progress of a pass",
+    file: "src/engine/open/recovery.ts",
+    before: "listed.liveAtSequence ?? 0",
+    after: "0",
+    foundBy: ["test/aging/rules.test.ts", "memory index.*killed after one step"],
+  },
+  {
+    name: "closing leaves a timer behind",
+    file: "src/engine/merge/merge.ts",
+    before: "this.garbage.stop();",
+    after: "",
+    foundBy: ["test/aging/aging.long.test.ts", "memory index"],
   },
 ] as const;

@@ -5,7 +5,8 @@
  * descriptor and slows opening. A *step* of a merge rewrites some files into one new file.
  *
  * Tombstones that a merge had to keep make no file due, since merging it alone would only copy them
- * again. When they are many, a *pass* merges all files with dead bytes, oldest first, and drops them.
+ * again. A *pass* drops them by merging all files with dead bytes, oldest first. It is due when they
+ * are many, or when the dead bytes of the whole store reach the fraction.
  */
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
@@ -83,16 +84,16 @@ export function filesOfPass(
   { mergeDeadFraction, dataFileMaxBytes }: MergeThresholds,
   { isAtRest, stuckBytes }: PassState,
 ): DataFile[] {
-  const keptBytes = keptTombstoneBytes(files) - stuckBytes;
-  const least = Math.min(isAtRest ? MIN_RESTING_GARBAGE : MIN_GARBAGE_LIMIT, dataFileMaxBytes / 2);
-  // Tombstones that are stuck must double before they are copied again.
-  if (keptBytes <= Math.max(least, stuckBytes)) return [];
   const taken = files.filter((file) => file.isSealed && !file.isUnmergeable && file.deadBytes > 0);
   const liveBytes = files.reduce((sum, file) => sum + file.liveBytes, 0);
   const deadBytes = taken.reduce((sum, file) => sum + file.deadBytes, 0) - stuckBytes;
-  // Fewer tombstones suffice if the store as a whole has reached the fraction for one file.
-  const isStoreDue = deadBytes >= mergeDeadFraction * (liveBytes + deadBytes);
-  return isStoreDue || keptBytes > TOLERATED_SHARE * liveBytes ? taken : [];
+  const keptBytes = keptTombstoneBytes(taken) - stuckBytes;
+  const floor = Math.min(isAtRest ? MIN_RESTING_GARBAGE : MIN_GARBAGE_LIMIT, dataFileMaxBytes / 2);
+  // Stuck tombstones are copied again only if that frees as many bytes.
+  const tolerated = Math.max(floor, stuckBytes);
+  const hasManyTombstones = keptBytes > Math.max(tolerated, TOLERATED_SHARE * liveBytes);
+  const isStoreDue = deadBytes > Math.max(tolerated, mergeDeadFraction * (liveBytes + deadBytes));
+  return hasManyTombstones || isStoreDue ? taken : [];
 }
 
 /** Returns the first of `files` whose sizes total at most `bytes`, and at least one. */

@@ -157,6 +157,7 @@ export class Merger {
       const resumeWrites = this.#parts.queue.suspend();
       this.#enqueue(async () => {
         if (owesSweep) await this.sweep.runFor(SWEEP_WAIT_MS);
+        await this.#parts.keydir.persistent?.pendingCounts?.finish();
         if (this.sweep.removedKeys > 0 || this.#pressure() >= 1) await this.#catchUp();
       })
         .finally(resumeWrites)
