@@ -74,7 +74,7 @@ export function keptTombstoneBytes(files: readonly DataFile[]): number {
 
 interface PassState {
   readonly isAtRest: boolean;
-  /** The bytes of tombstones that the last pass had to keep for damaged files. */
+  /** The bytes of tombstones that the last pass had to keep because of damage. */
   readonly stuckBytes: number;
 }
 

@@ -105,6 +105,7 @@ export class Merger {
   #cancelRetry: (() => void) | undefined;
   /** See `PassState.stuckBytes`. */
   #stuckBytes = 0;
+  #hasPassLeftTombstones = false;
   /** The size of the data files when the store was opened. */
   readonly #openedBytes: number;
   readonly #fullDisk: FullDiskWatch;
@@ -249,9 +250,10 @@ export class Merger {
     const isPass = this.#filesOfPass().length > 0;
     await this.#runSteps(this.#dueFiles());
     if (isPass) {
-      const files = this.#parts.files.list();
-      const hasDamage = files.some(({ isUnmergeable }) => isUnmergeable);
-      this.#stuckBytes = hasDamage ? keptTombstoneBytes(files) : 0;
+      // One pass may leave tombstones if files had no known horizon. After two, damage is the cause.
+      const keptBytes = keptTombstoneBytes(this.#parts.files.list());
+      this.#stuckBytes = this.#hasPassLeftTombstones ? keptBytes : 0;
+      this.#hasPassLeftTombstones = keptBytes > 0;
     }
     if (this.#filesOfPass().length > 0) this.#mergeIfDue();
   }

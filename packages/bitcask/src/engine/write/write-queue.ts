@@ -266,7 +266,7 @@ export class WriteQueue {
     return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
   }
 
-  /** Writes the time floor if one is wanted, and syncs everything. */
+  /** Writes the time floor if one is wanted, and syncs everything, unless writes are suspended. */
   async settle(): Promise<void> {
     if (this.#isSuspended) return;
     if (this.#time.wantsFloor) this.#enqueueFloor();
