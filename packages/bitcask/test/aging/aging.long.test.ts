@@ -36,7 +36,8 @@ type Figures = Record<keyof typeof NOISE, number>;
 /** The amounts by which the figures of a small store vary, whatever its age. */
 const NOISE = {
   dataBytes: 2 * FILE_BYTES,
-  indexBytes: 4 * FILE_BYTES,
+  // A young disk index may not have written its first runs.
+  indexBytes: 8 * FILE_BYTES,
   files: 16,
   listedFiles: 12,
   indexEntries: 150,
