@@ -421,6 +421,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   #limit<T>(options: CallOptions | undefined, start: () => T | Promise<T>): Promise<T> {
+    this.#store.queue.suspension.endBefore(options?.timeoutMs);
     return limitWait(this.#store.options.clock, options, start);
   }
 

@@ -124,6 +124,7 @@ export function changeWithin<T>(
   const settings = state.store.options;
   const sync = toSyncMode(options, settings.sync);
   if (!hasLimits(options)) return state.change(bytes, sync, decide, needs);
+  state.store.queue.suspension.endBefore(options.timeoutMs);
   const limit = limitWrites(settings.clock, options);
   return limit((begin) => {
     const decideInTime = (): Decision<T> => {

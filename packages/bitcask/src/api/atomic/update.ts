@@ -66,6 +66,7 @@ export class Update<V, W> {
     this.#ttlMs = ttlMs;
     this.#sync = toSyncMode(options, settings.sync);
     this.#deadline = new UpdateDeadline(settings.clock, timeoutMs ?? DEFAULT_TIMEOUT_MS, signal);
+    state.store.queue.suspension.endBefore(timeoutMs ?? DEFAULT_TIMEOUT_MS);
     if (timeoutMs === undefined) this.#deadline.excludeStops(state.store.queue.fences);
   }
 

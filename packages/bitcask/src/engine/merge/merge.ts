@@ -7,7 +7,7 @@
  * closed for writing. Only one of these background jobs runs at a time.
  */
 
-import { posixCode } from "@titan/platform";
+import { posixCode, yieldToEventLoop } from "@titan/platform";
 import { type DataFile, hintFileName } from "../../files/data-file.js";
 import { writeHintOf } from "../../files/hint-file.js";
 import type { ScanPauses } from "../../files/record-scanner.js";
@@ -86,6 +86,8 @@ export class Merger {
   #jobs: Promise<unknown> = Promise.resolve();
   /** The latest merge that a caller waits for. While there is one, the rate is not limited. */
   #asked: AskedMerge | undefined;
+  /** True from the call of `stop`. Only closing's own merges and a requested one then continue. */
+  #isClosing = false;
   #isStopping = false;
   #abortAtMs: number | undefined;
   #isAutoQueued = false;
@@ -155,13 +157,16 @@ export class Merger {
     this.sweep.expect(0);
     const owesSweep = this.#passesSweepMark(this.#openedBytes - unclosedBytes, unclosedBytes);
     if (autoMerge && mergesBeforeWrites && (owesSweep || this.#pressure() >= 1)) {
-      const resumeWrites = this.#parts.queue.suspend();
+      const { suspension } = this.#parts.queue;
+      suspension.begin();
+      suspension.endBefore(this.#options.maxWaitMs);
       this.#enqueue(async () => {
+        // The program must be able to watch for `expire` events first.
+        await yieldToEventLoop();
         if (owesSweep) await this.sweep.runFor(SWEEP_WAIT_MS);
-        await this.#parts.keydir.persistent?.pendingCounts?.finish();
-        if (this.sweep.removedKeys > 0 || this.#pressure() >= 1) await this.#catchUp();
+        await this.#catchUp();
       })
-        .finally(resumeWrites)
+        .finally(() => suspension.end())
         .catch((error: unknown) => this.#tryLater(error));
     }
     this.#collectOnceCounted();
@@ -173,10 +178,12 @@ export class Merger {
     return Math.floor((bytes + addedBytes) / distance) > Math.floor(bytes / distance);
   }
 
-  /** Merges at full speed, but only a part of what is due in a large store. */
+  /** Merges at full speed if the store is near its bound, but only a part of a large one. */
   async #catchUp(): Promise<void> {
-    const { log } = this.#parts;
+    const { log, keydir } = this.#parts;
+    await keydir.persistent?.pendingCounts?.finish();
     await this.#sealIfMuchGarbage();
+    if (this.#pressure() < 1) return;
     const budget = Math.max(MERGED_ON_CLOSING_BYTES, 2 * log.disk.fileBytes);
     this.#pace.liftRateLimit();
     try {
@@ -236,7 +243,7 @@ export class Merger {
   }
 
   #mergeIfDue(): void {
-    if (!this.#options.autoMerge || this.#isAutoQueued || this.#isStopping) return;
+    if (!this.#options.autoMerge || this.#isAutoQueued || this.#isClosing) return;
     if (this.#dueFiles().length === 0) return;
     this.#isAutoQueued = true;
     void this.#enqueue(async () => {
@@ -248,7 +255,7 @@ export class Merger {
   /** Merges the due files, and schedules a pass if that has left too many tombstones. */
   async #runDue(): Promise<void> {
     const isPass = this.#filesOfPass().length > 0;
-    await this.#runSteps(this.#dueFiles());
+    await this.#runSteps(this.#dueFiles(), "background");
     if (isPass) {
       // One pass may leave tombstones if files had no known horizon. After two, damage is the cause.
       const keptBytes = keptTombstoneBytes(this.#parts.files.list());
@@ -266,7 +273,7 @@ export class Merger {
     if (counts !== undefined) await counts.finish();
     if (isWorthMerging(log.file)) await this.#sealActive();
     const sealed = files.list().filter(({ isSealed }) => isSealed);
-    await this.#runSteps(sealed.filter(isWorthMerging), true);
+    await this.#runSteps(sealed.filter(isWorthMerging), "full disk");
   }
 
   /**
@@ -298,6 +305,7 @@ export class Merger {
 
   /** Lets the step in progress finish, merges due files if they are small, and then stops. */
   async stop(): Promise<void> {
+    this.#isClosing = true;
     this.garbage.stop();
     this.#pace.hurry();
     const owesSweep = this.#owesSweepOnClosing();
@@ -309,15 +317,12 @@ export class Merger {
     if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
       this.#abortAtMs = this.#options.clock.monotonicMs() + CLOSING_MS;
     }
-    // The next opening may not know that these keys have expired.
+    // The next opening may not know that the swept keys have expired. A merge that fails changes
+    // nothing, or has stopped the store, which closing reports.
     if (owesSweep && this.sweep.removedKeys > 0)
       await this.#enqueue(() => this.#catchUp()).catch(() => undefined);
-    const due = this.#options.autoMerge ? this.#dueFiles() : [];
-    const dueBytes = due.reduce((sum, { size }) => sum + size, 0);
-    const isLittle = due.length > 0 && dueBytes <= MERGED_ON_CLOSING_BYTES;
-    // A merge that fails changes nothing, or has stopped the store, which closing reports.
-    if (isLittle)
-      await this.#enqueue(() => this.#runSteps(this.#dueFiles())).catch(() => undefined);
+    if (this.#dueOnClosing().length > 0)
+      await this.#enqueue(() => this.#runSteps(this.#dueOnClosing())).catch(() => undefined);
     this.#isStopping = true;
     // Files that are unpinned from now on are left for the next opening to remove, since nothing
     // would await their removal.
@@ -328,6 +333,15 @@ export class Merger {
     this.#fullDisk.stop();
     await this.#jobs;
     if (this.#parts.flusher !== undefined) await this.sweep.settled();
+  }
+
+  /** The due files if they are small, without those of a pass if only these make them too large. */
+  #dueOnClosing(): DataFile[] {
+    if (!this.#options.autoMerge) return [];
+    const isLittle = (files: readonly DataFile[]): boolean =>
+      files.reduce((sum, { size }) => sum + size, 0) <= MERGED_ON_CLOSING_BYTES;
+    const withoutPass = filesToMerge(this.#parts.files.list(), this.#thresholds());
+    return [this.#dueFiles(), withoutPass].find(isLittle) ?? [];
   }
 
   #owesSweepOnClosing(): boolean {
@@ -483,7 +497,11 @@ export class Merger {
    * step is repeated without it.
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
-  async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
+  async #runSteps(
+    candidates: readonly DataFile[],
+    kind?: "background" | "full disk",
+  ): Promise<MergeResult> {
+    const isDiskFull = kind === "full disk";
     await advanceHorizons(this.#parts);
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;
@@ -492,7 +510,7 @@ export class Merger {
     let steps = isDiskFull ? oneByOne(candidates) : groupIntoSteps(candidates, fileBytes);
     let damage: BitcaskError | undefined;
     for (let inputs = steps.shift(); inputs !== undefined; inputs = steps.shift()) {
-      if (this.#isStopping) break;
+      if (this.#isStopping || (this.#isClosing && kind === "background")) break;
       this.#parts.health.assertSound();
       if (isDiskFull) this.#parts.manifest.spare.needed = roomFor(steps[0]);
       try {

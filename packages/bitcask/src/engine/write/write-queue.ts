@@ -47,6 +47,7 @@ import {
   WriteBacklog,
   type WriteSegment,
 } from "./write-backlog.js";
+import { WriteSuspension } from "./write-suspension.js";
 import type { WriteThrottle } from "./write-throttle.js";
 
 const NO_RECORDS: readonly QueuedRecord[] = [];
@@ -60,6 +61,7 @@ export class WriteQueue {
   readonly #health: Health;
   readonly #options: ResolvedOptions;
   readonly backlog: WriteBacklog;
+  readonly suspension: WriteSuspension;
   readonly fences = new Fences<WaitingCall>();
   /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
@@ -67,7 +69,6 @@ export class WriteQueue {
   readonly #priorityWrites = new Set<() => void>();
   #isLogBusy = false;
   #isStopped = false;
-  #isSuspended = false;
   #cancelTimedSync: (() => void) | undefined;
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
@@ -98,6 +99,7 @@ export class WriteQueue {
     this.#health = health;
     this.#options = options;
     this.backlog = new WriteBacklog(log, options);
+    this.suspension = new WriteSuspension(options.clock, () => this.resume());
     this.#waiting = new WaitingCalls(options, this.backlog, this.fences);
     this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
@@ -237,18 +239,6 @@ export class WriteQueue {
     };
   }
 
-  /**
-   * Queues calls without writing them until the returned function is called. It is for a store that
-   * has written nothing since it was opened, so that its log is durable.
-   */
-  suspend(): () => void {
-    this.#isSuspended = true;
-    return () => {
-      this.#isSuspended = false;
-      this.resume();
-    };
-  }
-
   /** Delays the next round by one iteration of the event loop, since more writes will follow. */
   gather(hasRemoteMembers = false): void {
     if (hasRemoteMembers) this.#committer.pace.noteLoop();
@@ -268,7 +258,7 @@ export class WriteQueue {
 
   /** Writes the time floor if one is wanted, and syncs everything, unless writes are suspended. */
   async settle(): Promise<void> {
-    if (this.#isSuspended) return;
+    if (this.suspension.isActive) return;
     if (this.#time.wantsFloor) this.#enqueueFloor();
     // Overtake the calls held at a fence. They wait for a deletion, which may itself be waiting for
     // the merge that called this.
@@ -412,12 +402,18 @@ export class WriteQueue {
 
   resume(): void {
     this.#committer.pace.noteCall();
-    if (this.#isLogBusy || this.#isSuspended) return;
-    if (this.backlog.next === undefined && !this.#waiting.isNextReady) return;
+    if (this.#isLogBusy || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
+    if (this.suspension.isActive) return this.#endSuspensionIfCrowded();
     this.#isLogBusy = true;
     // Writing starts a microtask later, so that consecutive calls share a round. It avoids
     // `queueMicrotask`, which the fake timers of test runners hold back.
     void SETTLED.then(this.#startWriting);
+  }
+
+  /** Resumes writing long before the queue would refuse calls. */
+  #endSuspensionIfCrowded(): void {
+    const isHalfFull = 2 * this.queuedWrites >= this.#options.maxQueuedWrites;
+    if (isHalfFull || this.#waiting.count > 0) this.suspension.end();
   }
 
   /**
@@ -442,7 +438,7 @@ export class WriteQueue {
 
   /** The next segment to write, unless writes are suspended, have failed or must give way. */
   #nextSegment(): WriteSegment | undefined {
-    if (this.#isSuspended || this.#health.isPoisoned || this.#logWaiters.length > 0)
+    if (this.suspension.isActive || this.#health.isPoisoned || this.#logWaiters.length > 0)
       return undefined;
     this.#admitWaiting();
     return this.backlog.next;
