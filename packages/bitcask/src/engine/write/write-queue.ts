@@ -47,6 +47,7 @@ import {
   WriteBacklog,
   type WriteSegment,
 } from "./write-backlog.js";
+import { WriteSuspension } from "./write-suspension.js";
 import type { WriteThrottle } from "./write-throttle.js";
 
 const NO_RECORDS: readonly QueuedRecord[] = [];
@@ -60,6 +61,7 @@ export class WriteQueue {
   readonly #health: Health;
   readonly #options: ResolvedOptions;
   readonly backlog: WriteBacklog;
+  readonly suspension: WriteSuspension;
   readonly fences = new Fences<WaitingCall>();
   /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
@@ -97,6 +99,7 @@ export class WriteQueue {
     this.#health = health;
     this.#options = options;
     this.backlog = new WriteBacklog(log, options);
+    this.suspension = new WriteSuspension(options.clock, () => this.resume());
     this.#waiting = new WaitingCalls(options, this.backlog, this.fences);
     this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
@@ -253,8 +256,9 @@ export class WriteQueue {
     return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
   }
 
-  /** Writes the time floor if one is wanted, and syncs everything. */
+  /** Writes the time floor if one is wanted, and syncs everything, unless writes are suspended. */
   async settle(): Promise<void> {
+    if (this.suspension.isActive) return;
     if (this.#time.wantsFloor) this.#enqueueFloor();
     // Overtake the calls held at a fence. They wait for a deletion, which may itself be waiting for
     // the merge that called this.
@@ -399,10 +403,17 @@ export class WriteQueue {
   resume(): void {
     this.#committer.pace.noteCall();
     if (this.#isLogBusy || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
+    if (this.suspension.isActive) return this.#endSuspensionIfCrowded();
     this.#isLogBusy = true;
     // Writing starts a microtask later, so that consecutive calls share a round. It avoids
     // `queueMicrotask`, which the fake timers of test runners hold back.
     void SETTLED.then(this.#startWriting);
+  }
+
+  /** Resumes writing long before the queue would refuse calls. */
+  #endSuspensionIfCrowded(): void {
+    const isHalfFull = 2 * this.queuedWrites >= this.#options.maxQueuedWrites;
+    if (isHalfFull || this.#waiting.count > 0) this.suspension.end();
   }
 
   /**
@@ -425,9 +436,10 @@ export class WriteQueue {
     this.#releaseLog();
   }
 
-  /** The next segment to write, unless the store has failed or `exclusively` is waiting. */
+  /** The next segment to write, unless writes are suspended, have failed or must give way. */
   #nextSegment(): WriteSegment | undefined {
-    if (this.#health.isPoisoned || this.#logWaiters.length > 0) return undefined;
+    if (this.suspension.isActive || this.#health.isPoisoned || this.#logWaiters.length > 0)
+      return undefined;
     this.#admitWaiting();
     return this.backlog.next;
   }
