@@ -1,11 +1,13 @@
 /**
  * What the SDK needs from grpc-js beyond its public API: a private field, and the wording of errors.
  * The version is pinned, and test/grpc-internals.test.ts fails when one of them changes.
- * The one other workaround, static/preload-grpc.cjs, has to be a CommonJS file of its own.
+ * The other workarounds are static/preload-grpc.cjs, which has to be a CommonJS file of its own, and
+ * `@titan/platform/grpc-channel`, which the server shares.
  */
 
 import type { ClientHttp2Session } from "node:http2";
 import { allowPingsWhileDraining, type ReceiveWindows } from "@titan/platform";
+import { subchannelsOf } from "@titan/platform/grpc-channel";
 import { warnOnce } from "@titan/platform/portable-checks";
 import type { Channel } from "nice-grpc";
 import { Status } from "nice-grpc-common";
@@ -39,10 +41,6 @@ export const BODY_TOO_LARGE = /HTTP status code 413/;
 const PING_ANSWER_BYTES = 64 * 1024;
 
 type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) => void;
-type SubchannelPool = Record<
-  string,
-  { subchannel?: { transport?: { session?: ClientHttp2Session } } }[]
->;
 
 /**
  * Keeps the keepalive of a ready channel from dropping the calls that a GOAWAY allows to finish.
@@ -100,8 +98,5 @@ export function answerPingsByData(session: ClientHttp2Session): (bytes: number) 
 }
 
 function sessionsOf(channel: Channel): ClientHttp2Session[] {
-  const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } =
-    channel as object;
-  const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
-  return entries.flatMap(({ subchannel }) => subchannel?.transport?.session ?? []);
+  return subchannelsOf(channel).flatMap(({ transport }) => transport?.session ?? []);
 }

@@ -11,6 +11,7 @@ import { isIP } from "node:net";
 import timers from "node:timers";
 import { experimental } from "@grpc/grpc-js";
 import { onAbort, throwIfAborted, unlessAborted } from "@titan/platform";
+import { closeChannel, stopConnecting } from "@titan/platform/grpc-channel";
 import { grpcTarget } from "@titan/platform/grpc-target";
 import { hostLookups } from "@titan/platform/host-lookups";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
@@ -69,7 +70,7 @@ type ConnectionOptions = GrpcTransportOptions & PipelineDeps & { readonly window
 const READY = 2;
 const TRANSIENT_FAILURE = 3;
 
-/** This back-off keeps grpc-js from ever reconnecting by itself. */
+/** This back-off keeps grpc-js from reconnecting by itself until `stopConnecting` ends it. */
 const NEVER_RECONNECT_MS = 3_600_000;
 /**
  * HTTP/2's default of 64 KiB is less than one page of a scan, so that server and client would take
@@ -160,6 +161,7 @@ async function openConnection(
   const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
   try {
     await untilUp(channel, signal);
+    stopConnecting(channel);
     if (isReady(channel)) keepAliveWhileDraining(channel);
     adaptWindow(channel, options.windows);
     return connection;
@@ -434,7 +436,7 @@ class GrpcConnection implements Connection {
 
   #ended(): void {
     this.#inFlight -= 1;
-    if (this.#closed && this.#inFlight === 0) this.#channel.close();
+    if (this.#closed && this.#inFlight === 0) closeChannel(this.#channel);
   }
 
   scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
@@ -484,7 +486,7 @@ class GrpcConnection implements Connection {
     this.#pipeline?.close();
     // Close the channel only when it is idle. grpc-js drops a closed channel, with its calls in
     // flight, when the next keepalive is due.
-    if (this.#inFlight === 0) this.#channel.close();
+    if (this.#inFlight === 0) closeChannel(this.#channel);
   }
 
   /** Finds out why the channel failed to connect, which grpc-js only tells a call. */

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { connect, isIP } from "node:net";
 import { connectivityState, experimental } from "@grpc/grpc-js";
 import { reasonOf, unlessAborted } from "@titan/platform";
+import { closeChannel } from "@titan/platform/grpc-channel";
 import { grpcTarget } from "@titan/platform/grpc-target";
 import { hostLookups, socketLookup } from "@titan/platform/host-lookups";
 import { connectionProblem } from "@titan/platform/tls";
@@ -177,7 +178,7 @@ async function call<Response>(
   } finally {
     clearTimeout(timer);
     end.abort();
-    channel.close();
+    closeChannel(channel);
   }
 }
 
@@ -186,8 +187,11 @@ const CHANNEL_OPTIONS = {
   "grpc.enable_channelz": 0,
   // Nodes are on an internal network, for which the proxy in http_proxy is not meant.
   "grpc.enable_http_proxy": 0,
+  // `closeChannel` stops the subchannels, so no other channel may share them.
+  "grpc.use_local_subchannel_pool": 1,
 } as const;
 
+/** Opens a channel, which the caller closes with `closeChannel`. */
 export function openNodeChannel(
   address: string,
   tls: NodeTls | undefined,
@@ -200,7 +204,6 @@ export function openNodeChannel(
   return createChannel(target, ChannelCredentials.createFromSecureContext(secureContext, verify), {
     ...CHANNEL_OPTIONS,
     "grpc.ssl_target_name_override": servername,
-    "grpc.use_local_subchannel_pool": 1,
   });
 }
 

@@ -1,5 +1,6 @@
 /** The status of a local cluster, in one line. */
 
+import { closeChannel } from "@titan/platform/grpc-channel";
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
 import { createClient } from "nice-grpc";
 import { ClientError, Status } from "nice-grpc-common";
@@ -20,7 +21,7 @@ async function askAny(addresses: readonly string[], tls?: NodeTls): Promise<GetS
     } catch (error) {
       failure = error;
     } finally {
-      channel.close();
+      closeChannel(channel);
     }
   }
   throw failure;
