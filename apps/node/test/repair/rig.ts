@@ -144,7 +144,7 @@ class Node {
       ...shared,
       isReachable,
       quorum: this.quorum,
-      maxMarkedBytes: 64 * 1024 * 1024,
+      maxMarkedBytes: rig.maxMarkedBytes,
       intervalMs: PASS_MS,
       logger: { debug: () => undefined, warn: (fields) => rig.warnings.push(fields) },
       meta: () => ({
@@ -171,7 +171,10 @@ export class Rig {
   /** Runs before each delivery, and may throw. */
   onMessage: (message: Message) => unknown = () => undefined;
 
-  constructor(shards = 1) {
+  constructor(
+    shards = 1,
+    readonly maxMarkedBytes = 64 * 1024 * 1024,
+  ) {
     const shape = { shards, replicationFactor: 3, virtualNodes: 1 };
     const map = genesisMap(
       "test",

@@ -57,14 +57,18 @@ export class Collector {
     return { ms: Math.floor(clock.monotonicMs() - this.#stall.sinceMs), nodes: this.#stall.nodes };
   }
 
+  /** Runs a round, and another for as long as a node has more tombstones than it could mark. */
   async run(): Promise<void> {
     const { meta } = this.#deps;
-    const map = this.#deps.map.current;
-    if (meta().isLeader && (await this.#hasTombstones(map))) {
-      if (map.shards.some(({ move }) => move !== undefined)) return this.#noteStall([]);
-      await this.#round(map);
+    for (let hasMore = true; hasMore; ) {
+      const map = this.#deps.map.current;
+      hasMore = false;
+      if (meta().isLeader && (await this.#hasTombstones(map))) {
+        if (map.shards.some(({ move }) => move !== undefined)) return this.#noteStall([]);
+        hasMore = await this.#round(map);
+      }
+      this.#stall = undefined;
     }
-    this.#stall = undefined;
   }
 
   /** @throws if there are tombstones and a node does not respond, since a round could not complete */
@@ -80,7 +84,8 @@ export class Collector {
     return found;
   }
 
-  async #round({ epoch }: ClusterMap): Promise<void> {
+  /** @returns whether a node met its limit of marks */
+  async #round({ epoch }: ClusterMap): Promise<boolean> {
     const { peers, counters } = this.#context;
     const id = randomHex(this.#deps.random, 16);
     await this.#complete(epoch, { kind: "mark", id });
@@ -90,8 +95,9 @@ export class Collector {
     // The second fence rejects delayed duplicates of the hints and records that were just flushed.
     const second = await this.#fence(first);
     await this.#onEveryNode((node) => peers.call(node, second, { type: "adopt" }));
-    await this.#complete(second, { kind: "sweep", id });
+    const hasMore = await this.#complete(second, { kind: "sweep", id, reportsMore: true });
     counters.collectionRounds += 1;
+    return hasMore;
   }
 
   /** @throws if a move or another round has set a fence since `epoch` */
@@ -107,13 +113,19 @@ export class Collector {
     return (await meta().change({ type: "fence-quorum", ifEpoch }, CHANGE)).epoch;
   }
 
-  #complete(epoch: number, task: Task): Promise<void> {
-    return this.#onEveryNode(async (node) => {
-      while (!(await this.#context.peers.call(node, epoch, { type: "task", task }))) {
+  /** @returns whether a node has answered "more" */
+  async #complete(epoch: number, task: Task): Promise<boolean> {
+    let hasMore = false;
+    await this.#onEveryNode(async (node) => {
+      for (;;) {
+        const answer = await this.#context.peers.call(node, epoch, { type: "task", task });
+        if (answer === "more") hasMore = true;
+        if (answer !== false) return;
         if (this.#deps.meta().isLeader) continue;
         throw new KvError({ code: "NOT_LEADER", message: "the meta group has another leader" });
       }
     });
+    return hasMore;
   }
 
   async #onEveryNode(step: (node: number) => Promise<unknown>): Promise<void> {

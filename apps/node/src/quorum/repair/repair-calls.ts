@@ -21,6 +21,8 @@ const taskSchema = z.object({
   shard: count.optional(),
   /** The node to refill. */
   node: count.optional(),
+  /** Allows a sweep to answer "more", which older leaders do not know. Older nodes ignore it. */
+  reportsMore: z.boolean().optional(),
 });
 export type Task = z.output<typeof taskSchema>;
 
@@ -48,8 +50,8 @@ const ANSWERS = {
   adopt: count,
   /** The shards that await a refill after a salvage. */
   salvaged: z.array(count),
-  /** Whether the task has completed. */
-  task: z.boolean(),
+  /** Whether the task has completed. "more": a sweep has, but its round could not mark all. */
+  task: z.union([z.boolean(), z.literal("more")]),
 };
 export type RepairAnswer<Type extends keyof typeof ANSWERS = keyof typeof ANSWERS> = z.output<
   (typeof ANSWERS)[Type]

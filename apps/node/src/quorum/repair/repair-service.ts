@@ -49,8 +49,11 @@ export function repairService(
         return index.total("tombstones");
       case "salvaged":
         return [...quorum.salvage.shards];
-      case "task":
-        return tasks.poll(request.task, () => runTask(context, quorum, tombstones, request.task));
+      case "task": {
+        const { task } = request;
+        const isDone = await tasks.poll(task, () => runTask(context, quorum, tombstones, task));
+        return isDone && task.reportsMore === true && tombstones.hasMore ? "more" : isDone;
+      }
     }
   };
 }

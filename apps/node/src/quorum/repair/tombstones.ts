@@ -16,12 +16,20 @@ interface Batch {
   readonly tombstones: readonly RecordSummary[];
 }
 
+interface Marks {
+  readonly round: string;
+  readonly batches: readonly Batch[];
+  readonly isFull: boolean;
+}
+
 /** The approximate memory of a mark, without its key. */
 const MARK_BYTES = 200;
 
 export class Tombstones {
   readonly #context: RepairContext;
-  #marked: { readonly round: string; readonly batches: readonly Batch[] } | undefined;
+  #marked: Marks | undefined;
+  /** Whether the latest sweep removed tombstones, and its round had no memory to mark the rest. */
+  hasMore = false;
 
   constructor(context: RepairContext) {
     this.#context = context;
@@ -38,13 +46,14 @@ export class Tombstones {
       for (const { bytes } of tombstones) memory += bytes + MARK_BYTES;
       if (memory >= this.#context.maxMarkedBytes) break;
     }
-    this.#marked = { round, batches };
+    this.#marked = { round, batches, isFull: memory >= this.#context.maxMarkedBytes };
   }
 
   /** Removes the round's marked tombstones from every holder. */
   async sweep(map: ClusterMap, round: string): Promise<void> {
+    this.hasMore = false;
     if (this.#marked?.round !== round) return;
-    const { batches } = this.#marked;
+    const { batches, isFull } = this.#marked;
     this.#marked = undefined;
     for (const batch of batches) {
       // A holder may have lost its tombstone to damage and then received an old hint.
@@ -56,6 +65,7 @@ export class Tombstones {
           this.#context.peers.call(holder, map.epoch, { type: "collect", tombstones }),
         ),
       );
+      this.hasMore = isFull;
     }
   }
 
