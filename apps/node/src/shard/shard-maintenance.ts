@@ -34,12 +34,15 @@ const RETRY_MS = 1_000;
  * The minimum time between polls. Everything that falls due within it is handled by one command.
  */
 const MIN_POLL_MS = 20;
+/** The pause after a search that found no keys of dropped keyspaces. It costs a seek for each. */
+const SEARCH_MS = 1_000;
 
 export class ShardMaintainer {
   readonly #deps: MaintenanceDeps;
   readonly #loop: BackgroundLoop<number>;
   /** The next poll will handle everything that is due by this monotonic time. */
   #coveredMs = Infinity;
+  #nextSearchMs = -Infinity;
 
   constructor(deps: MaintenanceDeps) {
     this.#deps = deps;
@@ -95,21 +98,33 @@ export class ShardMaintainer {
     }
   }
 
-  /** @returns whether there may be more to do now */
+  /**
+   * Proposes one command of each kind that is due, so that no kind can starve another.
+   * @returns whether there may be more to do now
+   */
   async #step(): Promise<boolean> {
     const nowMs = this.#deps.now();
-    // Constant expiries must not starve the trim, so the two take turns.
     const isTrimDue = (this.#deps.trimDueMs?.() ?? Infinity) <= nowMs;
     if (isTrimDue) await this.#propose({ type: "trim" });
-    if (this.#deps.earliestDueMs() <= nowMs)
-      return (await this.#propose({ type: "expire" })) || isTrimDue;
-    const [keyspace] = this.#deps.keyspacesToClear();
-    return keyspace === undefined ? isTrimDue : this.#propose({ type: "drop-keyspace", keyspace });
+    const isExpiryDue = this.#deps.earliestDueMs() <= nowMs;
+    const hasMoreExpiries = isExpiryDue && (await this.#propose({ type: "expire" }));
+    const keyspace = this.#keyspaceToClear();
+    if (keyspace !== undefined) await this.#propose({ type: "drop-keyspace", keyspace });
+    return isTrimDue || hasMoreExpiries || keyspace !== undefined;
   }
 
+  #keyspaceToClear(): number | undefined {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs < this.#nextSearchMs) return undefined;
+    const [keyspace] = this.#deps.keyspacesToClear();
+    if (keyspace === undefined) this.#nextSearchMs = nowMs + SEARCH_MS;
+    return keyspace;
+  }
+
+  /** @returns whether more keys have expired than the command removed */
   async #propose(body: ShardMaintenance | { readonly type: "trim" }): Promise<boolean> {
     const command = encodeCommand({ body, atMs: 0, writeId: undefined });
     const result = decodeResult(await this.#deps.propose(command));
-    return result.type === "drop-keyspace" || (result.type === "expire" && result.isMore);
+    return result.type === "expire" && result.isMore;
   }
 }
