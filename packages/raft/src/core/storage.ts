@@ -93,6 +93,11 @@ export interface LogStorage {
    */
   entries(low: LogIndex, high: LogIndex, maxBytes: number): readonly Entry[];
   /**
+   * Bytes that the entry at `index` takes, within `[firstIndex, lastIndex]`. Without this method, a
+   * host reads entries to measure them. A storage that wraps another should pass the call on.
+   */
+  bytesAt?(index: LogIndex): number;
+  /**
    * A snapshot to send to a member that has fallen behind; undefined while none is ready. It must
    * not be older than the change that brought the member in: hosts make a new one when the
    * observer is told `snapshot-needed`.

@@ -84,7 +84,10 @@ export interface CompactionOptions {
   readonly everyBytes?: number;
   /** Entries applied between two snapshots. @default 100_000 */
   readonly everyEntries?: number;
-  /** Entries before the snapshot that stay in the log. @default 5_000 */
+  /**
+   * Entries before the snapshot that stay in the log, whatever their size. Without this option,
+   * fewer stay if they exceed `everyBytes` and no responding member needs them. @default 5_000
+   */
   readonly keepEntries?: number;
   /**
    * Entries after which a state machine on disk is synced, so that a start skips them; `closeGroup`
@@ -97,6 +100,11 @@ export interface CompactionOptions {
    * as many bytes in the log, if those are fewer than `keepEntries` entries. @default Infinity
    */
   readonly checkpointBytes?: number;
+}
+
+export interface ResolvedCompaction extends Required<CompactionOptions> {
+  /** The most bytes that the kept entries may take. It is not set beside a given `keepEntries`. */
+  readonly keepBytes?: number;
 }
 
 export interface GroupOptions {
@@ -157,8 +165,13 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
       `maxEntryBytes is ${maxEntryBytes}, but a log batch holds at most ${room}: raise the log's maxBatchBytes`,
     );
   }
-  const resolved: Required<CompactionOptions> = resolveTable(COMPACTION_OPTIONS, compaction);
-  return { compaction: resolved, limits };
+  return { compaction: resolveCompaction(compaction), limits };
+}
+
+function resolveCompaction(options: CompactionOptions): ResolvedCompaction {
+  const resolved: Required<CompactionOptions> = resolveTable(COMPACTION_OPTIONS, options);
+  if (options.keepEntries !== undefined) return resolved;
+  return { ...resolved, keepBytes: resolved.everyBytes };
 }
 
 const SET_BY_HOST = new Set(["electionTicks", "heartbeatTicks", "applied", "forwardProposals"]);

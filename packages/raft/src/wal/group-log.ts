@@ -107,6 +107,10 @@ export class GroupLog implements LogStorage {
     return found;
   }
 
+  bytesAt(index: LogIndex): number {
+    return this.index.bytesAt(index);
+  }
+
   snapshot(): Snapshot | undefined {
     return this.#snapshot;
   }

@@ -50,6 +50,7 @@ function unsealedStorage(storage: LogStorage, group: number, keys: DataKeys): Lo
     lastIndex: () => storage.lastIndex(),
     term: (index) => storage.term(index),
     entries: (low, high, maxBytes) => storage.entries(low, high, maxBytes).map(unseal),
+    ...(storage.bytesAt && { bytesAt: storage.bytesAt.bind(storage) }),
     snapshot: () => storage.snapshot(),
   };
 }

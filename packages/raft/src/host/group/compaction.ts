@@ -9,16 +9,18 @@
  */
 
 import type { Entry } from "../../core/entry.js";
-import { INDEX_ZERO, type LogIndex, shiftIndex } from "../../core/ids.js";
+import { INDEX_ZERO, type LogIndex, laterIndex, type NodeId, shiftIndex } from "../../core/ids.js";
+import type { MemberStatus } from "../../core/status.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { checkIndex } from "../machine-results.js";
-import type { CompactionOptions } from "../options.js";
+import type { ResolvedCompaction } from "../options.js";
 import { encodeSessions } from "../session/session-codec.js";
 import { encodeChunks, joinState } from "../snapshot/snapshot-format.js";
 import { durableData, fileData, snapshotFile } from "../snapshot/snapshot-pointer.js";
 import type { OnDiskStateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
+import { measureBack } from "./log-bytes.js";
 import { StateCapture } from "./state-capture.js";
 
 /**
@@ -26,11 +28,13 @@ import { StateCapture } from "./state-capture.js";
  * multiple of `everyBytes` and `everyEntries`.
  */
 const MAX_RETAINED = 8;
+/** A connected member counts as responding until it has been silent for so many election timeouts. */
+const SILENT_TIMEOUTS = 10;
 
 export class Compaction {
   readonly #group: HostedGroup;
   readonly #storage: LogStorage;
-  readonly #options: Required<CompactionOptions>;
+  readonly #options: ResolvedCompaction;
   #bytes = 0;
   #entries = 0;
   /** About how many bytes of commands stay in the log for members that get a snapshot. */
@@ -53,8 +57,10 @@ export class Compaction {
   #snapshot: { readonly index: LogIndex; readonly file: string | undefined };
   /** Files to remove once the snapshot at the given index is in the log. */
   readonly #superseded = new Map<LogIndex, string>();
+  /** When each member last answered a heartbeat. */
+  readonly #heardMs = new Map<NodeId, number>();
 
-  constructor(group: HostedGroup, storage: LogStorage, options: Required<CompactionOptions>) {
+  constructor(group: HostedGroup, storage: LogStorage, options: ResolvedCompaction) {
     this.#group = group;
     this.#storage = storage;
     this.#options = options;
@@ -65,6 +71,10 @@ export class Compaction {
     if (!this.#hasCheckpoints) return;
     // Entries that checkpoints left for absent members still count after a restart.
     this.#entries = Math.max(0, index - this.#storage.firstIndex() - options.keepEntries);
+    const { keepBytes, everyBytes } = options;
+    if (keepBytes === undefined) return;
+    const { bytes } = measureBack(storage, index, keepBytes + everyBytes);
+    this.#bytes = Math.max(0, bytes - keepBytes);
   }
 
   /** How many applied entries the log still holds. */
@@ -77,6 +87,11 @@ export class Compaction {
     this.#bytes += entry.data.length;
     this.#bytesSinceTry += entry.data.length;
     this.#entries += 1;
+  }
+
+  /** Notes that a member has answered a heartbeat. */
+  hear(member: NodeId): void {
+    this.#heardMs.set(member, this.#group.host.ports.clock.monotonicMs());
   }
 
   /** Notes that a snapshot from the leader is about to be written to the log. */
@@ -312,7 +327,8 @@ export class Compaction {
     const retention = this.#retention;
     this.#retention = "default";
     const keepEntries = retention === "default" ? this.#keepEntries : 0;
-    const cut = shiftIndex(index, -Math.min(index, keepEntries));
+    const cutByCount = shiftIndex(index, -Math.min(index, keepEntries));
+    const cut = laterIndex(cutByCount, this.#cutByBytes(index));
     const unneeded = unneededThrough(this.#group);
     if (unneeded !== undefined && unneeded < cut && retention !== "none") {
       const isBounded =
@@ -322,6 +338,30 @@ export class Compaction {
     }
     this.#retainedBytes = 0;
     return cut;
+  }
+
+  /**
+   * The last index to remove so that `keepBytes` stay. It spares the entries that a responding
+   * member needs, or one that catches up under large writes would need snapshot after snapshot.
+   */
+  #cutByBytes(index: LogIndex): LogIndex {
+    const { keepBytes } = this.#options;
+    if (keepBytes === undefined) return INDEX_ZERO;
+    const { firstIndex, members } = this.#group.core.status();
+    let cut = measureBack(this.#storage, index, keepBytes).excluded;
+    for (const member of members) {
+      const held = member.state === "replicate" ? member.match : shiftIndex(member.next, -1);
+      if (held < cut && held + 1 >= firstIndex && this.#isResponding(member)) cut = held;
+    }
+    return cut;
+  }
+
+  /** `recentActive` alone is not enough, since the leader clears it at every election timeout. */
+  #isResponding({ id, recentActive }: MemberStatus): boolean {
+    const { upPeers, options, ports } = this.#group.host;
+    if (!upPeers.has(id)) return false;
+    const silentMs = ports.clock.monotonicMs() - (this.#heardMs.get(id) ?? -Infinity);
+    return recentActive || silentMs < SILENT_TIMEOUTS * options.electionTicks * options.tickMs;
   }
 
   #replace(index: LogIndex, file: string | undefined): void {

@@ -22,7 +22,7 @@ import type { LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
 import { GroupIdentity } from "../identity/group-identity.js";
-import type { CompactionOptions, GroupLimits } from "../options.js";
+import type { GroupLimits, ResolvedCompaction } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { SessionTable } from "../session/session-table.js";
 import { durableCommand, stateFile } from "../snapshot/snapshot-pointer.js";
@@ -63,7 +63,7 @@ export interface GroupParts extends Omit<GroupState, "host"> {
   /** Commands up to this index are in the state machine already. */
   readonly skipThrough: number;
   readonly limits: GroupLimits;
-  readonly compaction: Required<CompactionOptions>;
+  readonly compaction: ResolvedCompaction;
 }
 
 export class HostedGroup implements GroupState {
@@ -175,7 +175,10 @@ export class HostedGroup implements GroupState {
         return;
       }
       this.quiescence.hearPeer(message);
-      if (message.type === "heartbeat-response") this.#probes?.hear(message);
+      if (message.type === "heartbeat-response") {
+        this.#probes?.hear(message);
+        this.compaction.hear(message.from);
+      }
       if (message.type === "append-response") this.#deferred?.hear(message);
       const code = this.#stepCore(message);
       this.identity.learn(message, theirs);
