@@ -25,6 +25,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --collections             the same for collections, with index builds and splits
   --healing                 the same for nodes, hosts and zones that stay down
   --bulk                    the same for putMany under leader changes and splits
+  --aging                   the same for growth with age, under a constant load
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -59,6 +60,7 @@ const OPTIONS = {
   collections: SWITCH,
   healing: SWITCH,
   bulk: SWITCH,
+  aging: SWITCH,
   planted: SWITCH,
   "round-trips": SWITCH,
   record: SWITCH,

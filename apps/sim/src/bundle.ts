@@ -81,6 +81,21 @@ const SMALL_DELTAS = [
   ],
 ].map(([file = "", before = "", after = ""]) => ({ name: "small deltas", file, before, after }));
 
+/**
+ * Shrinks tables of a fixed size, which an aging run would be too short to fill. `loadRelease`
+ * replaces `IS_AGING`.
+ */
+const SMALL_TABLES = [
+  ["apps/node/src/shard/state/removal-journal.ts", "const SLOTS =", 4],
+  ["apps/node/src/shard/commands/session-table.ts", "const MAX_UNCONFIRMED =", 8],
+  ["apps/node/src/cluster/open/open-cluster.ts", "keepEntries:", 10],
+].map(([file, before, size]) => ({
+  name: "small tables",
+  file: `${file}`,
+  before: `${before}`,
+  after: `${before} IS_AGING ? ${size} :`,
+}));
+
 async function bundle(name: string, options: BuildOptions): Promise<string> {
   const outfile = join(SCRATCH, `${name}.cjs`);
   await build({
@@ -113,6 +128,7 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
         EARLY_TRIM,
         LATE_LIVE_PAGES,
         ...SMALL_DELTAS,
+        ...SMALL_TABLES,
         ...changes,
       ]),
     ],

@@ -3,6 +3,7 @@
  * results.
  */
 import { TestRandom } from "@titan/testkit/world";
+import { runAging } from "./aging/phases.js";
 import { internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
@@ -34,6 +35,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
     if (scenario.rollback) await runRollback(cluster, scenario.rollback);
+    if (scenario.aging) await runAging(cluster, scenario.aging);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (scenario.collections) await createCollections(cluster, scenario.collections);
     if (transactions) await prepareTransactions(cluster);

@@ -8,6 +8,7 @@
  */
 import { sample } from "@titan/testkit/transactions";
 import { TestRandom } from "@titan/testkit/world";
+import { agingPlanOf } from "./aging/plan.js";
 import { bulkPlanOf } from "./bulk/plan.js";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { COLLECTION_FAULTS, collectionPlanOf } from "./collections/plan.js";
@@ -48,6 +49,7 @@ export const MODES = [
   "collections",
   "healing",
   "bulk",
+  "aging",
 ] as const;
 export type Mode = (typeof MODES)[number];
 
@@ -142,6 +144,8 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   const random = new TestRandom(~seed);
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, random);
   if (mode === "forks") return forkScenario(seed, random);
+  if (mode === "aging")
+    return { ...agingPlanOf(seed, random, LONG_SETTINGS), ticks: LONG_TICKS, ...NO_SCHEDULE };
   const makers = {
     raft: raftScenario,
     quorum: quorumScenario,

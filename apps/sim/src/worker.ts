@@ -23,12 +23,16 @@ export interface Report {
   readonly history: readonly string[];
 }
 
-const checkout = loadRelease(process.argv[2] ?? "");
+/** This checkout, by whether it is loaded for aging runs. */
+const checkouts = new Map<boolean, Release>();
 let first: Release | undefined;
 
 /** @param firstPath the bundle of the first release, if the job needs it */
 async function run(job: Job, firstPath: string): Promise<Report> {
   const scenario = scenarioOf(job.seed, job);
+  const isAging = job.mode === "aging";
+  const checkout = checkouts.get(isAging) ?? loadRelease(process.argv[2] ?? "", isAging);
+  checkouts.set(isAging, checkout);
   if (firstPath !== "") first ??= loadRelease(firstPath);
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
   const script = isLeaderRun(job.seed) && job.mode === undefined ? runLeaders : runScenario;

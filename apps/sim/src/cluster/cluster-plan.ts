@@ -1,5 +1,6 @@
 import type { NodeOptions } from "@titan/node";
 import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
+import type { AgingPlan } from "../aging/plan.js";
 import type { RecoveryPlan } from "../recovery/plan.js";
 
 export interface NodeLocation {
@@ -61,6 +62,8 @@ export interface ClusterPlan {
     /** How many keys the majority writes before it meets the others. */
     readonly newKeys: number;
   };
+  /** Set if the run measures what grows with age. */
+  readonly aging?: AgingPlan;
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;
@@ -71,7 +74,9 @@ export interface ClusterPlan {
    */
   readonly cacheBytes: number;
   readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
-  readonly store: Partial<Record<"dataFileMaxBytes" | "imageTailRecords" | "imageCheckMs", number>>;
+  readonly store: Partial<
+    Record<"dataFileMaxBytes" | "imageTailRecords" | "imageCheckMs" | "memtableEntries", number>
+  >;
   readonly ticks: RaftHostOptions;
   readonly compaction: CompactionOptions;
   readonly faults: readonly {

@@ -40,8 +40,10 @@ function load(name: string): unknown {
   return require(require.resolve(name, { paths: USERS.map((folder) => join(ROOT, folder)) }));
 }
 
-export function loadRelease(path: string): Release {
-  const release = loadProgram(readFileSync(path, "utf8"), path, library) as Release;
+/** @param isAging whether the patches for aging runs in `bundle.ts` take effect */
+export function loadRelease(path: string, isAging = false): Release {
+  const source = readFileSync(path, "utf8").replaceAll(/\bIS_AGING\b/g, String(isAging));
+  const release = loadProgram(source, path, library) as Release;
   shrinkFiles(release);
   watchIndexes(release);
   watchHosts(release);

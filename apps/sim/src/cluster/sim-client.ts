@@ -41,7 +41,8 @@ export class SimClient {
     this.options = options;
     this.process = new Machine(cluster.world, name).spawn();
     // Collections run in browsers too, and have no ports for the clock and for randomness.
-    this.process.hasGlobalClock = cluster.scenario.collections !== undefined;
+    const { collections, aging } = cluster.scenario;
+    this.process.hasGlobalClock = collections !== undefined || aging !== undefined;
     this.process.hasGlobalRandom = this.process.hasGlobalClock;
     this.random = this.process.machine.random.fork();
   }

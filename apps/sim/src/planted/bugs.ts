@@ -1,5 +1,6 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that fixed them. */
 
+import { AGING_BUGS } from "./aging-bugs.js";
 import { BULK_BUGS } from "./bulk-bugs.js";
 import { COLLECTION_BUGS } from "./collection-bugs.js";
 import { FORK_BUGS } from "./fork-bugs.js";
@@ -389,4 +390,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...COLLECTION_BUGS,
   ...HEALING_BUGS,
   ...BULK_BUGS,
+  ...AGING_BUGS,
 ];

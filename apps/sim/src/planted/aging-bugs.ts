@@ -1,0 +1,27 @@
+/** The bugs that `pnpm sim --planted --aging` has to find. */
+import { inPart, type PlantedBug } from "./planted-bug.js";
+
+export const AGING_BUGS: readonly PlantedBug[] = inPart("aging", [
+  {
+    name: "closed-mirror-leaves-its-timer",
+    file: "packages/client/src/features/watch/mirror-updater.ts",
+    before: "      cancel();\n      if (signal.aborted) return;",
+    after: "      if (signal.aborted) return;\n      cancel();",
+    appliesTo: ({ aging }) => aging?.turnovers.includes("watches") === true,
+  },
+  {
+    name: "kept-entries-have-no-byte-limit",
+    file: "packages/raft/src/host/options.ts",
+    before: "if (options.keepEntries !== undefined) return resolved;",
+    after: "return resolved;",
+    appliesTo: ({ aging }) => aging?.hasAbsentMember === true && aging.valueBytes > 200,
+    wasReal: true,
+  },
+  {
+    name: "closed-session-stays-in-the-store",
+    file: "apps/node/src/shard/commands/maintenance-commands.ts",
+    before: "sessions.close(state, sessionId);",
+    after: "",
+    appliesTo: ({ aging }) => aging?.turnovers.includes("clients") === true,
+  },
+]);
