@@ -6,7 +6,7 @@
  * progress, and as many interrupted ones are kept.
  */
 
-import type { NodeId } from "../core/ids.js";
+import type { LogIndex, NodeId } from "../core/ids.js";
 import { RaftHostError, type RaftHostErrorCode, snapshotDamaged } from "./errors.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostEngine } from "./host-engine.js";
@@ -21,6 +21,7 @@ const MAX_TRANSFERS = 8;
 /** A snapshot that is being received, or whose transfer was interrupted. */
 interface Transfer {
   readonly group: number;
+  readonly index: LogIndex;
   readonly name: string;
   readonly file: PartialFile;
   isInFlight: boolean;
@@ -88,10 +89,11 @@ export class SnapshotReceiver {
     group.send({ type: "resume-response", from: to, to: from, name, offset });
   }
 
-  /** Discards the interrupted transfers of a group that ends on this host. */
-  async forget(group: number): Promise<void> {
+  /** Discards a group's interrupted transfers: those of snapshots before an index, or all. */
+  async forget(group: number, before = Infinity): Promise<void> {
     for (const [key, transfer] of this.#transfers) {
-      if (transfer.group === group && !transfer.isInFlight) await this.#discard(key, transfer);
+      if (transfer.group !== group || transfer.isInFlight) continue;
+      if (transfer.index < before) await this.#discard(key, transfer);
     }
   }
 
@@ -142,8 +144,9 @@ export class SnapshotReceiver {
     }
     if (before !== undefined) await this.#discard(key, before);
     await this.#makeRoom();
-    const file = await this.#host.files.begin(group, message.snapshot.meta.index);
-    const transfer = { group, name, file, isInFlight: true };
+    const { index } = message.snapshot.meta;
+    const file = await this.#host.files.begin(group, index);
+    const transfer = { group, index, name, file, isInFlight: true };
     this.#transfers.set(key, transfer);
     return transfer;
   }

@@ -82,10 +82,10 @@ export class SnapshotSender {
     this.#asking.get(keyOf(group, answer.from))?.(answer);
   }
 
-  /** Releases the interrupted transfers of a group that ends on this host. */
-  async forget(group: number): Promise<void> {
+  /** Releases a group's interrupted transfers: those of snapshots before an index, or all. */
+  async forget(group: number, before = Infinity): Promise<void> {
     for (const [key, source] of this.#interrupted) {
-      if (source.group !== group) continue;
+      if (source.group !== group || source.meta.index >= before) continue;
       this.#interrupted.delete(key);
       await this.#release(source);
     }

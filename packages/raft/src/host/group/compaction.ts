@@ -53,6 +53,8 @@ export class Compaction {
   #keepEntries: number;
   /** Resolves when the snapshot file that is being written is complete. Never rejects. */
   #storing: Promise<void> | undefined;
+  /** Resolves when the files of outdated transfers are removed. Never rejects. */
+  #forgetting: Promise<void> | undefined;
   /** The newest snapshot that is in the log, or on its way there. */
   #snapshot: { readonly index: LogIndex; readonly file: string | undefined };
   /** Files to remove once the snapshot at the given index is in the log. */
@@ -137,6 +139,7 @@ export class Compaction {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#storing;
+    await this.#forgetting;
   }
 
   /**
@@ -314,6 +317,7 @@ export class Compaction {
       onWritten: () => {
         this.#isBusy = false;
         this.#removeSuperseded(index);
+        if (!this.#isStopped) this.#forgetting = this.#forgetTransfers(index);
         host.observer.onCompacted?.(id, index);
       },
       onRefused: (error) => this.#group.fail(error),
@@ -380,6 +384,16 @@ export class Compaction {
       this.#superseded.delete(by);
       this.#group.host.files.remove(file).catch((error: unknown) => this.#reportFailure(error));
     }
+  }
+
+  /** Removes the files of interrupted transfers that a snapshot at `index` and its cut have outdated. */
+  async #forgetTransfers(index: LogIndex): Promise<void> {
+    const { id, host } = this.#group;
+    await Promise.all([
+      this.#forgetting,
+      host.sender.forget(id, this.#storage.firstIndex() - 1),
+      host.receiver.forget(id, index).catch((error: unknown) => this.#reportFailure(error)),
+    ]);
   }
 
   #reportFailure(error: unknown): void {

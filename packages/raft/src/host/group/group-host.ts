@@ -33,7 +33,9 @@ export interface GroupHost {
   readonly sender: {
     send(group: HostedGroup, message: SnapshotRequest): void;
     oldestOf(group: number): LogIndex | undefined;
+    forget(group: number, before: number): Promise<void>;
   };
+  readonly receiver: { forget(group: number, before: number): Promise<void> };
   markDirty(group: HostedGroup): void;
   wake(): void;
 }
