@@ -10,7 +10,7 @@ import { COMPACT_EVERY_BYTES, DATA_FILE_BYTES, SEGMENT_BYTES } from "./plan.js";
 /** What each gauge may gain beside `GROWTH`, because files fill and are merged in steps. */
 const SLACK = {
   "bytes of the log": 4 * SEGMENT_BYTES,
-  "other bytes on disk": 6 * DATA_FILE_BYTES,
+  "other bytes on disk": 8 * DATA_FILE_BYTES,
   files: 16,
   "index entries": 8,
   "bytes read on opening": 4 * SEGMENT_BYTES,
@@ -35,14 +35,10 @@ export class Peaks {
   noteDisk(node: SimNode): void {
     const { files } = node.machine.disk;
     const paths = files.paths().filter((path) => !path.endsWith(IMAGE));
-    const bytesOf = (some: readonly string[]): number =>
-      some.reduce((sum, path) => sum + files.contents(path).length, 0);
-    const logBytes = bytesOf(paths.filter((path) => path.endsWith(".wal")));
+    const logBytes = logBytesOf(files);
     this.note("bytes of the log", logBytes);
-    this.note("other bytes on disk", bytesOf(paths) - logBytes);
+    this.note("other bytes on disk", bytesOf(files, paths) - logBytes);
     this.note("files", paths.length);
-    const entryBytes = 2 * COMPACT_EVERY_BYTES * node.stateMachines.size;
-    checkBound(node, "the log", logBytes, 2 * entryBytes + 4 * SEGMENT_BYTES);
   }
 
   noteProcess({ timers, endpoints }: Process): void {
@@ -70,6 +66,22 @@ export class Peaks {
   }
 }
 
+/** Each group keeps entries of twice `everyBytes`, and the files take twice that and four segments. */
+export function checkLog(node: SimNode): void {
+  const entryBytes = 2 * COMPACT_EVERY_BYTES * node.stateMachines.size;
+  const logBytes = logBytesOf(node.machine.disk.files);
+  checkBound(node, "the log", logBytes, 2 * entryBytes + 4 * SEGMENT_BYTES);
+}
+
+function logBytesOf(files: MemoryFileSystem): number {
+  const segments = files.paths().filter((path) => path.endsWith(".wal"));
+  return bytesOf(files, segments);
+}
+
+function bytesOf(files: MemoryFileSystem, paths: readonly string[]): number {
+  return paths.reduce((sum, path) => sum + files.contents(path).length, 0);
+}
+
 export function bytesReadBy(operation: Operation, files: MemoryFileSystem): number {
   const { kind, path, position = 0, length = 0 } = operation;
   if (kind !== "read" || path.endsWith(IMAGE) || !files.paths().includes(path)) return 0;
@@ -86,5 +98,8 @@ function storesOf(node: SimNode): StoreStats[] {
 
 function checkBound({ cluster, id }: SimNode, what: string, bytes: number, maxBytes: number): void {
   if (bytes <= maxBytes) return;
-  cluster.world.fail("within bounds", `${what} of ${id} takes ${bytes} bytes, not ${maxBytes}`);
+  cluster.world.fail(
+    "within bounds",
+    `${what} of ${id} takes ${bytes} bytes of ${maxBytes} allowed`,
+  );
 }

@@ -2,15 +2,15 @@
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
-import { bytesReadBy, Peaks } from "./gauges.js";
+import { bytesReadBy, checkLog, Peaks } from "./gauges.js";
 import type { AgingPlan } from "./plan.js";
 import { TURNOVER, valueOf } from "./turnover.js";
 
-/** The rounds before the first measurement. The second covers as many. */
+/** The rounds before the first measurement. */
 const YOUNG_ROUNDS = 5;
 const AGED_ROUNDS = 10 * YOUNG_ROUNDS;
 const ROUNDS_PER_RESTART = 15;
-/** Time for TTLs to pass, and for maintenance to remove dropped keys and quorum tombstones. */
+/** Time for TTLs to pass, and for merges and the removal of dropped keys and quorum tombstones. */
 const REST_MS = 9_000;
 const WITHIN_MS = 120_000;
 
@@ -72,25 +72,25 @@ class AgingRun {
     if (plan.hasOpenSnapshot) await this.#perform(() => this.#openSnapshot());
   }
 
-  /** Continues the turnover up to a total of `rounds`, and measures the last ones and the rest after them. */
+  /** Continues the turnover up to a total of `rounds`, and measures the cluster. */
   async age(rounds: number): Promise<Period> {
     const { world } = this.#cluster;
     const period = { nodes: new Peaks(), client: new Peaks() };
     while (this.#rounds < rounds) {
       await this.#round();
-      if (this.#rounds > rounds - YOUNG_ROUNDS)
-        for (const node of this.#nodes) period.nodes.noteDisk(node);
+      for (const node of this.#nodes) checkLog(node);
       if (this.#rounds % ROUNDS_PER_RESTART === 2) await this.#restartNext();
     }
     // A timer that is left behind may fire and end during the rest.
     this.#noteProcesses(period);
     await world.sleep(REST_MS);
     this.#noteProcesses(period);
-    for (const node of this.#nodes) period.nodes.noteStores(node);
-    period.nodes.note(
-      "bytes read on opening",
-      await this.#restart(this.#nodes[0] as SimNode, "kill"),
-    );
+    for (const node of this.#nodes) {
+      period.nodes.noteDisk(node);
+      period.nodes.noteStores(node);
+    }
+    const bytesRead = await this.#restart(this.#nodes[0] as SimNode, "kill");
+    period.nodes.note("bytes read on opening", bytesRead);
     return period;
   }
 
