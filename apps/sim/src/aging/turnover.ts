@@ -76,7 +76,11 @@ const jobs: Turnover = async (client, plan, signal) => {
 
 const leases: Turnover = (client, plan) => async (sdk) => {
   const lease = sdk.lease({ ttlMs: 2 * TTL_MS });
-  await lease.put(`leased/${client.unique()}`, valueOf(client, plan)).finally(() => lease.revoke());
+  try {
+    await lease.put(`leased/${client.unique()}`, valueOf(client, plan));
+  } finally {
+    await lease.revoke();
+  }
   const lock = await sdk.lock(`locks/${client.unique()}`, { ttlMs: 2 * TTL_MS });
   await lock.release();
 };
