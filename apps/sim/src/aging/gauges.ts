@@ -13,7 +13,8 @@ const SLACK = {
   "other bytes on disk": 8 * DATA_FILE_BYTES,
   files: 16,
   "index entries": 8,
-  "bytes read on opening": 4 * SEGMENT_BYTES,
+  // Reads ahead overlap in such small segments, so each is read about four times.
+  "bytes read on opening": 4 * 4 * SEGMENT_BYTES,
   timers: 6,
   connections: 2,
 };
