@@ -5,6 +5,7 @@ import { type AddressInfo, createServer as createTcpServer, type Socket } from "
 import { freeAddress } from "@titan/platform";
 import { VirtualClock } from "@titan/platform/testing";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { TitanClient } from "../src/index.js";
 import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 
 const OPTIONS = { maxMessageBytes: 1024, keepaliveMs: 30_000, pipelining: false };
@@ -78,4 +79,19 @@ test("giving up on a server that accepts but never answers closes the socket", a
   // The wait for the host's next address runs out without effect.
   await vi.advanceTimersByTimeAsync(250);
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test("closing a client ends its TLS handshake with a server that never answers", async () => {
+  vi.useRealTimers();
+  const server = createTcpServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const endpoints = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const client = new TitanClient({ endpoints, tls: true, timeoutMs: 600_000 });
+  const call = expect(client.get("key")).rejects.toMatchObject({ code: "CLIENT_CLOSED" });
+  const [socket] = (await once(server, "connection")) as [Socket];
+  await once(socket, "data");
+  const closed = new Promise((resolve) => socket.on("error", () => {}).on("close", resolve));
+  await client.close();
+  await Promise.all([call, closed]);
 });

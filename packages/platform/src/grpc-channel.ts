@@ -8,6 +8,7 @@
  */
 
 import type { ClientHttp2Session } from "node:http2";
+import type { Socket } from "node:net";
 
 interface Subchannel {
   readonly backoffTimeout?: { stop(): void };
@@ -42,4 +43,42 @@ export function stopConnecting(channel: object): void {
 export function closeChannel(channel: { close(): void }): void {
   stopConnecting(channel);
   channel.close();
+}
+
+/** Makes the TLS handshakes of one subchannel, which calls `destroy` when it is no longer used. */
+interface SecureConnector {
+  connect(socket: Socket): Promise<unknown>;
+  destroy(): void;
+}
+
+interface TlsCredentials {
+  _createSecureConnector(...args: never[]): SecureConnector;
+}
+
+/** Makes the channels that use these credentials end their unfinished TLS handshakes on closing. */
+export function endHandshakesOnClose<Credentials extends TlsCredentials>(
+  credentials: Credentials,
+): Credentials {
+  const create = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...args) => withClosingHandshakes(create(...args));
+  return credentials;
+}
+
+function withClosingHandshakes(connector: SecureConnector): SecureConnector {
+  const connect = connector.connect.bind(connector);
+  const destroy = connector.destroy.bind(connector);
+  const handshaking = new Set<Socket>();
+  let isDestroyed = false;
+  connector.connect = (socket) => {
+    // grpc-js closes the socket of a handshake that fails.
+    if (isDestroyed) return Promise.reject(new Error("the channel is closed"));
+    handshaking.add(socket);
+    return connect(socket).finally(() => handshaking.delete(socket));
+  };
+  connector.destroy = () => {
+    isDestroyed = true;
+    for (const socket of handshaking) socket.destroy();
+    destroy();
+  };
+  return connector;
 }

@@ -11,7 +11,7 @@ import { isIP } from "node:net";
 import timers from "node:timers";
 import { experimental } from "@grpc/grpc-js";
 import { onAbort, throwIfAborted, unlessAborted } from "@titan/platform";
-import { closeChannel, stopConnecting } from "@titan/platform/grpc-channel";
+import { closeChannel, endHandshakesOnClose, stopConnecting } from "@titan/platform/grpc-channel";
 import { grpcTarget } from "@titan/platform/grpc-target";
 import { hostLookups } from "@titan/platform/host-lookups";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
@@ -141,7 +141,8 @@ async function openConnection(
   const ips = lookup === undefined ? endpoint.ips : await unlessAborted(lookup, signal);
   if (credentials !== undefined) await credentials.prepare(signal);
   const tls = credentials?.channelTo(endpoint.host);
-  const security = tls?.credentials ?? ChannelCredentials.createInsecure();
+  const security =
+    tls === undefined ? ChannelCredentials.createInsecure() : endHandshakesOnClose(tls.credentials);
   const channel = createChannel(grpcTarget(experimental, endpoint.address, ips), security, {
     ...tls?.options,
     "grpc.max_send_message_length": options.maxMessageBytes,

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { connect, isIP } from "node:net";
 import { connectivityState, experimental } from "@grpc/grpc-js";
 import { reasonOf, unlessAborted } from "@titan/platform";
-import { closeChannel } from "@titan/platform/grpc-channel";
+import { closeChannel, endHandshakesOnClose } from "@titan/platform/grpc-channel";
 import { grpcTarget } from "@titan/platform/grpc-target";
 import { hostLookups, socketLookup } from "@titan/platform/host-lookups";
 import { connectionProblem } from "@titan/platform/tls";
@@ -201,7 +201,8 @@ export function openNodeChannel(
   const dial = tls?.dialOptions(hostOf(address));
   if (dial === undefined) return createChannel(target, undefined, CHANNEL_OPTIONS);
   const { secureContext, servername, ...verify } = dial;
-  return createChannel(target, ChannelCredentials.createFromSecureContext(secureContext, verify), {
+  const credentials = ChannelCredentials.createFromSecureContext(secureContext, verify);
+  return createChannel(target, endHandshakesOnClose(credentials), {
     ...CHANNEL_OPTIONS,
     "grpc.ssl_target_name_override": servername,
   });
