@@ -78,7 +78,7 @@ test("differences are accepted only from the last release", () => {
 });
 
 describe("the accepted exit before a cleanup", () => {
-  const entries = ACCEPTED.aeb374e7!;
+  const entries = ACCEPTED["aeb374e7"]!;
   const ending = (call: string) =>
     `[server.delay(DAY_MS), await together([db.${call}("last")]), await exits()]`;
   const exit = (ms: number, code = "CLIENT_TIMEOUT") => ({

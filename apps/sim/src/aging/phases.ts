@@ -3,8 +3,8 @@ import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import { bytesReadBy, checkLog, Peaks } from "./gauges.js";
-import type { AgingPlan } from "./plan.js";
 import { TURNOVER, valueOf } from "./turnover.js";
+import type { AgingPlan } from "./workload.js";
 
 /** The rounds before the first measurement. */
 const YOUNG_ROUNDS = 5;

@@ -2,32 +2,7 @@
 import { sample } from "@titan/testkit/transactions";
 import type { TestRandom } from "@titan/testkit/world";
 import { type ClusterPlan, faultlessPlan } from "../cluster/cluster-plan.js";
-
-const TURNOVERS = [
-  "overwrites",
-  "deletes",
-  "ttls",
-  "range deletions",
-  "transactions",
-  "jobs",
-  "leases",
-  "watches",
-  "quorum keys",
-  "keyspaces",
-  "clients",
-] as const;
-export type TurnoverName = (typeof TURNOVERS)[number];
-
-export interface AgingPlan {
-  readonly lastingKeys: number;
-  readonly valueBytes: number;
-  readonly turnovers: readonly TurnoverName[];
-  /** How the nodes take turns to restart during the turnover. */
-  readonly restarts: readonly ("stop" | "kill" | "power cut")[];
-  readonly hasOpenSnapshot: boolean;
-  /** Whether one of three nodes stays down until the last measurement. */
-  readonly hasAbsentMember: boolean;
-}
+import { TURNOVERS } from "./workload.js";
 
 export const SEGMENT_BYTES = 12_288;
 export const DATA_FILE_BYTES = 4_096;

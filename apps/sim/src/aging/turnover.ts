@@ -4,7 +4,7 @@
  */
 import type { TitanClient } from "@titan/client";
 import { SimClient } from "../cluster/sim-client.js";
-import type { AgingPlan, TurnoverName } from "./plan.js";
+import type { AgingPlan, TurnoverName } from "./workload.js";
 
 type Round = (sdk: TitanClient) => Promise<unknown>;
 /** Sets up what lasts for the whole run, which ends with `signal`. */

@@ -1,6 +1,6 @@
 import type { NodeOptions } from "@titan/node";
 import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
-import type { AgingPlan } from "../aging/plan.js";
+import type { AgingPlan } from "../aging/workload.js";
 import type { RecoveryPlan } from "../recovery/plan.js";
 
 export interface NodeLocation {

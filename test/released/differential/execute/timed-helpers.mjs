@@ -24,7 +24,7 @@ export function createTimedHelpers({ sleep, passDays, nowMs }, hasDueJobs) {
     promise.then(end, end);
   }
 
-  /** A signal that fires after a time. */
+  /** @returns {AbortSignal} a signal that fires after a time */
   function abortAfter(ms) {
     const controller = new AbortController();
     void sleep(ms).then(() => controller.abort());
