@@ -1,4 +1,10 @@
 import { preset } from "../../scripts/check/vitest-preset.js";
 
-// This test expects a warning that a process gives only once.
-export default preset({ isolated: ["test/lenient-observe.long.test.ts"] });
+export default preset({
+  isolated: [
+    // This test counts the timers of its process.
+    "test/closed-channels.test.ts",
+    // This test expects a warning that a process gives only once.
+    "test/lenient-observe.long.test.ts",
+  ],
+});
