@@ -7,6 +7,7 @@
  * @typedef {object} Entry
  * @property {string} [corrects]
  * @property {string} [restores]
+ * @property {boolean} [changesFiles] whether the step leaves different files, which later steps could notice
  * @property {(difference: import("./compare.mjs").Difference) => boolean} matches
  */
 
@@ -21,12 +22,30 @@ function isExitBeforeCleanup({ call, changes }) {
   return ABANDONED_CALL.test(call) && changes.every(isSooner);
 }
 
+/**
+ * Matches a merge that frees more bytes from the same files, and perhaps needs no new one.
+ * @param {import("./compare.mjs").Difference} difference
+ */
+function isMergeThatFreesMore({ call, changes }) {
+  const freesMore = ({ path, before, after }) =>
+    path.join() === "result,bytesReclaimed" && after > before;
+  const createsFewer = ({ path, before, after }) =>
+    path.join() === "result,filesCreated" && after < before;
+  if (!/^\w+\.merge\(/.test(call) || !changes.some(freesMore)) return false;
+  return changes.every((change) => freesMore(change) || createsFewer(change));
+}
+
 /** @type {Record<string, Entry[]>} */
 export const ACCEPTED = {
   aeb374e7: [
     {
       restores: "A script for 0.5.0 exits soon after it has given up a lock, lease or snapshot.",
       matches: isExitBeforeCleanup,
+    },
+    {
+      corrects: "A merge kept the tombstones of deleted keys beside lasting data.",
+      changesFiles: true,
+      matches: isMergeThatFreesMore,
     },
   ],
 };

@@ -91,7 +91,7 @@ function* differencesOf(program, observations) {
  *
  * @param {import("./code.mjs").Program} program
  * @param {(program: import("./code.mjs").Program) => Promise<Observation[][]>} runOnBoth
- * @param {readonly { matches: (difference: Difference) => boolean }[]} entries
+ * @param {readonly { matches: (difference: Difference) => boolean, changesFiles?: boolean }[]} entries
  * @returns the difference if there is one, the program up to it, and the entries that were used
  */
 export async function compare(program, runOnBoth, entries) {
@@ -104,7 +104,8 @@ export async function compare(program, runOnBoth, entries) {
       return { difference, program: { ...program, steps: program.steps.slice(0, at + 1) }, used };
     }
     used.push(entry);
-    if (step.name || changes.some(({ path }) => ["stored", "tookMs"].includes(path[0]))) {
+    const changesState = changes.some(({ path }) => ["stored", "tookMs"].includes(path[0]));
+    if (step.name || changesState || entry.changesFiles) {
       const steps = program.steps.toSpliced(at, 1);
       const rest = await compare({ ...program, steps }, runOnBoth, entries);
       return { ...rest, used: [...used, ...rest.used] };
