@@ -1,6 +1,6 @@
 /** Creates a host that uses this machine's disk, clock and network. */
 
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { TcpTransportOptions } from "../transport/tcp-options.js";
 import { TcpTransport } from "../transport/tcp-transport.js";
 import type { PeerAddress } from "../transport/transport.js";
@@ -11,6 +11,7 @@ import { checkOpenHost } from "./arguments.js";
 import type { RaftHostOptions } from "./options.js";
 import { nodeFreeBytes, nodeHostPorts } from "./ports.js";
 import { RaftHost } from "./raft-host.js";
+import { HostDirectory } from "./snapshot/host-directory.js";
 
 export interface OpenHostInit {
   /** This host's id in all of its groups: unique for the life of the cluster, never reused. */
@@ -49,19 +50,18 @@ export async function openHost(
   options: OpenHostOptions = {},
 ): Promise<OpenHost> {
   checkOpenHost(init, options);
-  const { nodeId, cluster, directory, peers, listen = peers[nodeId] ?? "" } = init;
+  const { nodeId, cluster, peers, listen = peers[nodeId] ?? "" } = init;
+  const directory = resolve(init.directory);
   const ports = nodeHostPorts();
   const transport = new TcpTransport(
     { nodeId, cluster, listen, ports },
     { ...options.transport, peers },
   );
   const log = await RaftWal.open(join(directory, "log"), nodePorts(), options.log);
+  let snapshots: HostDirectory | undefined;
   try {
-    const snapshots = {
-      fileSystem: new NodeFileSystem(),
-      directory: join(directory, "snapshots"),
-    };
-    const freeBytes = nodeFreeBytes(directory);
+    snapshots = new HostDirectory(new NodeFileSystem(), directory);
+    const freeBytes = nodeFreeBytes(snapshots.systemPath);
     const deps = { nodeId, log, transport, ports, freeBytes, snapshots };
     const host = await RaftHost.start(deps, options.host);
     const close = async (): Promise<void> => {
@@ -70,6 +70,7 @@ export async function openHost(
     };
     return { host, log, transport, close };
   } catch (error) {
+    snapshots?.release();
     await transport.close();
     await log.close();
     throw error;

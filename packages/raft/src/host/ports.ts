@@ -1,6 +1,7 @@
 /** What a host needs from the outside world. Clock and randomness are those of the shared log. */
 
 import { statfs } from "node:fs/promises";
+import { resolve } from "node:path";
 import { availableBytes } from "@titan/platform";
 import type { LogStorage } from "../core/storage.js";
 import type { GroupUpdate } from "../wal/group-update.js";
@@ -26,7 +27,8 @@ export function nodeHostPorts(): HostPorts {
 
 /** Measures the free bytes in the log's `directory`, for `RaftHostDeps.freeBytes`. */
 export function nodeFreeBytes(directory: string): () => Promise<number> {
-  return async () => availableBytes(await statfs(directory));
+  const path = resolve(directory);
+  return async () => availableBytes(await statfs(path));
 }
 
 /**

@@ -17,6 +17,7 @@ import { HostEngine } from "./host-engine.js";
 import { assertFits, type RaftHostOptions, resolveHostOptions } from "./options.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import { RaftGroup } from "./raft-group.js";
+import { holdSnapshots, releaseSnapshots, type SnapshotPlace } from "./snapshot/host-directory.js";
 import { SnapshotFiles } from "./snapshot/snapshot-files.js";
 
 export interface RaftHostDeps {
@@ -65,14 +66,16 @@ const RESIGN_POLLS_PER_TICK = 2;
 export class RaftHost {
   readonly nodeId: NodeId;
   readonly #engine: HostEngine;
+  readonly #snapshots: SnapshotPlace;
   readonly #handles = new Map<number, RaftGroup>();
   /** Groups that are being opened, closed or removed. */
   readonly #changing = new Set<number>();
   #closing: Promise<void> | undefined;
 
-  private constructor(engine: HostEngine) {
+  private constructor(engine: HostEngine, snapshots: SnapshotPlace) {
     this.nodeId = engine.nodeId;
     this.#engine = engine;
+    this.#snapshots = snapshots;
   }
 
   /**
@@ -91,16 +94,22 @@ export class RaftHost {
       deps.transport.maxFrameBytes,
     );
     await deps.log.bindTo?.(deps.nodeId);
-    const { fileSystem, directory } = deps.snapshots;
-    const files = await onFiles(SnapshotFiles.open(fileSystem, directory, deps.ports.random));
-    const engine = new HostEngine(deps, resolved, files);
-    await deps.transport.start({
-      onFrame: (from, frame) => engine.onFrame(from, frame),
-      onPeerState: (peer, state) => engine.onPeerState(peer, state),
-      onStream: (from, header, chunks) => engine.receiver.receive(from, header, chunks),
-    });
-    engine.start(deps.freeBytes);
-    return new RaftHost(engine);
+    const snapshots = await onFiles(holdSnapshots(deps.snapshots));
+    try {
+      const { fileSystem, directory } = snapshots;
+      const files = await onFiles(SnapshotFiles.open(fileSystem, directory, deps.ports.random));
+      const engine = new HostEngine(deps, resolved, files);
+      await deps.transport.start({
+        onFrame: (from, frame) => engine.onFrame(from, frame),
+        onPeerState: (peer, state) => engine.onPeerState(peer, state),
+        onStream: (from, header, chunks) => engine.receiver.receive(from, header, chunks),
+      });
+      engine.start(deps.freeBytes);
+      return new RaftHost(engine, snapshots);
+    } catch (error) {
+      releaseSnapshots(snapshots);
+      throw error;
+    }
   }
 
   /**
@@ -254,6 +263,7 @@ export class RaftHost {
     await this.#engine.transport.close();
     await this.#engine.sender.close();
     await this.#engine.receiver.close();
+    releaseSnapshots(this.#snapshots);
     for (const end of ends) if (end.status === "rejected") throw end.reason;
   }
 

@@ -34,14 +34,14 @@ export async function openService<State extends object, Command, Result>(
   options: ServiceOptions<State, Command, Result>,
 ): Promise<Service<State, Command, Result>> {
   const settings = resolveOptions(options);
-  const { nodeId, cluster, directory, tls, listen = settings.address } = settings;
+  const { nodeId, cluster, tls, listen = settings.address } = settings;
   const ports = { ...nodePorts(), ...nodeHostPorts() };
   const tcp = { nodeId, cluster, listen, ports };
   const deps = {
     ports,
     transport: new TcpTransport(tcp, tls && { tls }),
     identify: explained((address) => identify(tcp, tls, address)),
-    freeBytes: nodeFreeBytes(directory),
+    freeBytesOf: nodeFreeBytes,
   };
   return (await startService(deps, settings)) as Service<State, Command, Result>;
 }

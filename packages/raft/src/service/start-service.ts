@@ -6,6 +6,7 @@ import { OBSERVER_METHODS } from "../host/guarded-observer.js";
 import type { HostObserver } from "../host/observer.js";
 import type { HostPorts } from "../host/ports.js";
 import { RaftHost } from "../host/raft-host.js";
+import { HostDirectory } from "../host/snapshot/host-directory.js";
 import type { Transport } from "../transport/transport.js";
 import type { WalPorts } from "../wal/ports.js";
 import { RaftWal } from "../wal/raft-wal.js";
@@ -23,7 +24,8 @@ export interface ServiceDeps {
   readonly transport: Transport;
   /** Finds the ID of the node at an address. A `RaftServiceError` ends the attempts. */
   identify(address: string): Promise<number>;
-  readonly freeBytes?: () => Promise<number>;
+  /** Returns a function that measures the free space of a directory. */
+  readonly freeBytesOf?: (directory: string) => () => Promise<number>;
 }
 
 const GROUP = 1;
@@ -35,9 +37,10 @@ const HEADER_BYTES = 32 * 1024;
 const REFUSAL = /RAFT_SERVICE_MEMBERSHIP_REFUSED: (.*)/s;
 
 export async function startService(deps: ServiceDeps, settings: Settings): Promise<RunningService> {
-  const { ports, freeBytes } = deps;
+  const { ports } = deps;
   const { fileSystem, clock, random } = ports;
-  const { nodeId, directory, peers, join } = settings;
+  const { nodeId, peers, join } = settings;
+  const directory = fileSystem.resolve?.(settings.directory) ?? settings.directory;
   const channel = new Channel(deps.transport);
   const calls = new Calls(clock, settings);
   let service: RunningService | undefined;
@@ -48,26 +51,17 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
   };
   if (settings.onChange === undefined) changed.state = () => undefined;
   const machine = new ServiceMachine(settings, (what) => changed[what]());
-  const names = Object.keys(OBSERVER_METHODS) as (keyof HostObserver)[];
-  const observer: HostObserver = {
-    ...Object.fromEntries(names.map((name) => [name, settings.host.observer[name]])),
-    onGroupEvent: (group, event) => {
-      if (["configuration-changed", "snapshot-restored"].includes(event.type)) changed.roster();
-      settings.host.observer.onGroupEvent?.(group, event);
-    },
-    // The service reports these two failures, so the host's default warnings are left out.
-    onGroupFailed: (group, error) => {
-      ports.defer(() => service?.fail(host?.group(GROUP)?.failure));
-      settings.observer.onGroupFailed?.(group, error);
-    },
-    onLogFailed: (error) => settings.observer.onLogFailed?.(error),
-  };
+  const observer = hostObserver(settings, changed.roster, () =>
+    ports.defer(() => service?.fail(host?.group(GROUP)?.failure)),
+  );
   const log = await RaftWal.open(fileSystem.join(directory, "log"), ports, settings.log);
+  let snapshots: HostDirectory | undefined;
   let host: RaftHost | undefined;
   const release = async (): Promise<void> => {
     try {
       await (host ?? channel).close();
     } finally {
+      if (host === undefined) snapshots?.release();
       await log.close();
     }
   };
@@ -86,7 +80,8 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
     return service;
   };
   try {
-    const snapshots = { fileSystem, directory: fileSystem.join(directory, "snapshots") };
+    snapshots = new HostDirectory(fileSystem, directory);
+    const freeBytes = deps.freeBytesOf?.(snapshots.systemPath);
     const parts = { nodeId, log, transport: channel, ports, snapshots };
     const options = { ...settings.host, observer };
     host = await RaftHost.start({ ...parts, ...(freeBytes && { freeBytes }) }, options);
@@ -103,6 +98,28 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
     await (service?.close() ?? release()).catch(() => undefined);
     throw error;
   }
+}
+
+/** Adds the service's own reactions to the observer that the program gave for the host. */
+function hostObserver(
+  settings: Settings,
+  onMembersChanged: () => void,
+  onFailed: () => void,
+): HostObserver {
+  const names = Object.keys(OBSERVER_METHODS) as (keyof HostObserver)[];
+  return {
+    ...Object.fromEntries(names.map((name) => [name, settings.host.observer[name]])),
+    onGroupEvent: (group, event) => {
+      if (["configuration-changed", "snapshot-restored"].includes(event.type)) onMembersChanged();
+      settings.host.observer.onGroupEvent?.(group, event);
+    },
+    // The service reports these two failures, so the host's default warnings are left out.
+    onGroupFailed: (group, error) => {
+      onFailed();
+      settings.observer.onGroupFailed?.(group, error);
+    },
+    onLogFailed: (error) => settings.observer.onLogFailed?.(error),
+  };
 }
 
 async function seekAdmission(
