@@ -126,8 +126,11 @@ export interface BasicFileSystem {
   list(directory: string): Promise<readonly string[]>;
   /** `undefined` if the path does not exist. */
   stat(path: string): Promise<BasicFileStat | undefined>;
-  /** Creates a directory and its missing parents; nothing happens when it exists. */
-  makeDirectory(path: string): Promise<void>;
+  /**
+   * Creates a directory and its missing parents; nothing happens when it exists.
+   * @param takesParentOwner whether a directory that root creates is given to its parent's owner
+   */
+  makeDirectory(path: string, takesParentOwner?: boolean): Promise<void>;
   /** Renames a file, and atomically replaces any file at `to`. */
   rename(from: string, to: string): Promise<void>;
   /** Creates a hard link to the file `existing`; fails with `EEXIST` if `created` exists. */

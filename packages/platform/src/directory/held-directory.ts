@@ -81,6 +81,9 @@ export class HeldDirectory<Files extends BasicFileSystem> {
           const [path, second] = redirected as [string, string | undefined];
           if (name === "rename" || name === "unlink" || name === "removeDirectory")
             return this.#call(() => watch.move(path, second, run));
+          // Like its files, a directory inside the held one must stay usable for the owner.
+          if (name === "makeDirectory")
+            return this.#call(() => Reflect.apply(member, target, [path, true]));
           if (name === "holdDirectory")
             return this.#call(run, (ref) => keptAt(path, ref, this.#checkForInner));
           if (second !== "read-write" && second !== "create-exclusive") return this.#call(run);

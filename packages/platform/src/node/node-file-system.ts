@@ -47,9 +47,13 @@ const statfsAsync = promisify(fs.statfs);
 const unlinkAsync = promisify(fs.unlink);
 
 /** @returns the error when the parent is missing; nothing when the directory exists now */
-async function makeOneDirectory(path: string): Promise<Error | undefined> {
+async function makeOneDirectory(
+  path: string,
+  takesParentOwner: boolean,
+): Promise<Error | undefined> {
   try {
     await mkdirAsync(path, DIRECTORY_MODE);
+    if (takesParentOwner) handOver(path, (uid, gid) => fs.lchownSync(path, uid, gid));
     return undefined;
   } catch (error) {
     const code = posixCode(error);
@@ -64,17 +68,23 @@ function accessOf(fileSystem: FileSystem, path: string, mode: OpenMode): number 
   return (fs.statSync(dirname(path)).mode & 0o2022) === 0o2020 ? GROUP_FILE_MODE : FILE_MODE;
 }
 
-/**
- * Keeps a new file private unless the umask, too, lets the group write. Gives a file that root
- * created to the directory's owner, who could not open it otherwise.
- */
+/** Keeps a new file private unless the umask, too, lets the group write, and sets its owner. */
 function setAccess(descriptor: number, path: string, access: number): void {
   try {
     if (access !== FILE_MODE && (fs.fstatSync(descriptor).mode & access) !== access)
       fs.fchmodSync(descriptor, FILE_MODE);
-    if (process.geteuid?.() !== 0) return;
+  } catch {
+    // Network shares and FAT disks do not let the mode be changed.
+  }
+  handOver(path, (uid, gid) => fs.fchownSync(descriptor, uid, gid));
+}
+
+/** Gives what root created at `path` to the directory's owner, who could not open it otherwise. */
+function handOver(path: string, setOwner: (uid: number, gid: number) => void): void {
+  if (process.geteuid?.() !== 0) return;
+  try {
     const { uid, gid } = fs.statSync(dirname(path));
-    if (uid !== 0) fs.fchownSync(descriptor, uid, gid);
+    if (uid !== 0) setOwner(uid, gid);
   } catch {
     // Network shares and FAT disks do not let the owner be changed.
   }
@@ -128,11 +138,11 @@ export class NodeFileSystem implements FileSystem {
    * Creates the parents one by one. Node's `recursive` option loops forever if the parent exists
    * but `mkdir` keeps failing with ENOENT, as in procfs.
    */
-  async makeDirectory(path: string): Promise<void> {
-    if ((await makeOneDirectory(path)) === undefined) return;
+  async makeDirectory(path: string, takesParentOwner = false): Promise<void> {
+    if ((await makeOneDirectory(path, takesParentOwner)) === undefined) return;
     const parent = dirname(path);
-    if (parent !== path) await this.makeDirectory(parent);
-    const problem = await makeOneDirectory(path);
+    if (parent !== path) await this.makeDirectory(parent, takesParentOwner);
+    const problem = await makeOneDirectory(path, takesParentOwner);
     if (problem !== undefined) throw problem;
   }
 
