@@ -48,11 +48,11 @@ export function dueLevels(levels: Levels, sizes: RunSizes, excess: Excess): numb
 
 /**
  * Estimates the bytes that await compaction. The `surplus` level is being removed, so it counts in
- * full.
+ * full, and as one byte while it is empty: a backlog of 0 means that the shape is final.
  */
 export function backlogBytes(levels: Levels, sizes: RunSizes, surplus: number | undefined): number {
   return levels.reduce((sum, tiers, level) => {
-    if (level === surplus) return sum + sumOf(tiers.flat(), "bytes");
+    if (level === surplus) return sum + Math.max(1, sumOf(tiers.flat(), "bytes"));
     const fill = fillOf(levels, level, sizes);
     const share = level < sizes.tieredLevels ? 1 : 1 - 1 / fill;
     return fill < 1 ? sum : sum + Math.ceil(share * sumOf(tiers.flat(), "bytes"));
