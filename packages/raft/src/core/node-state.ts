@@ -70,6 +70,8 @@ export class NodeState {
    * host is unfit to lead. It is 0 for a fit host. With Infinity, the node never campaigns.
    */
   reluctanceTicks = 0;
+  /** How often the term has risen since this node last knew a leader at a tick. */
+  leaderlessTerms = 0;
   /** The end of the log that this node removed; see {@link NodeState.hasForgottenGroup}. */
   readonly forgotten: LogPosition | undefined;
 
@@ -236,6 +238,7 @@ export class NodeState {
       invariant(term > this.term, () => `term ${term} after term ${this.term}`);
       this.term = term;
       this.vote = undefined;
+      this.leaderlessTerms += 1;
     }
     this.leader = undefined;
     this.electionElapsed = 0;

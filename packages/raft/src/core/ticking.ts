@@ -7,7 +7,12 @@ import { maybeLeaveJoint } from "./proposals.js";
 import { broadcastHeartbeat } from "./replication.js";
 import { campaignTimeout } from "./succession.js";
 
+/** This many terms without a leader are ordinary: the first election, and one after a split vote. */
+const ORDINARY_TERMS = 2;
+const MAX_BACKOFF = 8;
+
 export function tick(node: NodeState): void {
+  if (node.leader !== undefined) node.leaderlessTerms = 0;
   if (node.role === "leader") tickLeader(node);
   else tickOthers(node);
 }
@@ -44,8 +49,18 @@ function tickOthers(node: NodeState): void {
   // Infinity still applies.
   const isAlone = node.isOnlyVoter && node.reluctanceTicks < Number.POSITIVE_INFINITY;
   const timeout = campaignTimeout(node) + (isAlone ? 0 : node.reluctanceTicks);
-  if (node.isPromotable && node.electionElapsed >= timeout) {
+  if (node.isPromotable && node.electionElapsed >= backoffOf(node) * timeout) {
     node.electionElapsed = 0;
     startElection(node, node.options.preVote ? "pre-vote" : "election");
   }
+}
+
+/**
+ * The factor by which the timeout grows while elections keep failing, since the writes of a vote may
+ * take longer than the timeout. It needs pre-votes: with them, the term rises only while a majority
+ * responds, so an outage adds no delay.
+ */
+function backoffOf({ options, leaderlessTerms }: NodeState): number {
+  if (!options.preVote || leaderlessTerms <= ORDINARY_TERMS) return 1;
+  return Math.min(2 ** (leaderlessTerms - ORDINARY_TERMS), MAX_BACKOFF);
 }

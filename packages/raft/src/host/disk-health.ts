@@ -18,22 +18,12 @@ const SPACE_CHECK_MS = 1000;
  */
 const MIN_FREE_BYTES = 4 * 1024 * 1024;
 const MIN_FREE_SHARE = 1 / 64;
-/**
- * The most writes that one vote waits for. The candidate and then each voter write the vote, and
- * both may first have to wait for another write.
- */
-const WRITES_PER_VOTE = 4;
-/**
- * The fewest and most election timeouts for which an unfit host waits, so that other hosts can
- * campaign first.
- */
-const MIN_TIMEOUTS = 2;
-const MAX_TIMEOUTS = 20;
-
-interface StalledWrite {
-  readonly ms: number;
-  readonly endMs: number;
-}
+/** How many election timeouts an unfit host waits, so that other hosts can campaign first. */
+const RELUCTANT_TIMEOUTS = 2;
+/** A host is *blocked* once it has been unable to write for this long. */
+const BLOCKED_MS = 5_000;
+/** A host stays blocked for this long after such a write, to see whether the next is as slow. */
+const BLOCKED_MEMORY_MS = 2 * BLOCKED_MS;
 
 export class DiskHealth {
   /**
@@ -42,11 +32,16 @@ export class DiskHealth {
    */
   reluctanceTicks = 0;
   readonly #host: HostEngine;
-  #lastStall: StalledWrite | undefined;
-  #previousStall: StalledWrite | undefined;
+  /** The writes of state machines that are in progress, oldest first. */
+  readonly #watchedWrites = new Set<{ readonly sinceMs: number }>();
+  /** When the last two stalled writes of the log ended. */
+  #lastStallMs = -Infinity;
+  #previousStallMs = -Infinity;
+  /** The latest series of log writes that each took `BLOCKED_MS` or more. */
+  #longWrites = { sinceMs: 0, endMs: -Infinity };
   #isStalled = false;
   #isSpaceLow = false;
-  #isSpaceOut = false;
+  #spaceOutSinceMs: number | undefined;
   #isIndexFullReported = false;
   #isResigning = false;
   #isStopped = false;
@@ -62,7 +57,27 @@ export class DiskHealth {
 
   /** No command can be accepted, not even one that frees space. */
   get isOutOfSpace(): boolean {
-    return this.#host.writer.isShort || this.#isSpaceOut;
+    return this.#host.writer.isShort || this.#spaceOutSinceMs !== undefined;
+  }
+
+  /** See `RaftHost.blockedMs`. */
+  get blockedMs(): number {
+    const { writer, livedMs } = this.#host;
+    const [oldest] = this.#watchedWrites;
+    const sinceMs = Math.min(
+      oldest?.sinceMs ?? livedMs,
+      this.#spaceOutSinceMs ?? livedMs,
+      this.#longWritesSinceMs(livedMs),
+    );
+    const ms = Math.max(writer.blockedMs, livedMs - sinceMs);
+    return ms < BLOCKED_MS ? 0 : ms;
+  }
+
+  watchWrite(write: Promise<unknown>): void {
+    const watched = { sinceMs: this.#host.livedMs };
+    const end = (): void => void this.#watchedWrites.delete(watched);
+    this.#watchedWrites.add(watched);
+    write.then(end, end);
   }
 
   /** Less than `minFreeBytes` is left, or the index has been full for longer than `diskStallMs`. */
@@ -90,7 +105,8 @@ export class DiskHealth {
     if (this.#isStopped) return;
     if (!Number.isNaN(free)) {
       const wasLow = this.#isSpaceLow;
-      this.#isSpaceOut = free < Math.min(MIN_FREE_BYTES, options.minFreeBytes * MIN_FREE_SHARE);
+      const isOut = free < Math.min(MIN_FREE_BYTES, options.minFreeBytes * MIN_FREE_SHARE);
+      this.#spaceOutSinceMs = isOut ? (this.#spaceOutSinceMs ?? this.#host.livedMs) : undefined;
       this.#isSpaceLow = free < options.minFreeBytes;
       if (this.#isSpaceLow !== wasLow) this.onSpace(this.#isSpaceLow);
     }
@@ -109,9 +125,13 @@ export class DiskHealth {
   }
 
   onWriteEnded(ms: number): void {
+    if (ms >= BLOCKED_MS) {
+      const endMs = this.#host.livedMs;
+      this.#longWrites = { sinceMs: this.#longWritesSinceMs(endMs - ms), endMs };
+    }
     if (ms <= this.#host.options.diskStallMs) return;
-    this.#previousStall = this.#lastStall;
-    this.#lastStall = { ms, endMs: this.#host.ports.clock.monotonicMs() };
+    this.#previousStallMs = this.#lastStallMs;
+    this.#lastStallMs = this.#host.ports.clock.monotonicMs();
   }
 
   onSpace(isShort: boolean): void {
@@ -172,29 +192,30 @@ export class DiskHealth {
     }
   }
 
+  /** When the series of long writes began, if it is remembered at `atMs`, or else `atMs`. */
+  #longWritesSinceMs(atMs: number): number {
+    const { sinceMs, endMs } = this.#longWrites;
+    return atMs - endMs < BLOCKED_MEMORY_MS ? sinceMs : atMs;
+  }
+
   #reluctance(): number {
     if (this.#isResigning) return Number.POSITIVE_INFINITY;
-    const slowMs = this.#slowMs();
-    const isShort = this.isShortOfSpace || this.#host.writer.descriptorShortage !== undefined;
-    if (!this.#isStalled && slowMs === 0 && !isShort) return 0;
-    const { electionTicks, tickMs } = this.#host.options;
-    // If all disks are slow, a campaign needs enough time to collect its votes, or elections would
-    // never finish.
-    const timeouts = Math.ceil((WRITES_PER_VOTE * slowMs) / (electionTicks * tickMs));
-    return electionTicks * Math.min(Math.max(timeouts, MIN_TIMEOUTS), MAX_TIMEOUTS);
+    const { writer, options } = this.#host;
+    const isShort = this.isShortOfSpace || writer.descriptorShortage !== undefined;
+    const isUnfit = this.#isStalled || this.#isSlow() || isShort || this.blockedMs > 0;
+    return isUnfit ? RELUCTANT_TIMEOUTS * options.electionTicks : 0;
   }
 
   /**
-   * Returns the duration of the longer of the last two stalled writes if both are recent, or else
-   * 0. So a single stall is ignored. A disk that keeps stalling also counts as slow between stalls,
-   * since leaderships would otherwise move back and forth.
+   * Whether the last two stalled writes are both recent. So a single stall is ignored. A disk that
+   * keeps stalling also counts as slow between stalls, since leaderships would otherwise move back
+   * and forth.
    */
-  #slowMs(): number {
-    const [last, previous] = [this.#lastStall, this.#previousStall];
-    if (last === undefined || previous === undefined) return 0;
+  #isSlow(): boolean {
     const nowMs = this.#host.ports.clock.monotonicMs();
-    const isOld =
-      nowMs - previous.endMs > 2 * STALL_MEMORY_MS || nowMs - last.endMs > STALL_MEMORY_MS;
-    return isOld ? 0 : Math.max(last.ms, previous.ms);
+    return (
+      nowMs - this.#previousStallMs <= 2 * STALL_MEMORY_MS &&
+      nowMs - this.#lastStallMs <= STALL_MEMORY_MS
+    );
   }
 }

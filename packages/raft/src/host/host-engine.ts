@@ -113,6 +113,11 @@ export class HostEngine implements GroupHost {
     });
   }
 
+  /** The time for which this host has run, without the pauses of its process. */
+  get livedMs(): number {
+    return this.#ticker.livedMs;
+  }
+
   /**
    * @param freeBytes reports free disk space; without it, only a completely full disk is noticed
    */

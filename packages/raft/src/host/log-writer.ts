@@ -86,6 +86,7 @@ export class LogWriter {
   #shortage: Shortage = "none";
   /** The log's latest error, while a temporary failure lasts. */
   #refusal: RaftWalError | undefined;
+  #refusedSince = 0;
   readonly #deferred = new DeferredJobs();
   #indexFullSince: number | undefined;
   #hasFailed = false;
@@ -97,6 +98,12 @@ export class LogWriter {
   /** How long the write in progress has taken so far; 0 when there is none. */
   get pendingMs(): number {
     return this.#inFlight === 0 ? 0 : this.#deps.livedMs() - this.#writingSince;
+  }
+
+  /** How long the log has been unable to write, because a write hangs or is refused. */
+  get blockedMs(): number {
+    const refusedMs = this.#refusal === undefined ? 0 : this.#deps.livedMs() - this.#refusedSince;
+    return Math.max(this.pendingMs, refusedMs, this.indexFullMs ?? 0);
   }
 
   /** Whether the log refuses writes for lack of space. */
@@ -204,6 +211,7 @@ export class LogWriter {
 
   #noteRefusal(refusal: RaftWalError | undefined): void {
     const [lackedSpace, lackedDescriptors] = [this.isShort, this.descriptorShortage !== undefined];
+    if (this.#refusal === undefined) this.#refusedSince = this.#deps.livedMs();
     this.#refusal = refusal;
     if (this.isShort !== lackedSpace) this.#deps.onSpace(this.isShort);
     const lacksDescriptors = this.descriptorShortage !== undefined;

@@ -221,6 +221,24 @@ export class RaftHost {
     }
   }
 
+  /** The same as `status().isFit`, but in constant time. */
+  get isFit(): boolean {
+    return this.#engine.health.isFit;
+  }
+
+  /**
+   * How long this host has been unable to write, once that is five seconds or more, and else 0. Either
+   * a write hangs or is refused, or the disk has no space at all. Such a host is not fit to lead.
+   */
+  get blockedMs(): number {
+    return this.#engine.health.blockedMs;
+  }
+
+  /** Counts a write outside the log, such as a state machine's, in `blockedMs` until it has ended. */
+  watchWrite(write: Promise<unknown>): void {
+    this.#engine.health.watchWrite(write);
+  }
+
   status(): HostStatus {
     const { groups, inboxBytes, writer, health, failure } = this.#engine;
     const { isFit, isShortOfSpace, isIndexFull } = health;
