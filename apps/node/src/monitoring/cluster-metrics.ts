@@ -36,13 +36,14 @@ function declareMembers(add: Sampler<Cluster>): void {
   add.one("titan_cluster_shards", "Shards of the cluster.", ({ map }) => map.current.shards.length);
   add.one(
     "titan_cluster_shards_under_replicated",
-    "Shards that have too few replicas on the nodes that this node reaches.",
-    ({ map, calls }) => {
+    "Shards that have too few replicas on the nodes that this node reaches and that can write.",
+    ({ map, calls, reports }) => {
       const { shards, nodes, replicationFactor } = map.current;
       // Nodes that have left are counted too, so fewer replicas are expected only in a cluster that
       // has always been small.
       const wanted = Math.min(replicationFactor, nodes.length);
-      const live = shards.map(({ replicas }) => replicas.filter((node) => calls.isReachable(node)));
+      const works = (node: number): boolean => calls.isReachable(node) && !reports.isBlocked(node);
+      const live = shards.map(({ replicas }) => replicas.filter(works));
       return live.filter(({ length }) => length < wanted).length;
     },
   );
@@ -174,6 +175,11 @@ function declareWork(add: Sampler<Cluster>): void {
     "titan_raft_groups_failed",
     "Groups that have stopped on this node.",
     ({ host }) => host.status().failedGroups,
+  );
+  add.one(
+    "titan_disk_blocked_seconds",
+    "How long this node has been unable to write; 0 below five seconds.",
+    ({ host }) => host.blockedMs / 1000,
   );
   add.one(
     "titan_key_memory_bytes",

@@ -38,7 +38,8 @@ interface QuorumSetup {
 
 type Shared = Pick<
   QuorumDeps,
-  "self" | "map" | "calls" | "clock" | "clusterClock" | "admit" | "refusal" | "onRequest"
+  | ("self" | "map" | "calls" | "clock" | "clusterClock" | "admit" | "refusal" | "onRequest")
+  | ("watchWrite" | "isBlocked")
 > & { readonly map: MapView; readonly meta: () => RepairMeta };
 
 export interface OpenQuorum {

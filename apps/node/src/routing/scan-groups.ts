@@ -16,6 +16,7 @@ import { FIRST_READ_MS, type RoutingDeps } from "./attempts.js";
 import type { GroupAnswer, GroupCall } from "./group-bodies.js";
 import type { ReadLevel } from "./replication.js";
 import type { FetchPage } from "./scan-cursor.js";
+import { readsLocally } from "./shard-routes.js";
 
 /** After a peer has failed a call, it is not assigned a group for this long. */
 const AVOID_MS = 5_000;
@@ -62,7 +63,7 @@ export class ScanGroups {
   }
 
   /**
-   * Assigns the shards to nodes. This node gets the shards that it has, and the rest go to the
+   * Assigns the shards to nodes. This node gets those that it should read itself, and the rest go to the
    * peers that have most of them.
    * @param among "any" includes the peers that have recently failed a call
    * @returns undefined if some shard has no suitable node
@@ -71,7 +72,7 @@ export class ScanGroups {
     const { view } = this.#deps;
     const here: number[] = [];
     let rest: number[] = [];
-    for (const shard of shards) (view.replica(shard) === undefined ? rest : here).push(shard);
+    for (const shard of shards) (readsLocally(view, shard) ? here : rest).push(shard);
     const groups: ScanGroup[] = here.length > 0 ? [{ node: view.nodeNumber, shards: here }] : [];
     if (rest.length > 0 && featureLevelOf(view.map) < FEATURE_LEVELS.groupedScans) return undefined;
     while (rest.length > 0) {

@@ -40,6 +40,20 @@ export interface Tried {
   hint: number | undefined;
 }
 
+/**
+ * Whether a read should begin at this node's replica. It skips one that does not follow its shard,
+ * unless this node reaches no majority of the replicas, since the others are then no better.
+ */
+export function readsLocally(view: ClusterView, shard: number): boolean {
+  const replica = view.replica(shard);
+  if (replica?.isFollowing !== false) return replica !== undefined;
+  // A fork must be reported, since this node cannot tell which history the others have.
+  if (view.hasFork?.(shard) === true) return true;
+  const voters = view.map.shards[shard]?.replicas ?? [];
+  const reached = voters.filter((node) => node === view.nodeNumber || view.peers.isReachable(node));
+  return 2 * reached.length <= voters.length || reached.every((node) => node === view.nodeNumber);
+}
+
 export class ShardRoutes {
   readonly waits: LeaderlessWaits;
   readonly #view: ClusterView;
@@ -83,12 +97,14 @@ export class ShardRoutes {
     return this.#byMap(shard, tried);
   }
 
-  /** Like `leader`, for a request that any replica can serve. This node comes first. */
+  /** Like `leader`, for a request that any replica can serve. This node comes first if it should. */
   any(shard: number, tried: Tried): number | undefined {
     const { nodeNumber } = this.#view;
     const isHere = this.#view.replica(shard) !== undefined;
-    if (isHere && !tried.nodes.has(nodeNumber)) return nodeNumber;
-    return this.leader(shard, tried);
+    if (!isHere || tried.nodes.has(nodeNumber)) return this.leader(shard, tried);
+    if (readsLocally(this.#view, shard)) return nodeNumber;
+    const other = this.leader(shard, { ...tried, nodes: new Set(tried.nodes).add(nodeNumber) });
+    return other !== undefined && this.#view.peers.isReachable(other) ? other : nodeNumber;
   }
 
   #byMap(shard: number, tried: Tried): number | undefined {

@@ -14,7 +14,12 @@ export async function openShardReplica(
   init: ShardReplicaInit,
   lostBy?: Error,
 ): Promise<OpenShardReplica> {
-  const machine = new ShardMachine({ ...init, lostBy, options: resolveShardOptions(init.options) });
+  const machine = new ShardMachine({
+    ...init,
+    lostBy,
+    options: resolveShardOptions(init.options),
+    watchWrite: (write) => host.watchWrite(write),
+  });
   let group: RaftGroup;
   try {
     group = await host.openGroup({

@@ -311,7 +311,9 @@ export class ShardMachine implements OnDiskStateMachine {
     if (index > this.#committedAtOpen) this.#lifecycle.startLoadingHistory();
     await this.#deps.syncLog?.();
     await store.write();
-    await db.sync();
+    const syncing = db.sync();
+    this.#deps.watchWrite?.(syncing);
+    await syncing;
     // Compaction must wait until the history is read from the log. Only shutdown blocks on that.
     if (this.#lifecycle.isStopping) await this.loadWatchHistory();
     return this.#lifecycle.isHistoryLoaded ? index : 0;

@@ -29,6 +29,8 @@ export interface LifecycleDeps extends HistoryLoaderDeps {
   readonly lostBy?: Error | undefined;
   /** The commit index recorded in the group's log. @default 0 */
   readonly committed?: () => number;
+  /** See `RaftHost.watchWrite`. */
+  readonly watchWrite?: (write: Promise<unknown>) => void;
   /** Called with each attempt to write to a full disk. */
   readonly onStalled?: (error: unknown) => void;
   /** Called when the store cannot be closed cleanly. The log still has everything. */
@@ -261,6 +263,7 @@ export class StoreLifecycle {
       options: this.#deps.options,
       beforeWrite: ({ index, revisionOffset = 0, nowMs }) =>
         this.#journal.record(store, index + revisionOffset, nowMs),
+      watchWrite: this.#deps.watchWrite,
       onStalled: (error) => this.#deps.onStalled?.(error),
       onFailed: (error) => this.#failGroup?.(error),
     });

@@ -236,6 +236,11 @@ export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
             : howToRepair(nodeId, Number(trouble.split(" ")[1]), cluster);
           return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
         }
+        if (trouble.startsWith("it cannot write")) {
+          const advice = "Repair its disk, or replace the node, before you stop another.";
+          const relation = { cause: diskCause(nodeId), delaysRestart: true };
+          return warning("troubles", `${nodeId}: ${trouble}.`, advice, relation);
+        }
         if (trouble.startsWith("its disk is full")) {
           const advice =
             "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";

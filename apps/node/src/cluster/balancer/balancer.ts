@@ -15,6 +15,7 @@
 import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
 import { NO_OUTAGE, type Outage } from "../control/outage.js";
+import { BlockedNodes } from "./blocked-nodes.js";
 import { blockedWork } from "./blocked-work.js";
 import type { ClusterFacts, Move, Plan, Step } from "./facts.js";
 import { GrowthPolicy } from "./growth-policy.js";
@@ -87,6 +88,7 @@ export class Balancer {
   #splits = new SplitProgress();
   #growth = new GrowthPolicy();
   #removalDelay = new RemovalDelay();
+  #blockedNodes = new BlockedNodes();
   #stalls: readonly string[] = [];
   #blocked: readonly string[] = [];
   #outage = NO_OUTAGE;
@@ -174,6 +176,7 @@ export class Balancer {
       this.#splits = new SplitProgress();
       this.#growth = new GrowthPolicy();
       this.#removalDelay = new RemovalDelay();
+      this.#blockedNodes = new BlockedNodes();
       this.#stalls = [];
       this.#blocked = [];
       this.#outage = NO_OUTAGE;
@@ -181,8 +184,9 @@ export class Balancer {
       return idleMs;
     }
     this.#copies = this.#copies.filter(({ atMs }) => this.#port.monotonicMs() - atMs < MEASURED_MS);
-    const facts = { ...(await this.#port.look()), recentCopies: this.#copies };
+    const polled = { ...(await this.#port.look()), recentCopies: this.#copies };
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
+    const facts = this.#blockedNodes.assess(polled, this.#port.monotonicMs());
     const stalls = this.#stalledMoves.assess(facts, this.#port.monotonicMs());
     const splits = this.#splits.assess(facts, this.#port.monotonicMs());
     const stalled = new Set([...(stalls.stalled ?? []), ...splits.stalled.keys()]);

@@ -8,6 +8,7 @@ import { counted, formatDuration } from "@titan/platform";
 import { type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { Outage } from "../control/outage.js";
+import { isBlocked } from "./blocked-nodes.js";
 import type { ClusterFacts, Move, PlanOptions } from "./facts.js";
 import {
   lacksHost,
@@ -48,7 +49,7 @@ function lostMajority(facts: ClusterFacts): string | undefined {
   const nodes = irreplaceableNodes(facts);
   if (nodes.length === 0) return undefined;
   const shards = counted(shardsWithoutMajority(facts).length, "shard");
-  return `${shards} cannot be rebuilt without a majority, which needs ${nodesNamed(nodes)}: ${restart(nodes)} with the existing data, or see "Lost majority" in the runbooks`;
+  return `${shards} cannot be rebuilt without a majority, which needs ${nodesNamed(nodes)}: ${restart(facts, nodes)} with the existing data, or see "Lost majority" in the runbooks`;
 }
 
 function delayedRebuild(
@@ -66,8 +67,9 @@ function delayedRebuild(
   if (nodes.length === 0) return undefined;
   const subject = `the replicas of ${nodesNamed(nodes)}`;
   if (lacksNodes(facts)) {
-    const needed = counted(facts.map.replicationFactor, "responding node");
-    return `${subject} cannot be rebuilt, because that needs ${needed} and the cluster has ${respondingNodes(facts).length}: ${restart(nodes)}, or add a node with --join`;
+    const kind = areBlocked(facts, nodes) ? "working node" : "responding node";
+    const needed = counted(facts.map.replicationFactor, kind);
+    return `${subject} cannot be rebuilt, because that needs ${needed} and the cluster has ${respondingNodes(facts).length}: ${restart(facts, nodes)}, or add a node with --join`;
   }
   const remedy = restartOrRemove(facts, nodes);
   if (options.replaceAfterMs === Infinity) {
@@ -76,7 +78,8 @@ function delayedRebuild(
   if (nodes.some(({ number }) => outage.overdue.includes(number))) {
     return `${subject} are not rebuilt until all other nodes respond and run this release: finish the upgrade, or ${remedy}`;
   }
-  return `${subject} are rebuilt after ${formatDuration(options.replaceAfterMs)} of silence (--replace-after): ${remedy}`;
+  const state = areBlocked(facts, nodes) ? "without a write" : "of silence";
+  return `${subject} are rebuilt after ${formatDuration(options.replaceAfterMs)} ${state} (--replace-after): ${remedy}`;
 }
 
 /**
@@ -108,6 +111,9 @@ function keptNodes(facts: ClusterFacts, { lost }: Outage): string | undefined {
   if (lost.length === 0) return undefined;
   const nodes = silentNodes(facts).filter(({ number }) => lost.includes(number));
   const remedy = restartOrRemove(facts, nodes);
+  if (areBlocked(facts, nodes)) {
+    return `the cluster keeps ${nodesNamed(nodes)}, because a node that responds is never removed automatically: ${remedy}`;
+  }
   if (lacksHost(facts)) {
     return `the cluster keeps ${nodesNamed(nodes)}, because the others are on too few hosts: add a node on another host, or ${remedy}`;
   }
@@ -158,19 +164,24 @@ function irreplaceableNodes(facts: ClusterFacts): readonly MapNode[] {
   return silentNodes(facts).filter(({ number }) => holders.has(number));
 }
 
-function restart(nodes: readonly MapNode[]): string {
+function areBlocked(facts: ClusterFacts, nodes: readonly MapNode[]): boolean {
+  return nodes.length > 0 && nodes.every(({ number }) => isBlocked(facts, number));
+}
+
+function restart(facts: ClusterFacts, nodes: readonly MapNode[]): string {
+  if (areBlocked(facts, nodes)) return `repair ${nodes.length === 1 ? "its disk" : "their disks"}`;
   return `restart or reconnect ${nodes.length === 1 ? "it" : "them"}`;
 }
 
 function restartOrRemove(facts: ClusterFacts, nodes: readonly MapNode[]): string {
-  if (irreplaceableNodes(facts).some((node) => nodes.includes(node))) return restart(nodes);
+  if (irreplaceableNodes(facts).some((node) => nodes.includes(node))) return restart(facts, nodes);
   const needsForce = hasQuorumKeyspaces(facts.map);
   const commands = nodes
     .filter(({ state, isForced }) => state === "active" || (needsForce && isForced !== true))
     .slice(0, MAX_NAMES)
     .map(({ id }) => `\`titan leave ${id}${needsForce ? " --force" : ""}\``);
-  if (commands.length === 0) return `${restart(nodes)}, or let the removal finish`;
-  return `${restart(nodes)}, or run ${listed(commands)} if the loss is permanent`;
+  if (commands.length === 0) return `${restart(facts, nodes)}, or let the removal finish`;
+  return `${restart(facts, nodes)}, or run ${listed(commands)} if the loss is permanent`;
 }
 
 function listed(items: readonly string[]): string {

@@ -14,6 +14,7 @@
 import { formatSize } from "@titan/platform";
 import { type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { hostOfNode, separatesHosts } from "../../model/map/zones.js";
+import { isBlocked } from "./blocked-nodes.js";
 import type { ClusterFacts, Move } from "./facts.js";
 import { silentNodes } from "./lost-nodes.js";
 
@@ -76,6 +77,12 @@ export function lackOfRoom(
   }
   if (report.isDiskLow === true || freeBytes < diskBytes) {
     return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for ${goal} and has ${shown(freeBytes)}: free some, or add a node`;
+  }
+  if (isBlocked(facts, add)) return `node ${node.id}, which cannot write: repair its disk`;
+  const isRepair =
+    remove === undefined || !facts.reachable.has(remove) || nodeOf(map, remove)?.state !== "active";
+  if (report.isOutgrown === true && !isRepair) {
+    return `node ${node.id}, whose replicas have filled its disk before: enlarge the disk, or restart the node with a lower --weight`;
   }
   const isAutomatic =
     remove !== undefined && !facts.reachable.has(remove) && nodeOf(map, remove)?.state === "active";

@@ -24,7 +24,7 @@ export interface ClusterFacts extends TransferFacts {
   readonly map: ClusterMap;
   /** The state of each shard, by shard number. A shard is missing if its leader did not answer. */
   readonly shards: ReadonlyMap<number, ShardFacts>;
-  /** Numbers of the nodes that answer. */
+  /** Numbers of the nodes that answer, without those that `BlockedNodes` counts as silent. */
   readonly reachable: ReadonlySet<number>;
   /** How long each silent node has been unreachable for a majority of the responding nodes. */
   readonly silentMs: ReadonlyMap<number, number>;

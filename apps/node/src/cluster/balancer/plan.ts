@@ -12,8 +12,15 @@
  * 9. Balance the leaders, unless `LeaderPolicy` places them.
  */
 
-import { type ClusterMap, hasReplicas, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
+import {
+  type ClusterMap,
+  hasReplicas,
+  type MapNode,
+  nodeOf,
+  presentNodes,
+} from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
+import { isBlocked } from "./blocked-nodes.js";
 import { nodesNamed } from "./blocked-work.js";
 import type { ClusterFacts, Move, Plan, PlanOptions, Step } from "./facts.js";
 import { canTakeOver } from "./leader-transfers.js";
@@ -137,10 +144,14 @@ function waitForTrim([move]: readonly Move[]): Plan | undefined {
 }
 
 function waitForNodes(facts: ClusterFacts): Plan | undefined {
-  const nodes = silentNodes(facts);
-  if (nodes.length === 0) return undefined;
-  const verb = nodes.length === 1 ? "is" : "are";
-  return { type: "wait", reason: `${nodesNamed(nodes)} ${verb} not responding` };
+  const silent = silentNodes(facts).filter(({ number }) => !isBlocked(facts, number));
+  const blocked = presentNodes(facts.map).filter(({ number }) => isBlocked(facts, number));
+  const reasons: string[] = [];
+  if (silent.length > 0) {
+    reasons.push(`${nodesNamed(silent)} ${silent.length === 1 ? "is" : "are"} not responding`);
+  }
+  if (blocked.length > 0) reasons.push(`${nodesNamed(blocked)} cannot write`);
+  return reasons.length === 0 ? undefined : { type: "wait", reason: reasons.join(", and ") };
 }
 
 function waitForRoom({ blocked: [move] }: Placement): Plan | undefined {

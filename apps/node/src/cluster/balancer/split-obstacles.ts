@@ -9,7 +9,7 @@ import type { NodeReport } from "../control/node-report.js";
 export type SplitReport = Pick<
   NodeReport,
   | ("version" | "featureLevel" | "shardTroubles" | "divergent" | "shards")
-  | ("room" | "isDiskLow" | "isMemoryFull" | "writeRate" | "quorum")
+  | ("room" | "isDiskLow" | "isMemoryFull" | "writeRate" | "quorum" | "blockedMs" | "isOutgrown")
 >;
 type Reports = ReadonlyMap<number, SplitReport>;
 

@@ -72,11 +72,15 @@ export class MetaReconciler {
       await meta.change({ type: "found", map: map.current }, CALL);
       return true;
     }
+    const { outage } = this.#deps.balancer;
+    // A node that cannot write still answers heartbeats, so an overdue one must have the whole log.
+    const maxLagOf = (node: number): number => (outage.overdue.includes(node) ? 0 : MAX_LAG);
     const caughtUp = status.members
-      .filter((member) => member.recentActive && member.match + MAX_LAG >= status.lastIndex)
+      .filter(
+        ({ id, match, recentActive }) => recentActive && match + maxLagOf(id) >= status.lastIndex,
+      )
       .map(({ id }) => id);
     const { config } = status;
-    const { outage } = this.#deps.balancer;
     const changes = nextMetaChange(machine.map, { config, caughtUp: new Set(caughtUp), outage });
     if (changes === undefined) return false;
     await group.changeConfig(

@@ -77,6 +77,10 @@ export const reportSchema = z.object({
    * replica.
    */
   isFit: z.boolean().default(true),
+  /** See `RaftHost.blockedMs`. Releases up to 0.6.0 omit this. */
+  blockedMs: z.number().optional(),
+  /** Whether its replicas have outgrown its disk; see `outgrown-disk.ts`. */
+  isOutgrown: z.boolean().optional(),
   /** Whether it has reached `--max-key-memory`. */
   isMemoryFull: z.boolean().optional(),
   /**
@@ -137,6 +141,7 @@ export function troublesOf(
   replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
   keyMemory: Pick<KeyMemory, "isFull">,
   isMapForked = false,
+  isBlocked = false,
 ): readonly string[] {
   const troubles: string[] = isMapForked ? [`the cluster map ${FORKED}`] : [];
   if (host?.isShortOfSpace === true) {
@@ -148,6 +153,7 @@ export function troublesOf(
   } else if (host?.isFit === false && !isMapForked) {
     troubles.push("its disk is slow, so it leads only groups that have no other leader");
   }
+  if (isBlocked) troubles.push("it cannot write, so its replicas store nothing new");
   if (keyMemory.isFull) {
     troubles.push("its key memory is at the limit (--max-key-memory): new keys are rejected");
   }

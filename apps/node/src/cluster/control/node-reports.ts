@@ -30,6 +30,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
   readonly isDiskLow?: () => boolean;
+  readonly blockedMs?: () => number;
   readonly writeRate?: () => number | undefined;
   readonly leaders?: LeaderReporter;
   readonly keys?: DataKeys | undefined;
@@ -38,7 +39,8 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   /** The parts of a full report that come from the balancer, the auditor and the replicas. */
   readonly findings: () => Pick<
     NodeReport,
-    keyof typeof NOTHING | "quorum" | "transactions" | "room" | "keptReplicas" | "memory"
+    | keyof typeof NOTHING
+    | ("quorum" | "transactions" | "room" | "keptReplicas" | "memory" | "isOutgrown")
   >;
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
@@ -82,6 +84,7 @@ export class NodeReports {
    */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
+  readonly #blockedPeers = new Set<number>();
   readonly #writeRates = new Map<number, number>();
   /** Each peer's leader placement setting, from its last full report. */
   readonly #placements = new Map<number, LeaderPlacement>();
@@ -132,6 +135,12 @@ export class NodeReports {
     if (this.#fullPeers.size === 0) return false;
     const place = this.#deps.map.current.shards[shard];
     return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
+  }
+
+  /** Whether a node was unable to write at its last report. */
+  isBlocked(node: number): boolean {
+    const { self, blockedMs } = this.#deps;
+    return node === self ? (blockedMs?.() ?? 0) > 0 : this.#blockedPeers.has(node);
   }
 
   /** The lowest write rate that a peer asks for. Polls the peers as `hasFullPeer` does. */
@@ -232,6 +241,8 @@ export class NodeReports {
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
       wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
       this.#notePressure(peer, report);
+      if ((report.blockedMs ?? 0) > 0) this.#blockedPeers.add(peer);
+      else this.#blockedPeers.delete(peer);
       this.#keyIds.set(peer, report.keyId);
       if (kind === "all") this.#placements.set(peer, report.leaders?.placement ?? "even");
       if (report.hasAskerLeft) onLeft();
@@ -256,6 +267,7 @@ export class NodeReports {
       epoch: map.current.epoch,
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
       ...this.#pressure(),
+      blockedMs: this.#deps.blockedMs?.(),
       keyId: this.#deps.keys?.currentId,
       ...(kind === "all" ? this.#findings() : NOTHING),
       silent: kind === "all" ? this.#deps.detector.silences() : new Map(),

@@ -27,6 +27,8 @@ interface LaterParts {
   quotas(): Quotas;
   isMemoryFull(shard: number): boolean;
   onSealed(): void;
+  /** Called when a store cannot be written for lack of disk space. */
+  onDiskFull?(): void;
 }
 
 const MESSAGE_DELAYS = {
@@ -73,7 +75,7 @@ export function openReplicas(
     clones,
     open: (shard, founders) =>
       openShardReplica(later.host(), {
-        ...replicaInit(setup, shared, shard),
+        ...replicaInit(setup, shared, later, shard),
         ...(founders && { founders }),
         isMemoryFull: () => later.isMemoryFull(shard),
         refusalOf: (bytes) => later.reports().diskRefusalOf(shard, bytes),
@@ -109,6 +111,7 @@ export function divergenceMarker({ data }: ClusterSetup): (shard: number) => Pro
 function replicaInit(
   { settings, data, log, logger, failure }: ClusterSetup,
   { self, map, clusterClock, forks }: Network,
+  later: LaterParts,
   shard: number,
 ) {
   const { ports, directory } = data;
@@ -127,6 +130,7 @@ function replicaInit(
     },
     ports,
     time: clusterClock,
+    electionMs: settings.electionTimeout,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     isForked: () => forks.has(group),
     // Use only the map applied from this node's log. A peer's map may come from a forked history.
@@ -140,6 +144,7 @@ function replicaInit(
     group: { ...MESSAGE_DELAYS, ...windows, maxEntryBytes: maxEntryBytes(settings) },
     onStalled: (error: unknown) => {
       const lacksDescriptors = posixCode(error) === "BITCASK_TOO_MANY_FILES";
+      if (!lacksDescriptors) later.onDiskFull?.();
       const cause = lacksDescriptors ? "a lack of file descriptors" : "a full disk";
       logger.error({ error, shard }, `a replica is blocked by ${cause}`);
     },

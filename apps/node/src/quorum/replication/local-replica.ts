@@ -47,6 +47,7 @@ export class LocalReplica {
     return (
       this.#disk.isOpen &&
       this.#disk.failure === undefined &&
+      this.#parts.isBlocked?.() !== true &&
       this.#parts.refusal?.(0) === undefined
     );
   }

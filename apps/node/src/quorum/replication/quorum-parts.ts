@@ -25,6 +25,10 @@ export interface QuorumDeps extends EpochsDeps {
   };
   readonly openEngine: (onIndexDamage: () => void) => Promise<QuorumEngine>;
   readonly onWriteFailed: (error: unknown) => void;
+  /** See `RaftHost.watchWrite`. */
+  readonly watchWrite?: (write: Promise<unknown>) => void;
+  /** Whether this node has been unable to write for several seconds. @default false */
+  readonly isBlocked?: () => boolean;
   /** Counts a coordinated request toward the shard's load, since clients prefer its leader. */
   readonly onRequest?: (shard: number) => void;
   /** Runs before a put, on the replica that coordinates it. @throws KvError to refuse the put */

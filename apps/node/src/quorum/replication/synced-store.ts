@@ -88,6 +88,8 @@ interface SyncedStoreDeps {
   /** Runs before each batch is written. */
   readonly beforeCommit: () => Promise<void>;
   readonly onWriteFailed: (error: unknown) => void;
+  /** See `RaftHost.watchWrite`. */
+  readonly watchWrite?: (write: Promise<unknown>) => void;
 }
 
 /** A damaged store is salvaged rather than replaced, since it may have the only copy of a write. */
@@ -428,6 +430,7 @@ export class SyncedStore {
     if (batch === undefined || engine === undefined) return;
     this.#collecting = undefined;
     this.#syncing = batch;
+    this.#deps.watchWrite?.(batch.synced);
     try {
       await this.#deps.beforeCommit();
       const changes = toEngineChanges(batch, this.#deps.fence());

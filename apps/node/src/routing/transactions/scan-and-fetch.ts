@@ -32,6 +32,7 @@ import { FIRST_READ_MS, type RoutingDeps } from "../attempts.js";
 import { enqueue } from "../key-order.js";
 import type { FetchResult, Located } from "../replication.js";
 import { toKeySpan } from "../scan-range.js";
+import { readsLocally } from "../shard-routes.js";
 import { shardsOfRange } from "../shard-table.js";
 import { SharedBarriers } from "../shared-barriers.js";
 import {
@@ -126,7 +127,8 @@ export class FetchReader {
   }
 
   readonly #replicaOf = (shard: number): CurrentRows => {
-    const replica = this.#deps.view.replica(shard)?.rows;
+    const { view } = this.#deps;
+    const replica = readsLocally(view, shard) ? view.replica(shard)?.rows : undefined;
     if (replica === undefined) throw NO_REPLICA;
     return replica;
   };
