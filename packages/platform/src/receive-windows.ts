@@ -22,7 +22,7 @@ import type { Clock } from "./ports.js";
 import { yieldToEventLoop } from "./system/timers.js";
 
 const MIB = 1024 * 1024;
-const MAX_WINDOW_BYTES = 8 * MIB;
+export const MAX_WINDOW_BYTES = 8 * MIB;
 /**
  * A connection takes at most this fraction of the part of the pool that other connections do not
  * hold.

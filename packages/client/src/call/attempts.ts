@@ -183,6 +183,7 @@ export class Attempts {
     if (verdict.endpoint === "elsewhere") {
       if (this.isQuorum) context.routes.replicas.avoid(route, route.link.heardAtMs);
       else context.routes.turnedAway(this.#destination.key);
+      if (this.#destination.target === undefined) context.routes.refused(route);
     }
     const outcome = this.#outcomeWith(verdict.outcome);
     this.#last = toClientError(error, { ...verdict, outcome }, { endpoint, attempts: this.#count });
@@ -420,10 +421,10 @@ export class Attempts {
     const { routes } = this.#context;
     let route = chosen ?? (await this.#connect());
     for (let checks = 0; checks < MAX_CHECKS && this.#isInDoubt(route); checks += 1) {
-      await this.#scope.race(routes.health.check(route)).catch(() => {
+      const isFit = await this.#scope.race(routes.health.check(route)).catch(() => {
         throw this.ended("connecting");
       });
-      if (route.connection.isUp() && route.link.health === "fit") break;
+      if (isFit) break;
       route = this.#choose() ?? (await this.#connect());
     }
     routes.touch();

@@ -3,6 +3,10 @@
  *
  * A connection is *worn* when its transport asks for it to be replaced. It stays in use until the new
  * one is ready. An endpoint is *silent* if calls have waited for `SILENT_MS` without any response.
+ *
+ * A node may accept every connection and then fail its calls, as when large packets vanish. So after a
+ * lost connection, an endpoint is *on probation* until a new connection has lasted. It then counts as
+ * silent sooner, and each further loss makes the client *avoid* it for longer, if another node is fit.
  */
 import {
   type BackoffBounds,
@@ -33,6 +37,12 @@ const FIRST_CONNECT: BackoffBounds = { baseMs: 50, maxMs: 30_000 };
  */
 const SILENT_MS = 1_000;
 
+const PROBATION_SILENT_MS = 100;
+/** A probation ends when a connection of this age has an answer. */
+const PROBATION_MS = 30_000;
+/** How long an endpoint is avoided after it has lost a connection during its probation. */
+const AVOIDANCE: BackoffBounds = { baseMs: 4_000, maxMs: 60_000 };
+
 const NOT_TRIED = "not tried";
 
 /** A node that is cut off from its cluster still answers, and serves calls that need no majority. */
@@ -61,6 +71,10 @@ export class EndpointLink {
   readonly isBalanced: boolean;
   // The failures since a server last answered on this link.
   #failures = 0;
+  /** The connections that were lost since one has lasted. */
+  #losses = 0;
+  #probationEndMs = Number.POSITIVE_INFINITY;
+  #avoidUntilMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time before which this endpoint is not dialled again. */
   retryAtMs = Number.NEGATIVE_INFINITY;
   /** When a server was last heard to answer on this link, in monotonic milliseconds. */
@@ -130,6 +144,11 @@ export class EndpointLink {
     return this.#attempt !== undefined || this.#ports.clock.monotonicMs() >= this.retryAtMs;
   }
 
+  /** Whether this endpoint should be dialled only if no other node is fit. */
+  get isAvoided(): boolean {
+    return this.#losses > 1 && this.#ports.clock.monotonicMs() < this.#avoidUntilMs;
+  }
+
   /** Connects in the background, unless an attempt is in progress or the back-off forbids it. */
   connectMeanwhile(): void {
     if (this.#connection === undefined) this.#renew();
@@ -155,7 +174,8 @@ export class EndpointLink {
   isSilent(): boolean {
     if (this.#waitingSinceMs === undefined) return false;
     const nowMs = this.#ports.clock.monotonicMs();
-    if (nowMs - this.#waitingSinceMs < SILENT_MS) return false;
+    const limitMs = this.#losses > 0 ? PROBATION_SILENT_MS : SILENT_MS;
+    if (nowMs - this.#waitingSinceMs < limitMs) return false;
     if (nowMs < this.#probeAtMs) return true;
     const isFirst = this.#probeAtMs < this.#waitingSinceMs;
     this.#probeAtMs = nowMs + SILENT_MS;
@@ -167,6 +187,7 @@ export class EndpointLink {
     this.#failures = 0;
     this.#waitingSinceMs = undefined;
     this.heardAtMs = this.#ports.clock.monotonicMs();
+    if (this.heardAtMs >= this.#probationEndMs) this.#losses = 0;
   }
 
   /**
@@ -180,6 +201,7 @@ export class EndpointLink {
       return;
     }
     this.#backOff(problem);
+    this.#countLoss();
     this.#drop();
     this.#log("warn", "connection-lost", `connection lost: ${problem}`);
   }
@@ -195,6 +217,15 @@ export class EndpointLink {
     const bounds = isUnproven ? FIRST_CONNECT : RECONNECT;
     this.retryAtMs =
       this.#ports.clock.monotonicMs() + equalJitterMs(this.#ports.random, this.#failures, bounds);
+  }
+
+  #countLoss(): void {
+    const { clock, random } = this.#ports;
+    if (this.#losses > 0) {
+      this.#avoidUntilMs = clock.monotonicMs() + equalJitterMs(random, this.#losses, AVOIDANCE);
+    }
+    this.#losses += 1;
+    this.#probationEndMs = Number.POSITIVE_INFINITY;
   }
 
   /** Closes the connection and aborts an attempt to connect, permanently. */
@@ -257,6 +288,9 @@ export class EndpointLink {
       this.#connection = connection;
       this.wrongCluster = undefined;
       this.#hasConnected = true;
+      // The replacement of a worn connection continues its probation.
+      const endMs = this.#ports.clock.monotonicMs() + PROBATION_MS;
+      this.#probationEndMs = Math.min(this.#probationEndMs, endMs);
       this.#log("debug", "connected", "connected");
       return connection;
     } catch (error) {

@@ -72,7 +72,13 @@ export class EndpointPool {
   }
 
   get hasFitRoute(): boolean {
-    return this.#links.some((link) => link.health === "fit" && link.up() !== undefined);
+    return this.hasFitRouteBesides(undefined);
+  }
+
+  hasFitRouteBesides(other: EndpointLink | undefined): boolean {
+    return this.#links.some(
+      (link) => link !== other && link.health === "fit" && link.up() !== undefined,
+    );
   }
 
   /** Says why there is no connection, for the end of an error message. Empty if there is one. */
@@ -121,7 +127,7 @@ export class EndpointPool {
   routeEvenIfSilent(address: string, health: Health = "fit"): Route | undefined {
     const link = this.find(address);
     const connection = link?.up();
-    if (connection === undefined) link?.connectMeanwhile();
+    if (connection === undefined && link?.isAvoided === false) link.connectMeanwhile();
     return link?.health === health ? connection && { link, connection } : undefined;
   }
 
@@ -153,9 +159,15 @@ export class EndpointPool {
     await Promise.any(attempts).catch(nothing);
   }
 
-  /** Connects to all endpoints in the background. */
-  connectAll(): void {
-    for (const link of this.#links) if (link.up() === undefined) link.connectMeanwhile();
+  /**
+   * Connects to all endpoints in the background, to avoided ones only if no node is fit.
+   * @param refusing a link that does not count as fit, since its node has turned a call away
+   */
+  connectAll(refusing?: EndpointLink): void {
+    const hasFitRoute = this.hasFitRouteBesides(refusing);
+    for (const link of this.#links) {
+      if (link.up() === undefined && !(hasFitRoute && link.isAvoided)) link.connectMeanwhile();
+    }
   }
 
   /** Whether every endpoint has answered as a node of another cluster. */

@@ -24,6 +24,8 @@ const LATE_FACTOR = 3;
 const RECHECK_MS = 1_000;
 /** How long calls wait for a connection that replaces the last fit one. */
 const STAND_IN_MS = 500;
+/** The other nodes may be unreachable from here, so refusals make calls wait at most this often. */
+const REPLACE_INTERVAL_MS = 10_000;
 
 interface Probe {
   /** Resolves when the probe has ended or is late. */
@@ -42,6 +44,9 @@ export class NodeHealth {
   readonly #send: (route: Route) => Promise<void>;
   readonly #probes = new Map<Route["connection"], Probe>();
   #standIn: Promise<void> | undefined;
+  /** The only fit link, whose node has turned a call away, and the search for another. */
+  #replacement: { readonly link: EndpointLink; readonly ended: Promise<void> } | undefined;
+  #replaceAtMs = Number.NEGATIVE_INFINITY;
   #recheckAtMs = Number.NEGATIVE_INFINITY;
   #probeMs = 0;
   /**
@@ -59,6 +64,7 @@ export class NodeHealth {
 
   /** Whether a call has to {@link check} this route, if it trusts an answer for `trustMs`. */
   isInDoubt({ link }: Route, trustMs: number): boolean {
+    if (link === this.#replacement?.link) return true;
     if (!this.isReported) return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs >= this.#recheckAtMs) this.#recheck(link, nowMs);
@@ -66,10 +72,38 @@ export class NodeHealth {
     return nowMs - Math.max(link.heardAtMs, link.checkedAtMs) >= trustMs && this.#pool.size > 1;
   }
 
-  /** Resolves when the route is known to be fit, or others have had their time to connect. */
-  async check(route: Route): Promise<void> {
+  /**
+   * Resolves when the route is known to be fit, or others have had their time to connect.
+   * @returns whether a call should keep the route
+   */
+  async check(route: Route): Promise<boolean> {
+    if (route.link === this.#replacement?.link) return this.#replacement.ended.then(() => false);
     if (route.link.health === "fit") await this.#probe(route).verdict;
     if (route.link.health !== "fit") await this.#standIn;
+    return route.connection.isUp() && route.link.health === "fit";
+  }
+
+  /**
+   * Connects to the other nodes after this one has turned a call away. If none is connected yet,
+   * calls wait briefly for one, because this node might hold them until their deadline.
+   * @param discovery a request for the map, if one has been sent
+   */
+  refused(link: EndpointLink, discovery: Promise<void> | undefined): void {
+    const pool = this.#pool;
+    const nowMs = this.#clock.monotonicMs();
+    pool.connectAll(link);
+    const dialled = discovery?.then(() => pool.connectAll(link));
+    if (nowMs < this.#replaceAtMs || pool.hasFitRouteBesides(link)) return;
+    if (dialled === undefined && pool.size === 1) return;
+    this.#replaceAtMs = nowMs + REPLACE_INTERVAL_MS;
+    const connected = Promise.resolve(dialled).then(async () => {
+      if (!pool.hasFitRouteBesides(link)) await pool.connectFit();
+    });
+    const ended = within(this.#clock, STAND_IN_MS, connected).then(() => {
+      this.#replacement = undefined;
+      pool.turnFrom(link);
+    });
+    this.#replacement = { link, ended };
   }
 
   /** Probes a node. @returns whether it has answered and is fit */

@@ -2,15 +2,19 @@
  * What the SDK needs from grpc-js beyond its public API: a private field, and the wording of errors.
  * The version is pinned, and test/grpc-internals.test.ts fails when one of them changes.
  * The other workarounds are static/preload-grpc.cjs, which has to be a CommonJS file of its own, and
- * `@titan/platform/grpc-channel`, which the server shares.
+ * `grpc-channel` and `grpc-keepalive` of `@titan/platform`, which the server shares.
  */
 
 import type { ClientHttp2Session } from "node:http2";
 import { allowPingsWhileDraining, type ReceiveWindows } from "@titan/platform";
 import { subchannelsOf } from "@titan/platform/grpc-channel";
+import { adaptKeepalive } from "@titan/platform/grpc-keepalive";
 import { warnOnce } from "@titan/platform/portable-checks";
 import type { Channel } from "nice-grpc";
 import { Status } from "nice-grpc-common";
+import type { Uploads } from "./uploads.js";
+
+export { answerPingsByData } from "@titan/platform/grpc-keepalive";
 
 /**
  * The messages of grpc-js for calls that no server has begun: there was no connection to send or
@@ -35,14 +39,6 @@ export const ANSWER_TOO_LARGE = /^Received message .*larger than/;
 export const BODY_TOO_LARGE = /HTTP status code 413/;
 
 /**
- * How much received data counts as the answer to a ping. A few small responses must not hide that
- * the server receives nothing.
- */
-const PING_ANSWER_BYTES = 64 * 1024;
-
-type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) => void;
-
-/**
  * Keeps the keepalive of a ready channel from dropping the calls that a GOAWAY allows to finish.
  * grpc-js has no public way to the HTTP/2 session. If it is not found, the process gets one warning.
  */
@@ -57,44 +53,26 @@ export function keepAliveWhileDraining(channel: Channel): void {
   );
 }
 
-/** Lets `windows` size the receive window of a ready channel, which grpc-js keeps fixed. */
-export function adaptWindow(channel: Channel, windows: ReceiveWindows): void {
+/** Adapts the receive window and the keepalive of a ready channel, which grpc-js keeps fixed. */
+export function adaptToLink(
+  channel: Channel,
+  windows: ReceiveWindows,
+  uploads: Uploads,
+  keepaliveTimeoutMs: number,
+): void {
   for (const session of sessionsOf(channel)) {
     const request = session.request.bind(session);
-    const onData = answerPingsByData(session);
+    const onData = adaptKeepalive(session, {
+      timeoutMs: keepaliveTimeoutMs,
+      unansweredBytes: () => uploads.unansweredBytes,
+    });
     session.request = (headers, options) => {
       const stream = request(headers, options);
       windows.add(stream, onData);
+      uploads.add(stream);
       return stream;
     };
   }
-}
-
-/**
- * On a slow link, the answer to a keepalive waits behind a window of responses, and grpc-js would
- * drop the connection while they arrive. So a ping also counts as answered by enough data.
- * @returns the function to call with the size of all data that arrives
- */
-export function answerPingsByData(session: ClientHttp2Session): (bytes: number) => void {
-  allowPingsWhileDraining(session);
-  const ping = session.ping.bind(session);
-  let latest: { missingBytes: number; readonly answer: PingCallback } | undefined;
-  session.ping = ((callback: PingCallback): boolean => {
-    let isAnswered = false;
-    const answer: PingCallback = (...result) => {
-      if (!isAnswered) callback(...result);
-      isAnswered = true;
-    };
-    latest = { missingBytes: PING_ANSWER_BYTES, answer };
-    return ping(answer);
-  }) as ClientHttp2Session["ping"];
-  return (bytes) => {
-    if (latest === undefined) return;
-    latest.missingBytes -= bytes;
-    if (latest.missingBytes > 0) return;
-    latest.answer(null, 0, Buffer.alloc(0));
-    latest = undefined;
-  };
 }
 
 /**

@@ -47,7 +47,7 @@ import {
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
-import { adaptWindow, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
+import { adaptToLink, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
 import {
   isSmall,
   Pipeline,
@@ -55,6 +55,7 @@ import {
   type PipelinedCall,
   UseUnaryCall,
 } from "./pipeline.js";
+import { Uploads } from "./uploads.js";
 import { WatchStream } from "./watch-stream.js";
 
 export interface GrpcTransportOptions {
@@ -87,7 +88,7 @@ const WINDOW_POOL_BYTES = 48 * 1024 * 1024;
 /** With a lower limit, one large frame of answers could break the stream for all its calls. */
 const MIN_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
 
-/** Milliseconds that an answer to a keepalive probe may take. */
+/** Milliseconds that an answer to a keepalive probe may take, if no upload is ahead of it. */
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
 /**
@@ -160,12 +161,14 @@ async function openConnection(
     // Nodes are on an internal network, for which `http_proxy` is not meant.
     "grpc.enable_http_proxy": 0,
   });
-  const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
+  const uploads = new Uploads();
+  const deps = { ...options, uploads };
+  const connection = new GrpcConnection(channel, deps, new ConnectionCredentials(credentials));
   try {
     await untilUp(channel, signal);
     stopConnecting(channel);
     if (isReady(channel)) keepAliveWhileDraining(channel);
-    adaptWindow(channel, options.windows);
+    adaptToLink(channel, options.windows, uploads, KEEPALIVE_TIMEOUT_MS);
     return connection;
   } catch (error) {
     const problem = signal.aborted ? error : await connection.explainRefusal(signal);

@@ -5,6 +5,7 @@
  *
  * An *outlet* tracks the response bytes that a client has not yet read (`outlet.ts`).
  */
+import type { Http2Stream } from "node:http2";
 import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
 import { isError, type ReceiveWindows } from "@titan/platform";
 import type { CallBatch } from "../../calls/rpc/call-batch.js";
@@ -29,6 +30,8 @@ export interface GrpcCallDeps {
   readonly routes: ReadonlyMap<string, Route>;
   readonly bounds: RequestBounds;
   readonly windows?: ReceiveWindows;
+  /** Adapts the keepalive of a stream's connection. @returns what to tell of the data that arrives */
+  readonly keepAlive?: (stream: Http2Stream) => ((bytes: number) => void) | undefined;
   readonly batch: CallBatch;
   /** The outlets of the open streams, keyed by the value of their {@link OUTLET_HEADER}. */
   readonly outlets: Map<string, Outlet>;
@@ -80,7 +83,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
     this.#route = deps.routes.get(path);
     this.#isRequestStream = requestStream;
     this.#internals = new CallInternals(call, this);
-    deps.windows?.add(this.#internals.stream);
+    deps.windows?.add(this.#internals.stream, deps.keepAlive?.(this.#internals.stream));
     this.method = this.#route?.method as MethodName;
     this.peer = call.getPeer();
     const leftMs = Number(call.getDeadline()) - Date.now();

@@ -4,6 +4,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isIP, type Socket } from "node:net";
 import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
 import { type ReceiveWindows, reasonOf } from "@titan/platform";
+import { adaptKeepalive } from "@titan/platform/grpc-keepalive";
 import { HealthDefinition, type Methods, SERVICES } from "@titan/proto";
 import { type CallContext, createServer, type Server } from "nice-grpc";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
@@ -49,7 +50,7 @@ interface ListenDeps {
   readonly extra: ExtraServices | undefined;
 }
 
-/** A peer that answers no ping for this long is gone, and its calls are freed. */
+/** A peer that answers no ping in time is gone, and its calls are freed. */
 const KEEPALIVE_INTERVAL_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 
@@ -69,6 +70,8 @@ export async function listenGrpc(
     routes,
     bounds: await requestBounds(uploads, settings.requestTimeout, messageBytes),
     windows,
+    keepAlive: ({ session }) =>
+      session && adaptKeepalive(session, { timeoutMs: KEEPALIVE_TIMEOUT_MS }),
     batch: new CallBatch(),
     outlets: new Map(),
     refusalOf: (path, peer) => secure?.refusalOf(path, peer) ?? surplus.refusalOf(path, peer),
