@@ -4,11 +4,19 @@
  */
 
 import { compareIds, type ResolvedNode } from "./ring-node.js";
+import { sharesOf, zoneOf, zoneSharesOf } from "./shares.js";
+
+interface Bounds {
+  readonly most: number;
+  readonly least: number;
+}
 
 interface Load {
   readonly node: ResolvedNode;
-  readonly most: number;
-  readonly least: number;
+  /** The bounds around the node's share by weight, which the zones may not allow. */
+  readonly byWeight: Bounds;
+  /** The bounds that moves aim for: `byWeight`, except during {@link Loads.shareZones}. */
+  bounds: Bounds;
   readonly shards: Set<number>;
   /** The sum of those shards' sizes. */
   size: number;
@@ -18,6 +26,9 @@ export class Loads {
   readonly shards: number;
   readonly #wanted: number;
   readonly #sizes: readonly number[];
+  readonly #total: number;
+  readonly #loadFactor: number;
+  #moves = 0;
   readonly #loads: ReadonlyMap<string, Load>;
   /** Replicas by shard. Invariant: different nodes, at most `wanted`, and zones used evenly. */
   readonly #replicas: ResolvedNode[][];
@@ -34,16 +45,15 @@ export class Loads {
     const total = sizes.reduce((sum, size) => sum + size, 0);
     this.shards = sizes.length;
     this.#sizes = sizes;
+    this.#total = total;
+    this.#loadFactor = loadFactor;
     this.#wanted = wanted;
     this.#replicas = sizes.map(() => []);
     const shares = sharesOf(nodes, total * wanted, total);
     this.#loads = new Map(
       nodes.map((node, at) => {
-        const share = shares[at] as number;
-        // A node cannot have a shard twice, whatever its weight.
-        const most = Math.min(total, Math.ceil(share * loadFactor - ROUNDING));
-        const least = Math.floor(share / loadFactor + ROUNDING);
-        return [node.id, { node, most, least, shards: new Set(), size: 0 }];
+        const bounds = this.#boundsAround(shares[at] as number);
+        return [node.id, { node, byWeight: bounds, bounds, shards: new Set(), size: 0 }];
       }),
     );
   }
@@ -57,13 +67,13 @@ export class Loads {
   }
 
   hasRoom(shard: number, node: ResolvedNode): boolean {
-    const { size, most } = this.#of(node);
-    return size + this.#sizeOf(shard) <= most;
+    const { size, bounds } = this.#of(node);
+    return size + this.#sizeOf(shard) <= bounds.most;
   }
 
   isLow(node: ResolvedNode): boolean {
-    const { size, least } = this.#of(node);
-    return size < least;
+    const { size, bounds } = this.#of(node);
+    return size < bounds.least;
   }
 
   /** Whether `node` may take `shard`, in place of `without` if given, with zones still even. */
@@ -100,7 +110,7 @@ export class Loads {
    * @returns whether that could be done
    */
   makeRoom(shard: number, allowed: readonly ResolvedNode[]): boolean {
-    const withRoom = [...this.#loads.values()].filter((load) => load.size < load.most);
+    const withRoom = [...this.#loads.values()].filter((load) => load.size < load.bounds.most);
     for (const full of allowed) {
       for (const other of this.#of(full).shards) {
         if (this.#sizeOf(other) < this.#sizeOf(shard)) continue;
@@ -123,15 +133,40 @@ export class Loads {
     );
   }
 
+  /** Moves shards so that the nodes come closer to their bounds. */
+  balance(): void {
+    this.#lowerHigh();
+    this.#raiseLow();
+  }
+
+  /**
+   * Evens out nodes whose zones keep them from their shares by weight. These moves take no node
+   * further from that share and fill none beyond the giver, so `balance` never undoes them. It may
+   * find further moves after them, so the two alternate until neither finds one.
+   */
+  shareZones(): void {
+    const loads = [...this.#loads.values()];
+    const nodes = loads.map(({ node }) => node);
+    const shares = zoneSharesOf(nodes, this.#wanted, this.#total);
+    if (shares === undefined) return;
+    for (let movesBefore = -1; movesBefore < this.#moves; ) {
+      movesBefore = this.#moves;
+      for (const load of loads) load.bounds = this.#boundsAround(shares.get(load.node) as number);
+      this.balance();
+      for (const load of loads) load.bounds = load.byWeight;
+      this.balance();
+    }
+  }
+
   /** Moves shards off nodes above their maximum, first to nodes below their minimum. */
-  lowerHigh(): void {
+  #lowerHigh(): void {
     for (const most of ["least", "most"] as const) {
       for (const high of this.#loads.values()) {
         for (const shard of [...high.shards].toReversed()) {
-          if (high.size <= high.most) break;
+          if (high.size <= high.bounds.most) break;
           const takers = [...this.#loads.values()].filter(
             (load) =>
-              load.size < load[most] &&
+              load.size < load.bounds[most] &&
               this.#helps(shard, high, load) &&
               this.isAllowed(shard, load.node, high.node),
           );
@@ -143,11 +178,11 @@ export class Loads {
   }
 
   /** Moves shards to nodes below their minimum, from those with the most for their weight. */
-  raiseLow(): void {
+  #raiseLow(): void {
     for (const low of this.#loads.values()) {
-      while (low.size < low.least) {
+      while (low.size < low.bounds.least) {
         const givers = [...this.#loads.values()]
-          .filter(({ node, size, least }) => node !== low.node && size > least)
+          .filter(({ node, size, bounds }) => node !== low.node && size > bounds.least)
           .toSorted(
             (a, b) =>
               this.#fullness(b.node) - this.#fullness(a.node) || compareIds(a.node.id, b.node.id),
@@ -174,7 +209,19 @@ export class Loads {
   /** Whether a move brings two nodes closer to their bounds. A large shard may overshoot them. */
   #helps(shard: number, from: Load, to: Load): boolean {
     const size = this.#sizeOf(shard);
-    return excess(from, -size) + excess(to, size) < excess(from, 0) + excess(to, 0);
+    const change = (bounds: "bounds" | "byWeight"): number =>
+      excessChange(from.size, -size, from[bounds]) + excessChange(to.size, size, to[bounds]);
+    if (change("bounds") >= 0) return false;
+    if (from.bounds === from.byWeight) return true;
+    return (
+      change("byWeight") <= 0 && (to.size + size) / to.node.weight <= this.#fullness(from.node)
+    );
+  }
+
+  #boundsAround(share: number): Bounds {
+    // A node cannot have a shard twice, whatever its weight.
+    const most = Math.min(this.#total, Math.ceil(share * this.#loadFactor - ROUNDING));
+    return { most, least: Math.floor(share / this.#loadFactor + ROUNDING) };
   }
 
   #sizeOf(shard: number): number {
@@ -184,6 +231,7 @@ export class Loads {
   #move(shard: number, from: ResolvedNode, to: ResolvedNode): void {
     const replicas = this.#replicasOf(shard);
     replicas[replicas.indexOf(from)] = to;
+    this.#moves += 1;
     this.#of(from).shards.delete(shard);
     this.#of(from).size -= this.#sizeOf(shard);
     this.#of(to).shards.add(shard);
@@ -209,30 +257,8 @@ export class Loads {
  */
 const ROUNDING = 1e-9;
 
-/** How far a node would be outside its bounds after a change of its size. */
-function excess({ size, least, most }: Load, change: number): number {
-  return Math.max(0, size + change - most, least - size - change);
-}
-
-/** A node's failure domain: its zone, or the node itself if it has none. */
-function zoneOf({ id, zone }: ResolvedNode): string {
-  return zone === undefined ? `node\0${id}` : `zone\0${zone}`;
-}
-
-/** Each node's share by weight. A share is capped at `most`, and the excess goes to the others. */
-function sharesOf(nodes: readonly ResolvedNode[], total: number, most: number): number[] {
-  const shares = nodes.map(() => 0);
-  let open = nodes.map((node, at) => ({ weight: node.weight, at }));
-  let rest = total;
-  while (open.length > 0) {
-    const weights = open.reduce((sum, { weight }) => sum + weight, 0);
-    const capped = open.filter(({ weight }) => (rest * weight) / weights >= most);
-    const full = capped.length === 0 ? open : capped;
-    for (const { weight, at } of full) {
-      shares[at] = capped.length === 0 ? (rest * weight) / weights : most;
-    }
-    rest -= capped.length * most;
-    open = open.filter((one) => !full.includes(one));
-  }
-  return shares;
+/** How much further outside its bounds a node would be after a change of its size. */
+function excessChange(size: number, change: number, { least, most }: Bounds): number {
+  const excess = (load: number): number => Math.max(0, load - most, least - load);
+  return excess(size + change) - excess(size);
 }

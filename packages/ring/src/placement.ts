@@ -4,7 +4,8 @@
  * 1. a shard's replicas are on different nodes, as many as there are, up to `replicas`;
  * 2. no zone has two replicas of a shard as long as there is a zone without one;
  * 3. no node has more than `loadFactor` times its share, rounded up, nor less than its share by
- *    `loadFactor`, rounded down, where 1 and 2 leave a choice;
+ *    `loadFactor`, rounded down, where 1 and 2 leave a choice. Shares follow the weights, and with
+ *    `zoneShares` also what 2 leaves to each zone;
  * 4. what was placed before stays where it is, where 1 to 3 leave a choice;
  * 5. else a shard goes where the ring puts it (Mirrokni et al., "Consistent hashing with bounded
  *    loads", 2016: clockwise, past nodes that are full);
@@ -40,9 +41,21 @@ export interface PlacementOptions {
   readonly sizes?: readonly number[] | undefined;
   /** Where replicas are now. Nodes that the ring does not have are ignored. @default nowhere */
   readonly previous?: Placement | undefined;
+  /**
+   * Divides the replicas among the zones first, and then by weight within each. Without it, equal
+   * nodes can have very different loads if the zones differ in size. @default false
+   */
+  readonly zoneShares?: boolean | undefined;
 }
 
-const OPTIONS: readonly string[] = ["shards", "replicas", "loadFactor", "sizes", "previous"];
+const OPTIONS: readonly string[] = [
+  "shards",
+  "replicas",
+  "loadFactor",
+  "sizes",
+  "previous",
+  "zoneShares",
+];
 const DEFAULT_LOAD_FACTOR = 1.1;
 
 /**
@@ -53,11 +66,12 @@ const DEFAULT_LOAD_FACTOR = 1.1;
 export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   checkRing("ring", ring);
   checkOptions(options, OPTIONS, "placeShards()");
-  const { shards, replicas, previous } = options;
+  const { shards, replicas, previous, zoneShares = false } = options;
   const loadFactor = fromNumeric("loadFactor", options.loadFactor ?? DEFAULT_LOAD_FACTOR);
   checkCount("shards", shards, 65_536);
   checkCount("replicas", replicas, 100);
   checkNumber("loadFactor", loadFactor, 1, 10);
+  if (typeof zoneShares !== "boolean") throw wrongType("zoneShares", "true or false", zoneShares);
   if (previous !== undefined) checkPlacement("previous", previous);
   if (ring.nodes.length === 0) throw new RangeError("cannot place shards on a ring without nodes");
   if (previous !== undefined && previous.length !== shards) {
@@ -69,8 +83,8 @@ export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   const loads = new Loads(ring.nodes, { sizes, wanted, loadFactor });
   if (previous !== undefined) keep(previous, ring, loads);
   fill(ring, loads, previous !== undefined);
-  loads.lowerHigh();
-  loads.raiseLow();
+  loads.balance();
+  if (zoneShares) loads.shareZones();
   return assignLeaders(loads.placement(), ring.nodes, previous, sizes);
 }
 
