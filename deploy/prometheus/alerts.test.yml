@@ -270,6 +270,36 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: titan_process_start_time_seconds{job="titan-healthy", instance="n1"}
+        values: 100+0x3 400+0x86
+      - series: titan_process_start_time_seconds{job="titan", instance="n1"}
+        values: 100+60x90
+    alert_rule_test:
+      - alertname: TitanNodeRestarting
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 keeps restarting.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannoderestarting
+
+  - interval: 1m
+    input_series:
+      - series: titan_disk_blocked_seconds{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_disk_blocked_seconds{job="titan", instance="n1"}
+        values: 5+60x90
+    alert_rule_test:
+      - alertname: TitanDiskBlocked
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot write to its disk.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskblocked
+
+  - interval: 1m
+    input_series:
       - series: titan_disk_full{job="titan-healthy", instance="n1"}
         values: 0+0x90
       - series: titan_disk_full{job="titan", instance="n1"}

@@ -32,6 +32,13 @@ groups:
           summary: "{{ $labels.instance }} runs but is not ready."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannodenotready
 
+      - alert: TitanNodeRestarting
+        expr: changes(titan_process_start_time_seconds[30m]) >= 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannoderestarting
+
       - alert: TitanNoLeader
         expr: max by (cluster, namespace, job, shard) (titan_shard_has_leader) == 0
         for: 1m
@@ -182,6 +189,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk is full."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskfull
+
+      - alert: TitanDiskBlocked
+        expr: titan_disk_blocked_seconds > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its disk."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskblocked
 
       - alert: TitanDiskSlow
         expr: |

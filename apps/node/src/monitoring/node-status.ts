@@ -86,7 +86,10 @@ export class NodeStatus {
     const cluster = this.#deps.cluster();
     const own = await this.#ownStatus();
     if (cluster === undefined) return own;
-    const [status, standby] = await Promise.all([toClusterStatus(cluster), standbyStatus(cluster)]);
+    const [status, standby] = await Promise.all([
+      toClusterStatus(cluster, this.#deps.settings.heartbeatInterval),
+      standbyStatus(cluster),
+    ]);
     return { ...own, cluster: { ...status, ...standby } };
   }
 

@@ -45,6 +45,7 @@ import {
 } from "./node-checks.js";
 import { checkQuorum } from "./quorum-checks.js";
 import { checkDivergence, checkLag, checkLeaders, checkReplicas } from "./shard-checks.js";
+import { checkRoundTrips, checkStarved } from "./speed-checks.js";
 import { checkStandby } from "./standby-checks.js";
 import { checkContention, checkTransactions } from "./transaction-checks.js";
 
@@ -142,6 +143,8 @@ function checkCluster(
     ...checkNodes(views, cluster),
     ...checkLookups(views),
     ...checkTroubles(cluster),
+    ...checkStarved(cluster),
+    ...checkRoundTrips(views),
     ...checkKeptReplicas(cluster),
     ...checkMaps(
       views.filter(({ nodeId }) => !hasForkedMap(nodeId, cluster)),

@@ -79,6 +79,8 @@ export const reportSchema = z.object({
   isFit: z.boolean().default(true),
   /** See `RaftHost.blockedMs`. Releases up to 0.6.0 omit this. */
   blockedMs: z.number().optional(),
+  /** See `starvation.ts`. */
+  isStarved: z.boolean().optional(),
   /** Whether its replicas have outgrown its disk; see `outgrown-disk.ts`. */
   isOutgrown: z.boolean().optional(),
   /** Whether it has reached `--max-key-memory`. */

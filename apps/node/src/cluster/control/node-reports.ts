@@ -27,6 +27,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly detector: { silences(): NodeReport["silent"] };
+  readonly starvation?: { readonly isStarved: boolean };
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
   readonly isDiskLow?: () => boolean;
@@ -66,6 +67,8 @@ const ASK_MS = 1_000;
  * removal.
  */
 const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
+/** How many round trips to a peer must be slow, so that one delayed answer does not count. */
+const SLOW_ROUND_TRIPS = 3;
 const FIRST_ROUNDS = 5;
 const LONG_SILENCE_MS = 25_000;
 
@@ -228,6 +231,25 @@ export class NodeReports {
     return reports;
   }
 
+  /** Measures the round trip to each peer, and returns those that exceed `limitMs`, by number. */
+  async slowRoundTrips(limitMs: number): Promise<ReadonlyMap<number, number>> {
+    const { clock, askMs = ASK_MS } = this.#deps;
+    const endMs = clock.monotonicMs() + askMs;
+    const slow = new Map<number, number>();
+    const measure = async (peer: number): Promise<void> => {
+      let leastMs = Infinity;
+      for (let count = 0; count < SLOW_ROUND_TRIPS && clock.monotonicMs() < endMs; count += 1) {
+        const fromMs = clock.monotonicMs();
+        if ((await this.ask(peer, "clock")) === undefined) return;
+        leastMs = Math.min(leastMs, clock.monotonicMs() - fromMs);
+        if (leastMs <= limitMs) return;
+      }
+      slow.set(peer, Math.ceil(leastMs));
+    };
+    await Promise.all(this.#others().map(measure));
+    return slow;
+  }
+
   /** @returns undefined when the peer does not answer, or its answer is malformed */
   async ask(peer: number, kind: ReportKind): Promise<NodeReport | undefined> {
     const { calls, clock, clusterClock, wallClocks, onLeft } = this.#deps;
@@ -268,6 +290,7 @@ export class NodeReports {
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
       ...this.#pressure(),
       blockedMs: this.#deps.blockedMs?.(),
+      isStarved: this.#deps.starvation?.isStarved,
       keyId: this.#deps.keys?.currentId,
       ...(kind === "all" ? this.#findings() : NOTHING),
       silent: kind === "all" ? this.#deps.detector.silences() : new Map(),

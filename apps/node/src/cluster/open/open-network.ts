@@ -12,6 +12,7 @@ import type { PeerNetwork } from "../../peer/peer-network.js";
 import type { Cluster } from "../admin/cluster.js";
 import { FailureDetector } from "../control/gossip/failure-detector.js";
 import { restPolicy } from "../control/large-cluster.js";
+import { Starvation } from "../control/starvation.js";
 import { Forks } from "../integrity/forks.js";
 import { PeerAddresses } from "../join/peer-addresses.js";
 import { PeerFinder } from "../join/peer-finder.js";
@@ -25,6 +26,7 @@ export interface Network
   readonly map: MapSource;
   readonly forks: Forks;
   readonly finder: PeerFinder;
+  readonly starvation: Starvation;
   readonly placement: Settings["leaderPlacement"];
 }
 
@@ -73,7 +75,7 @@ export async function openNetwork(
   const placement = settings.leaderPlacement;
   const forks = new Forks(data.directory, map, loggerOf(logger, "integrity"));
   const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };
-  return { ...shared, addresses, finder };
+  return { ...shared, addresses, finder, starvation: new Starvation(clock) };
 }
 
 async function openClock({ settings, data, logger }: ClusterSetup): Promise<ClusterClock> {

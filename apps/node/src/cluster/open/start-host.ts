@@ -18,7 +18,7 @@ const LATE_MS = 1_000;
 
 export async function startHost(
   { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
-  { calls: { transport }, replicas, forks, map }: Network & Storage,
+  { calls: { transport }, replicas, forks, map, starvation }: Network & Storage,
   onFreeBytes: (bytes: number) => void,
 ): Promise<RaftHost> {
   const { directory } = data;
@@ -39,6 +39,7 @@ export async function startHost(
     return bytes;
   };
   const handlers = {
+    onStall: (lateMs: number) => starvation.notePause(lateMs),
     onLogFailed: (error: unknown) => failure.fail(error),
     onGroupFailed: (group: number, error: unknown) => {
       const isNewFork = forks.noteFailure(group, error);
@@ -79,7 +80,7 @@ export async function startHost(
 /** Logs the events of Raft. */
 function hostObserver(
   logger: Logger,
-  handlers: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed">>,
+  handlers: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed" | "onStall">>,
   metrics: HostObserver = {},
 ): HostObserver {
   return {
@@ -119,6 +120,7 @@ function hostObserver(
       else logger.info({}, "the disk is responding again");
     },
     onStall: (lateMs) => {
+      handlers.onStall(lateMs);
       if (lateMs >= LATE_MS) logger.warn({ lateMs: Math.round(lateMs) }, "this process was paused");
     },
     onSnapshotFailed: (group, error) => {

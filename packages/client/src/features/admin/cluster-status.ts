@@ -245,6 +245,10 @@ export interface ClusterNodeStatus {
   readonly machineMemoryBytes?: number | undefined;
   /** Whether the node votes on the cluster map. Earlier releases leave it out. */
   readonly metaVoter?: boolean | undefined;
+  /** The round trip from the node that reports, if it is longer than `--heartbeat-interval`. */
+  readonly slowRoundTripMs?: number | undefined;
+  /** Set if the node's process has not run for most of the last seconds. */
+  readonly starved?: boolean | undefined;
   /** Describes a recent slow or failed lookup of this node's host by the node that reports. */
   readonly dnsProblem?: string | undefined;
   /** The node's part of all quorum keyspaces, if there are any and it answered. */

@@ -436,7 +436,15 @@ export interface NodeStatus {
     | number
     | undefined;
   /** Whether it votes in the meta group, as the responding node sees it. */
-  metaVoter?: boolean | undefined;
+  metaVoter?:
+    | boolean
+    | undefined;
+  /** The round trip from the responding node, if even the quickest of several exceeded its --heartbeat-interval. */
+  slowRoundTripMs?:
+    | number
+    | undefined;
+  /** Set if its process has not run for most of the last seconds. */
+  starved?: boolean | undefined;
 }
 
 /** A node's part in transactions. */

@@ -2234,6 +2234,8 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.maxMemoryBytes != null) { $w.uint64(160, $m.maxMemoryBytes); }
   if ($m.machineMemoryBytes != null) { $w.uint64(168, $m.machineMemoryBytes); }
   if ($m.metaVoter != null) { $w.bool(176, $m.metaVoter); }
+  if ($m.slowRoundTripMs != null) { $w.uint32(184, $m.slowRoundTripMs); }
+  if ($m.starved != null) { $w.bool(192, $m.starved); }
 }
 
 function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
@@ -2255,6 +2257,8 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let maxMemoryBytes: cluster.NodeStatus["maxMemoryBytes"] = undefined;
   let machineMemoryBytes: cluster.NodeStatus["machineMemoryBytes"] = undefined;
   let metaVoter: cluster.NodeStatus["metaVoter"] = undefined;
+  let slowRoundTripMs: cluster.NodeStatus["slowRoundTripMs"] = undefined;
+  let starved: cluster.NodeStatus["starved"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2312,12 +2316,18 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 176:
         metaVoter = $r.bool();
         break;
+      case 184:
+        slowRoundTripMs = $r.uint32();
+        break;
+      case 192:
+        starved = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas, dnsProblem, maxMemoryBytes, machineMemoryBytes, metaVoter };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas, dnsProblem, maxMemoryBytes, machineMemoryBytes, metaVoter, slowRoundTripMs, starved };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -2340,6 +2350,8 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     maxMemoryBytes: $m.maxMemoryBytes ?? undefined,
     machineMemoryBytes: $m.machineMemoryBytes ?? undefined,
     metaVoter: $m.metaVoter ?? undefined,
+    slowRoundTripMs: $m.slowRoundTripMs ?? undefined,
+    starved: $m.starved ?? undefined,
   };
 }
 

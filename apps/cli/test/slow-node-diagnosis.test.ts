@@ -1,0 +1,40 @@
+/** `titan doctor` names nodes that answer but do not work. */
+import { diagnose, judgedForRestart } from "@titan/client/doctor";
+import { expect, test } from "vitest";
+import { answerOf, withNodes } from "./cluster-of-three.js";
+
+const SLOW = { slowRoundTripMs: 620 };
+
+test("a node that cannot write is a warning that keeps --wait waiting", () => {
+  const troubles = ["it cannot write, so its replicas store nothing new"];
+  const found = diagnose([answerOf("n1", withNodes({ n3: { troubles } }))]);
+  expect(found.causes).toMatchObject([{ severity: "warning", meaning: `n3: ${troubles[0]}.` }]);
+  expect(judgedForRestart(found).counts.problem).toBe(1);
+});
+
+test("slow links that all end at one node name that node, and delay no restart", () => {
+  const found = diagnose([
+    answerOf("n1", withNodes({ n3: SLOW })),
+    answerOf("n3", withNodes({ n1: SLOW, n2: SLOW })),
+  ]);
+  expect(found.counts.problem).toBe(0);
+  expect(judgedForRestart(found).causes).toMatchObject([
+    { severity: "warning", meaning: expect.stringMatching(/between n3 and other nodes .* 620 ms/) },
+  ]);
+});
+
+test("one slow link names both of its ends", () => {
+  const found = diagnose([
+    answerOf("n1", withNodes({ n3: SLOW })),
+    answerOf("n3", withNodes({ n1: SLOW })),
+  ]);
+  expect(found.causes).toMatchObject([{ meaning: expect.stringContaining("between n1 and n3") }]);
+});
+
+test("a starved process is the cause of its slow round trips", () => {
+  const cluster = withNodes({ n3: { ...SLOW, starved: true } });
+  const found = judgedForRestart(diagnose([answerOf("n1", cluster), answerOf("n2", cluster)]));
+  expect(found.causes).toMatchObject([
+    { severity: "warning", meaning: "n3: its process is paused most of the time.", effects: [{}] },
+  ]);
+});
