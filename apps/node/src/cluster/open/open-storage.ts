@@ -15,6 +15,7 @@ import { LeaderReporter } from "../control/leader-report.js";
 import type { MetaGroup } from "../control/meta-group.js";
 import { type NodeReport, roomOf, shardTroublesOf, troublesOf } from "../control/node-report.js";
 import { NodeReports } from "../control/node-reports.js";
+import { OutgrownDisk } from "../control/outgrown-disk.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
 import { TransactionReporter } from "../control/transaction-report.js";
 import { quorumLimits } from "../limits/quorum-limits.js";
@@ -44,24 +45,23 @@ interface StorageDeps {
 
 export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageDeps): Storage {
   const { settings, data, logger, onLeft } = setup;
-  const { map, finder } = shared;
   const { clock } = data.ports;
   const isMemoryFull = (shard: number): boolean => keyMemory.isFull || reports.hasFullPeer(shard);
   const isDiskLow = (): boolean => deps.host()?.status().isShortOfSpace ?? false;
+  const blockedMs = (): number => deps.host()?.blockedMs ?? 0;
+  const outgrown = new OutgrownDisk(settings.replaceAfter === 0 ? Infinity : settings.replaceAfter);
   const limits = quorumLimits({
     clock,
     quotas: () => quotas,
     isMemoryFull: (storeKey) => isMemoryFull(quorum.placement.of(storeKey).shard),
     isDiskLow,
   });
-  const onRequest = (shard: number): void => {
-    const replica = replicas.replica(shard);
-    if (replica !== undefined) replica.requests += 1;
-  };
   const opened: OpenQuorum = openQuorum(setup, {
     ...shared,
     ...limits,
-    onRequest,
+    onRequest: (shard) => countRequest(replicas.replica(shard)),
+    watchWrite: (write) => deps.host()?.watchWrite(write),
+    isBlocked: () => blockedMs() > 0,
     meta: deps.meta,
   });
   const { quorum } = opened;
@@ -71,6 +71,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     quotas: () => quotas,
     isMemoryFull,
     onSealed: deps.onSealed,
+    onDiskFull: () => outgrown.noteLackOfSpace(),
   });
   const hasDiskIndex = data.shard.store?.index === "disk";
   const stores = () =>
@@ -78,6 +79,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
       ? []
       : [...replicas.replicas().map(({ split }) => split.memoryUse()), quorum.store.stats()];
   const keyMemory: KeyMemory = new KeyMemory(clock, stores, data.memory.keyBytes);
+  const limitedMemory = hasDiskIndex ? undefined : keyMemory;
   const askMs = askTimeoutOf(settings.electionTimeout);
   const quorumUsage = new QuorumUsage(quorum);
   const quotas: Quotas = new Quotas({ ...shared, replicas, quorumUsage, askMs });
@@ -89,23 +91,20 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     shards: () => replicas.replicas().map((replica) => statusOf(replica, opened.repair)),
     isMemoryFull: () => keyMemory.isFull,
     isDiskLow,
+    blockedMs,
     writeRate: () => memory.writeRate,
     keys: data.keys,
     askMs,
     findings: () => ({
-      ...findingsOf(deps, map, replicas, keyMemory),
+      ...findingsOf(deps, shared.map, replicas, keyMemory),
       memory: { maxBytes: data.memory.maxBytes, machineBytes: totalmem() },
       quorum: quorumReportOf(quorum, opened.repair),
       transactions: transactions.report(),
-      room: roomOf(
-        deps.freeBytes(),
-        settings,
-        hasDiskIndex ? undefined : keyMemory,
-        quorum.store.stats()?.liveBytes,
-      ),
+      isOutgrown: isOutgrown(outgrown, deps, data.log, replicas, quorum),
+      room: roomOf(deps.freeBytes(), settings, limitedMemory, quorum.store.stats()?.liveBytes),
     }),
     onLeft,
-    onSilence: () => finder.look(),
+    onSilence: () => shared.finder.look(),
   });
   const memory: Cluster["memory"] = createGovernor(data, reports, logger);
   return { ...opened, replicas, clones, reports, leaders, keyMemory, memory, quotas, transactions };
@@ -121,10 +120,11 @@ function findingsOf(
   const { balancer, divergent } = deps.workerFindings();
   const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
   const shardTroubles = shardTroublesOf(replicas);
+  const isBlocked = (deps.host()?.blockedMs ?? 0) > 0;
   return {
     balancer,
     shardTroubles: shardTroubles.length > 0 ? shardTroubles : undefined,
-    troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked),
+    troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked, isBlocked),
     keptReplicas: kept.join(", ") || undefined,
     isFit: (deps.host()?.status().isFit ?? true) && replicas.canAllLead,
     divergent,
@@ -132,6 +132,27 @@ function findingsOf(
       replicas.replicas().some((replica) => replica.isLeader && mayHaveKeyspace(replica, keyspace)),
     ),
   };
+}
+
+function countRequest(replica: OpenShardReplica | undefined): void {
+  if (replica !== undefined) replica.requests += 1;
+}
+
+function isOutgrown(
+  disk: OutgrownDisk,
+  deps: StorageDeps,
+  log: ClusterSetup["data"]["log"],
+  replicas: ReplicaReconciler,
+  quorum: Quorum,
+): boolean {
+  const host = deps.host();
+  if (host?.status().isShortOfSpace === true) disk.noteLackOfSpace();
+  return disk.isOutgrown(host?.blockedMs ?? 0, () => {
+    const stores = [...replicas.replicas().map((one) => one.storeStats()), quorum.store.stats()];
+    let capacityBytes = (deps.freeBytes() ?? 0) + log.stats().fileBytes;
+    for (const stats of stores) capacityBytes += (stats?.liveBytes ?? 0) + (stats?.deadBytes ?? 0);
+    return { replicas: replicas.replicas().length, capacityBytes };
+  });
 }
 
 function statusOf(replica: OpenShardReplica, repair: QuorumRepair): NodeReport["shards"][number] {
