@@ -16,6 +16,7 @@ import {
 } from "./queue-context.js";
 import { FORMAT_VERSION, QueueKeys } from "./queue-keys.js";
 import { checkName, toSettings } from "./queue-options.js";
+import { lacksWritePermission } from "./write-permission.js";
 
 /** With this hidden option, which `titan queue` passes, opening writes nothing and needs an existing queue. */
 const EXISTING_QUEUE = Symbol.for("titan.existingQueue");
@@ -87,7 +88,11 @@ async function prepareStore(context: QueueContext, call: CallOptions): Promise<v
   let stored: Uint8Array | undefined;
   // Unlike a get, a scan fails on an unordered store.
   for await (const entry of store.entries({ prefix: key, lte: key, ...call })) stored = entry.value;
-  if (stored !== undefined) checkFormat(context, stored);
+  if (stored !== undefined) {
+    checkFormat(context, stored);
+    // The check of the default TTL writes, so a reader would only be denied.
+    if (await lacksWritePermission(store, defaultTtl.probeKey, call)) return;
+  }
   await defaultTtl.enforce(call).catch(() => {
     throw defaultTtlRefusal(context);
   });

@@ -5,21 +5,18 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { Clock } from "@titan/platform";
-import type { DeleteRangeRequest, DeleteRangeResponse } from "@titan/proto";
+import type { DeleteRangeRequest, DeleteRangeResponse, RevokeTokenRequest } from "@titan/proto";
 import type { KeyCount } from "../../cluster/admin/count-keys.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import type { Logger } from "../../model/logger.js";
-import { tokenIdOf } from "../../model/map/access-state.js";
+import { TOKEN_ID, tokenIdOf } from "../../model/map/access-state.js";
 import type { FailureStatus } from "../rpc/rpc-error.js";
+import { DenialQuota } from "./denial-quota.js";
 
-/**
- * The most denials logged per second. Anybody can cause denials, so further ones are only counted,
- * to protect the disk.
- */
-const DENIALS_PER_SECOND = 100;
 const MAX_TEXT_LENGTH = 256;
 const MAX_ITEMS = 32;
 const MAX_OPEN_DELETES = 1024;
+const HIDDEN_TOKEN = "(a token)";
 
 export interface AuditEntry {
   readonly method: string;
@@ -37,17 +34,21 @@ export class AuditLog {
    * request.
    */
   readonly #totals = new Map<string, number>();
-  #denials = 0;
+  readonly #isToken: (text: string) => boolean;
+  #denials = new DenialQuota();
   #cancel: (() => void) | undefined;
 
-  constructor(logger: Logger, clock: Pick<Clock, "schedule">) {
+  /** @param isToken whether a text is a token that this node knows */
+  constructor(logger: Logger, clock: Pick<Clock, "schedule">, isToken: (text: string) => boolean) {
+    this.#isToken = isToken;
     this.#logger = logger;
     this.#clock = clock;
   }
 
   administered(entry: AuditEntry, request: unknown, dropped?: KeyCount): void {
     const count = dropped && { deleted: dropped.keys, isExact: dropped.isExact };
-    const fields = { audit: "admin", ...entry, request: redact(request, ""), ...count };
+    const shown = entry.method === "revokeToken" ? withoutToken(request) : request;
+    const fields = { audit: "admin", ...entry, request: this.#redact(shown, ""), ...count };
     this.#logger.info(fields, "an administrative call was made");
   }
 
@@ -61,11 +62,11 @@ export class AuditLog {
     const hasFailed = "reason" in result;
     const deleted = hasFailed ? Number(result.metadata["deleted"] ?? 0) : result.deleted;
     const bounds = {
-      prefix: bound(range?.prefix),
-      start: bound(range?.start),
-      end: bound(range?.end),
+      prefix: this.#bound(range?.prefix),
+      start: this.#bound(range?.start),
+      end: this.#bound(range?.end),
     };
-    const target = { keyspace: redact(keyspace || DEFAULT_KEYSPACE, ""), range: bounds };
+    const target = { keyspace: this.#redact(keyspace || DEFAULT_KEYSPACE, ""), range: bounds };
     const stepAt = (at: Uint8Array): string =>
       createHash("sha256")
         .update(JSON.stringify([entry.address, target]))
@@ -87,47 +88,57 @@ export class AuditLog {
 
   denied(entry: AuditEntry, reason: string, isEnforced: boolean): void {
     this.#cancel ??= this.#clock.schedule(1_000, () => this.flush());
-    this.#denials += 1;
-    if (this.#denials > DENIALS_PER_SECOND) return;
+    if (!this.#denials.admit(entry.user, entry.address)) return;
     this.#logger.warn(
       { audit: isEnforced ? "denied" : "would-deny", ...entry, reason },
       isEnforced ? "a call was denied" : "a call would be denied with access control on",
     );
   }
 
-  /** Logs how many denials were left out. */
+  /** Logs how many denials of each user were left out. */
   flush(): void {
-    const count = this.#denials - DENIALS_PER_SECOND;
-    if (count > 0)
-      this.#logger.warn({ audit: "omitted", count }, "further denials were counted but not logged");
-    this.#denials = 0;
+    for (const [user, count] of this.#denials.omitted) {
+      const fields = { audit: "omitted", user, count };
+      this.#logger.warn(fields, "further denials were counted but not logged");
+    }
+    this.#denials = new DenialQuota();
     this.#cancel?.();
     this.#cancel = undefined;
   }
+
+  #bound(bytes: Uint8Array | undefined): unknown {
+    if (bytes === undefined || bytes.length === 0) return undefined;
+    const buffer = Buffer.from(bytes);
+    return this.#redact(isUtf8(buffer) ? buffer.toString() : { hex: buffer.toString("hex") }, "");
+  }
+
+  #redact(value: unknown, field: string): unknown {
+    if (field.endsWith("Token")) return undefined;
+    if (value instanceof Uint8Array) {
+      if (field === "prefix") return this.#redact(Buffer.from(value).toString(), "");
+      if (field !== "tokenHash") return undefined;
+      return `${tokenIdOf(Buffer.from(value.subarray(0, MAX_TEXT_LENGTH)).toString("hex"))}…`;
+    }
+    if (typeof value === "string") {
+      // Someone may pass a token in place of a name by mistake.
+      if (this.#isToken(value.trim())) return HIDDEN_TOKEN;
+      return value.length > MAX_TEXT_LENGTH ? `${value.slice(0, MAX_TEXT_LENGTH)}…` : value;
+    }
+    if (Array.isArray(value)) {
+      const items = value.slice(0, MAX_ITEMS).map((item) => this.#redact(item, field));
+      return value.length > MAX_ITEMS ? [...items, `${value.length - MAX_ITEMS} more`] : items;
+    }
+    if (typeof value !== "object" || value === null) return value;
+    const fields = Object.entries(value).map(([name, one]) => [name, this.#redact(one, name)]);
+    return Object.fromEntries(fields);
+  }
 }
 
-function bound(bytes: Uint8Array | undefined): unknown {
-  if (bytes === undefined || bytes.length === 0) return undefined;
-  const buffer = Buffer.from(bytes);
-  return redact(isUtf8(buffer) ? buffer.toString() : { hex: buffer.toString("hex") }, "");
-}
-
-function redact(value: unknown, field: string): unknown {
-  if (field.endsWith("Token")) return undefined;
-  if (value instanceof Uint8Array) {
-    const head = Buffer.from(value.subarray(0, MAX_TEXT_LENGTH + 1));
-    if (field === "tokenHash") return `${tokenIdOf(head.toString("hex"))}…`;
-    return field === "prefix" ? redact(head.toString(), "") : undefined;
-  }
-  if (typeof value === "string") {
-    // Someone may pass a token in place of its ID by mistake.
-    if (/^titan_[\w-]{43}$/.test(value)) return "(a token)";
-    return value.length > MAX_TEXT_LENGTH ? `${value.slice(0, MAX_TEXT_LENGTH)}…` : value;
-  }
-  if (Array.isArray(value)) {
-    const items = value.slice(0, MAX_ITEMS).map((item) => redact(item, field));
-    return value.length > MAX_ITEMS ? [...items, `${value.length - MAX_ITEMS} more`] : items;
-  }
-  if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, redact(one, name)]));
+/**
+ * Whatever is given in place of a token's ID may be a token, even one that this node does not know,
+ * such as the root token of another node.
+ */
+function withoutToken(request: unknown): unknown {
+  const { id } = request as RevokeTokenRequest;
+  return TOKEN_ID.test(id) ? request : { id: HIDDEN_TOKEN };
 }

@@ -60,7 +60,9 @@ export class Authorizer {
 
   constructor({ clock, logger, tls }: AuthorizerDeps, options: AuthorizerOptions) {
     const { rootToken, savedMap, maxStalenessMs } = options;
-    this.audit = new AuditLog(loggerOf(logger, "audit"), clock);
+    const isToken = (text: string): boolean =>
+      this.#policy.byTokenHash(hashToken(text)) !== undefined;
+    this.audit = new AuditLog(loggerOf(logger, "audit"), clock, isToken);
     this.tls = tls;
     this.#clock = clock;
     this.#maxStalenessMs = maxStalenessMs;

@@ -6,6 +6,7 @@ export const ALL_KEYSPACES = "*";
 /** The user of `--root-token-file`. It is not in the map. */
 export const ROOT_USER = "root";
 const TOKEN_ID_DIGITS = 12;
+export const TOKEN_ID = /^[0-9a-f]{12}$/;
 const MAX_PREFIX_BYTES = 1024;
 
 const name = z
@@ -59,9 +60,7 @@ export const accessChangeSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("add-token"), user: name, token }),
   z.object({
     kind: z.literal("revoke-token"),
-    id: z
-      .string()
-      .regex(/^[0-9a-f]{12}$/, "a token ID must have 12 hex digits; see titan token list"),
+    id: z.string().regex(TOKEN_ID, "a token ID must have 12 hex digits; see titan token list"),
   }),
   z.object({ kind: z.literal("import"), ...usersAndRoles }),
 ]);

@@ -22,6 +22,10 @@ export class DefaultTtlCheck {
     this.#nowMs = nowMs;
   }
 
+  get probeKey(): string {
+    return `${this.#name}#probe`;
+  }
+
   get isEmbedded(): boolean {
     return this.#isEmbedded;
   }
@@ -54,7 +58,7 @@ export class DefaultTtlCheck {
   }
 
   async #run(options?: CallOptions): Promise<CollectionError | undefined> {
-    const key = `${this.#name}#probe`;
+    const key = this.probeKey;
     const then = [
       { type: "put", key, value: "" },
       { type: "get", key },
