@@ -41,5 +41,5 @@ test("concurrent calls share one token request, and a hanging token request is a
 
 test.each(["TITAN_TLS_KEY_FILE", "TITAN_TOKEN_FILE"])("inspect hides a secret in %s", (name) => {
   expect(inspect(optionsFromEnv({ [name]: "-----BEGIN\nsecret" }))).not.toContain("secret");
-  expect(inspect(optionsFromEnv({ [name]: "some/path" }))).toContain("some/path");
+  expect(inspect(optionsFromEnv({ [name]: "some/path" }))).not.toContain("some/path");
 });

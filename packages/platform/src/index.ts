@@ -14,6 +14,7 @@ export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { findDisplacement } from "./directory/directory-watch.js";
 export { HeldDirectory } from "./directory/held-directory.js";
+export { escapeControls } from "./escape-controls.js";
 export {
   counted,
   DURATION_UNITS,
@@ -67,6 +68,7 @@ export type {
 } from "./ports.js";
 export { randomBytes, randomHex } from "./random-values.js";
 export { ReceiveWindows } from "./receive-windows.js";
+export { existingPart, reasonWithoutPath } from "./secret-file.js";
 export { isAbortSignal, onAbort, throwIfAborted } from "./shared-abort.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";

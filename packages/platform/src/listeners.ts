@@ -1,5 +1,7 @@
 /** Keeps failures of users' listeners away from the work that they observe. */
+
 import { reasonOf } from "./any-realm.js";
+import { escapeControls } from "./escape-controls.js";
 import { outsideTransactions } from "./nesting.js";
 
 type Listener<Args extends unknown[]> = (...args: Args) => unknown;
@@ -11,7 +13,8 @@ const reported = new WeakSet<object>();
 export function warnOfFailure(name: string, callback: object, cause: unknown): void {
   if (reported.has(callback)) return;
   reported.add(callback);
-  const message = `${name} failed, and further failures are not reported: ${reasonOf(cause)}`;
+  const reason = escapeControls(reasonOf(cause));
+  const message = `${name} failed, and further failures are not reported: ${reason}`;
   const type = "TitanListenerWarning";
   try {
     process.emitWarning(Object.assign(new Error(message, { cause }), { name: type }));

@@ -1,5 +1,7 @@
 /** Argument checks for the packages that also run in browsers. Nothing here may need Node.js. */
 
+import { escapeControls } from "./escape-controls.js";
+
 export { isRecord } from "./is-record.js";
 
 const MAX_SHOWN_LENGTH = 40;
@@ -38,13 +40,14 @@ export function isBytes(value: unknown): boolean {
 export function warnOnce(message: string, type = "TitanOptionWarning", topic = message): void {
   if (warnings.has(topic) || warnings.size >= MAX_WARNINGS) return;
   warnings.add(topic);
+  const text = escapeControls(message);
   // The fetch client's bundle replaces `process`, but not `globalThis.process`.
   const host = typeof process === "undefined" ? undefined : process;
   if (typeof host?.emitWarning === "function") {
-    host.emitWarning(message, type);
+    host.emitWarning(text, type);
   } else {
     // oxlint-disable-next-line no-console -- Browsers have no other channel for warnings.
-    console.warn(message);
+    console.warn(text);
   }
 }
 

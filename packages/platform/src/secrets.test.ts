@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { looksLikeSecret, withoutCredentials } from "./secrets.js";
+import { withoutCredentials } from "./secrets.js";
 
 test.each([
   ["http://root:secret@db:7420", "http://(hidden)@db:7420"],
@@ -13,14 +13,4 @@ test.each([
   ["db:port", "db:port"],
 ])("the address %s is displayed without secrets as %s", (address, shown) => {
   expect(withoutCredentials(address)).toBe(shown);
-});
-
-test.each([
-  "/var/run/secrets/kubernetes/serviceaccount/titan/token",
-  "/Users/alice/Projects/titan/secrets/node1/token",
-  "Secrets/production/cluster1/node1/roottoken",
-  "/Users/Operator/Library/Application Support/Titan2/keys.txt",
-  "C:\\Program Files\\Titan\\encryption-keys-of-the-year-2027",
-])("the path %s is not taken for a secret", (path) => {
-  expect(looksLikeSecret(path)).toBe(false);
 });

@@ -2,21 +2,6 @@
 
 export const HIDDEN = "(hidden)";
 
-/**
- * Matches a token without slashes, base64, and PEM as text or in base64. Base64 without padding
- * must have at least ten capital letters, which distinguishes it from a path.
- */
-const SECRET =
-  /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|^(?=(?:[^A-Z]*[A-Z]){10})[a-zA-Z\d+/]{42,}$|-----BEGIN|^LS0tLS1CRUdJTi/;
-
-/**
- * Whether a key or token seems to have been given in place of a path. It must not be logged. The
- * text may be a whole key file, with several keys and comments, or a key in quotes.
- */
-export function looksLikeSecret(text: string): boolean {
-  return text.split(/[\s"'#]+/).some((word) => SECRET.test(word));
-}
-
 /** Hides the user, password and query of an address, which need not be a valid URL. */
 export function withoutCredentials(address: string): string {
   const [scheme = ""] = /^[a-z][a-z\d+.-]*:\/\//i.exec(address) ?? [];
@@ -31,8 +16,24 @@ export function withoutCredentials(address: string): string {
   return scheme + user + rest;
 }
 
-/** Makes `inspect` show the result of `view`. The object's enumerable properties stay the same. */
-export function inspectAs<T extends object>(object: T, view: () => object): T {
+/**
+ * Makes `inspect` show `(hidden)` for those of the named properties that have a value. They become
+ * enumerable accessors, which copies and JSON still read, but `console.dir` does not.
+ */
+export function hideProperties<T extends object>(object: T, names: readonly (keyof T)[]): T {
+  const hidden = names.filter((name) => object[name] !== undefined);
+  if (hidden.length === 0) return object;
+  for (const name of hidden) {
+    let value = object[name];
+    const set = (given: typeof value): void => {
+      value = given;
+    };
+    Object.defineProperty(object, name, { get: () => value, set });
+  }
+  const view = (): object => ({
+    ...object,
+    ...Object.fromEntries(hidden.map((name) => [name, HIDDEN])),
+  });
   const property = { value: view, configurable: true, writable: true };
   return Object.defineProperty(object, Symbol.for("nodejs.util.inspect.custom"), property);
 }

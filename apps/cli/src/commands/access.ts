@@ -9,7 +9,7 @@ import { readValue } from "../input/read.js";
 import { formatTime, table } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
 import { printable } from "../output/printable.js";
-import type { Printer } from "../output/printer.js";
+import type { Colors, Printer } from "../output/printer.js";
 import type { CliCommand, CommandContext } from "../parse/command.js";
 
 /** The options of all these commands together. */
@@ -155,7 +155,7 @@ function setMode(mode: "permissive" | "off", advice: string): Action {
 /** The text goes to standard error, since `access enable` may print a token on standard output. */
 function printMode(mode: string, advice: string, print: Printer): Promise<void> {
   if (print.isJson) return print.json({ mode });
-  return print.streams.note(`Access control is ${mode}. ${advice}\n`);
+  return print.note(`Access control is ${mode}. ${advice}`);
 }
 
 /** Prints the secret, unless it goes to a file, and returns it. */
@@ -179,7 +179,7 @@ async function createToken(
     const what = `token ${made.id} for user ${user} (expires: ${timeText(made.expiresAtMs)})`;
     const note = file ? `Wrote ${what} to ${path}.` : `Created ${what}. It cannot be shown again.`;
     if (file === undefined) await print.streams.write(`${made.token}\n`);
-    await print.streams.note(`${note}\n`);
+    await print.note(note);
     return made.token;
   } finally {
     await file?.discard();
@@ -287,18 +287,25 @@ async function listTokens({ client, call, print }: CommandContext): Promise<void
 
 async function listRoles(context: CommandContext): Promise<void> {
   const { roles } = await context.client.access.list(context.call);
-  await context.print.answer({ roles: roles.map(roleJson) }, () => rolesText(roles, context));
+  await context.print.answer({ roles: roles.map(roleJson) }, (colors) =>
+    rolesText(roles, context, colors),
+  );
 }
 
 async function whoami(context: CommandContext): Promise<void> {
   const caller = await context.client.access.whoAmI(context.call);
   const { user = "(none)", mode, roles } = caller;
-  const grants = roles.length === 0 ? "" : `\n${rolesText(roles, context)}`;
-  const text = `User: ${user}\nAccess control: ${mode}\n${grants}`;
-  await context.print.answer({ ...caller, roles: roles.map(roleJson) }, () => text);
+  await context.print.answer({ ...caller, roles: roles.map(roleJson) }, (colors) => {
+    const grants = roles.length === 0 ? "" : `\n${rolesText(roles, context, colors)}`;
+    return `User: ${user}\nAccess control: ${mode}\n${grants}`;
+  });
 }
 
-function rolesText(roles: readonly RoleInfo[], { print, encodings }: CommandContext): string {
+function rolesText(
+  roles: readonly RoleInfo[],
+  { encodings }: CommandContext,
+  colors: Colors,
+): string {
   const rows = roles.flatMap(({ name, grants }) => {
     if (grants.length === 0) return [[name, "-", "-", "-"]];
     return grants.map(({ permission, keyspace, prefix }) => {
@@ -306,7 +313,7 @@ function rolesText(roles: readonly RoleInfo[], { print, encodings }: CommandCont
       return [name, permission, keyspace, keys];
     });
   });
-  return table(["ROLE", "PERMISSION", "KEYSPACE", "PREFIX"], rows, print.colors);
+  return table(["ROLE", "PERMISSION", "KEYSPACE", "PREFIX"], rows, colors);
 }
 
 function roleJson({ name, grants }: RoleInfo): object {

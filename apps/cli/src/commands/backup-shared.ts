@@ -9,7 +9,7 @@ import type {
   BackupRescue,
   BackupSource,
 } from "@titan/client/backup";
-import { looksLikeSecret } from "@titan/platform/secrets";
+import { existingPart, reasonWithoutPath } from "@titan/platform";
 import { Interrupted, StoppedMidway, UsageError } from "../errors.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount } from "../output/format.js";
@@ -66,9 +66,11 @@ export async function readKey(
 ): Promise<string | Uint8Array | undefined> {
   if (encryptionKeyFile === undefined) return undefined;
   const bytes = await readValue(ports, encryptionKeyFile, call.signal).catch((error: unknown) => {
-    if (call.signal.aborted || !looksLikeSecret(encryptionKeyFile)) throw error;
+    const { cause } = error as Error;
+    if (call.signal.aborted || cause === undefined) throw error;
     throw new UsageError(
-      "cannot read --encryption-key-file: specify the path of a readable file, not the key itself",
+      `cannot read --encryption-key-file ${existingPart(encryptionKeyFile)}: ` +
+        `${reasonWithoutPath(cause)}; specify the path of a readable file, not the key itself`,
     );
   });
   const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");

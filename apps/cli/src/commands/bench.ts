@@ -149,9 +149,9 @@ async function cleanUp(prefix: Uint8Array, context: CommandContext): Promise<Exi
   } catch (error) {
     const failure = failureOf(error, endpoints);
     const text = `Not all keys of the benchmark under ${print.quoted(prefix)} were removed`;
-    const lead = print.errorColors.red("titan:");
-    const note = `${lead} ${text}: ${failure.message}\nThe next run with this --prefix removes them.\n`;
-    await (print.isJson ? print.failure(failure) : print.streams.note(note));
+    const advice = "The next run with this --prefix removes them.";
+    const explained = { ...failure, message: `${text}: ${failure.message}`, advice };
+    await print.failure(print.isJson ? failure : explained);
     return failure.exitCode === EXIT.interrupted ? EXIT.interrupted : EXIT.failed;
   }
 }

@@ -83,17 +83,22 @@ async function members(context: CommandContext): Ending {
     "STATE",
     ...(nodes.some(({ health }) => health !== undefined) ? ["HEALTH", "LAST SEEN"] : []),
   ];
-  const rows = nodes.map((node) => {
+  const rowOf = (node: ClusterNodeStatus, colors: Colors): string[] => {
     const { replicas, leads, clockOffsetMs } = node;
     const known = [node.nodeId, node.grpcAddr, node.raftAddr, node.zone || "-", `${node.weight}`];
-    const health = healthCells(node, print.colors);
-    if (!node.reachable)
-      return [...known, "?", "?", "?", print.colors.red("not reachable"), ...health];
+    const health = healthCells(node, colors);
+    if (!node.reachable) return [...known, "?", "?", "?", colors.red("not reachable"), ...health];
     const clock = `${clockOffsetMs > 0 ? "+" : ""}${clockOffsetMs} ms`;
     const state = node.state === "draining" ? "leaving" : "active";
     return [...known, `${replicas}`, `${leads}`, clock, state, ...health];
-  });
-  await print.answer({ nodes }, (colors) => table(head, rows, colors));
+  };
+  await print.answer({ nodes }, (colors) =>
+    table(
+      head,
+      nodes.map((node) => rowOf(node, colors)),
+      colors,
+    ),
+  );
 }
 
 function healthCells(

@@ -2,6 +2,7 @@
 
 import { table } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
+import type { Colors } from "../output/printer.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 
@@ -21,16 +22,17 @@ async function locate(context: CommandContext, keyText: string): Ending {
   const key = toKey(keyText, context);
   const location = await client.locate(key, call);
   const { shard, token, leader, replicas } = location;
-  const rows = replicas.map(({ nodeId, grpcAddr, zone, voter, reachable }) => [
-    nodeId,
-    grpcAddr,
-    zone || "-",
-    nodeId === leader ? "leader" : voter ? "follower" : "catching up",
-    reachable ? "reachable" : print.colors.red("not reachable"),
-  ]);
+  const rowsOf = ({ red }: Colors): string[][] =>
+    replicas.map(({ nodeId, grpcAddr, zone, voter, reachable }) => [
+      nodeId,
+      grpcAddr,
+      zone || "-",
+      nodeId === leader ? "leader" : voter ? "follower" : "catching up",
+      reachable ? "reachable" : red("not reachable"),
+    ]);
   const head = `Key ${print.quoted(key)} belongs to shard ${shard} (token ${token})\n`;
   await print.answer(
     { key: jsonBytes(key), ...location },
-    (colors) => head + table(["NODE", "ADDRESS", "ZONE", "ROLE", "STATE"], rows, colors),
+    (colors) => head + table(["NODE", "ADDRESS", "ZONE", "ROLE", "STATE"], rowsOf(colors), colors),
   );
 }

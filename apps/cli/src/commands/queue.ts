@@ -1,11 +1,11 @@
 /** `titan queue` shows the state of a job queue, and retries or discards its dead letters. */
 
 import { Buffer } from "node:buffer";
-import type { StoredQueue } from "@titan/collections/queue";
+import type { DeadLetter, StoredQueue } from "@titan/collections/queue";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
-import { printableJsonLine } from "../output/json.js";
+import { jsonLine } from "../output/json.js";
 import { printable } from "../output/printable.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 
@@ -94,13 +94,21 @@ async function printDeadLetters({ call, print }: CommandContext, queue: StoredQu
     isEmpty = false;
     const { id, failedAt, attempts, error, json } = letter;
     const time = formatTime(failedAt.getTime());
+    const fields = [time, attempts, escaped(error), escaped(json)].join("\t");
     await print.streams.write(
-      print.isJson
-        ? printableJsonLine(letter)
-        : `${[print.colors.cyan(id), time, attempts, escaped(error), escaped(json)].join("\t")}\n`,
+      print.isJson ? letterJson(letter) : print.render(({ cyan }) => `${cyan(id)}\t${fields}\n`),
     );
   }
   if (isEmpty) await print.hint("no dead letters");
+}
+
+/** A job that is nested too deeply to be written as JSON is left out. Its text is still in `json`. */
+function letterJson(letter: DeadLetter<unknown>): string {
+  try {
+    return jsonLine(letter);
+  } catch {
+    return jsonLine({ ...letter, job: undefined });
+  }
 }
 
 function escaped(text: string): string {

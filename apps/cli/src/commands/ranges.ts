@@ -58,8 +58,9 @@ async function scan(
     count += 1;
     await print.entry(entry);
   }
-  if (isShell) await print.remark(print.colors.dim(`(${counted(count, "key")})`));
-  else if (count === 0 && print.streams.isTerminal) await print.remark("no keys");
+  if (isShell && !print.isJson) {
+    await print.streams.write(print.render(({ dim }) => `${dim(`(${counted(count, "key")})`)}\n`));
+  } else if (count === 0 && print.streams.isTerminal) await print.remark("no keys");
 }
 
 const MAX_TAKE = 1000;

@@ -179,21 +179,27 @@ async function list(context: CommandContext): Ending {
   const { shards } = await clusterOf(context);
   const hasSplits = shards.some(({ origin, splitPhase }) => origin ?? splitPhase);
   const head = ["SHARD", "LEADER", "REPLICAS", "KEYS", "DATA", "REVISION", "MOVE"];
-  const rows = shards.map((status) => {
+  const rowOf = (status: ShardStatus, colors: Colors): string[] => {
     const { shard, leader, replicas, keys, liveBytes, commitIndex, move } = status;
     return [
       `${shard}`,
-      leader ?? print.colors.red("none"),
-      replicas.map((replica) => replicaText(replica, print.colors)).join(" "),
+      leader ?? colors.red("none"),
+      replicas.map((replica) => replicaText(replica, colors)).join(" "),
       formatCount(keys),
       formatSize(liveBytes),
       `${commitIndex}`,
       move === undefined ? "" : `${move.from ?? ""} → ${move.to ?? ""}`.trim(),
       ...(hasSplits ? [splitText(status)] : []),
     ];
-  });
+  };
   const titles = hasSplits ? [...head, "SPLIT"] : head;
-  await print.answer({ shards }, (colors) => table(titles, rows, colors));
+  await print.answer({ shards }, (colors) =>
+    table(
+      titles,
+      shards.map((status) => rowOf(status, colors)),
+      colors,
+    ),
+  );
 }
 
 function splitText({ origin, splitPhase }: ShardStatus): string {

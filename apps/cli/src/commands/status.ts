@@ -116,20 +116,20 @@ async function showStatus(context: CommandContext, hotKeys: boolean): Ending {
 /** Goes on when an endpoint does not answer, since it may come back. */
 async function watchStatus(context: CommandContext, intervalMs: number, hotKeys: boolean): Ending {
   const { call, ports, print } = context;
-  const { streams, colors } = print;
+  const { streams } = print;
   for (let isFirst = true; ; isFirst = false) {
     const answers = await askAll(context, hotKeys);
     const atMs = ports.clock.wallMs();
     const textOf = (answer: StatusAnswer): string =>
       answer.kind === "status"
-        ? statusText(answer.status, colors, hotKeys)
+        ? print.render((colors) => statusText(answer.status, colors, hotKeys))
         : print.failureText(answer.failure);
     if (print.isJson) {
       const time = new Date(atMs).toISOString();
       for (const answer of answers) await print.json({ time, ...answerJson(answer) });
     } else if (streams.isTerminal && ports.env["TERM"] !== "dumb") {
       const head = `${formatTime(atMs)}, every ${formatDuration(intervalMs)}; press Ctrl-C to stop`;
-      const text = [`${colors.dim(head)}\n`, ...answers.map(textOf)].join("\n");
+      const text = [print.render(({ dim }) => `${dim(head)}\n`), ...answers.map(textOf)].join("\n");
       await streams.write(frameText(text, { isFirst, rows: ports.stdout.rows }));
     } else {
       const all = (kind: StatusAnswer["kind"]): string =>

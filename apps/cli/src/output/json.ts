@@ -1,5 +1,7 @@
 /** Keys and values in JSON output. */
+
 import { jsonBytes, type LineEntry } from "@titan/kv-common/import";
+import { escapeControls } from "@titan/platform";
 
 export { formatEntryLine, jsonBytes } from "@titan/kv-common/import";
 
@@ -12,15 +14,7 @@ export interface ShownEntry {
 }
 
 export function jsonLine(object: object): string {
-  return `${JSON.stringify(object)}\n`;
-}
-
-/** As `jsonLine`, but also escapes the characters that JSON allows and that a terminal would obey. */
-export function printableJsonLine(object: object): string {
-  return jsonLine(object).replace(
-    /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  return `${escapeControls(JSON.stringify(object))}\n`;
 }
 
 export function jsonEntry({ key, value, revision, ttlMs }: ShownEntry): object {

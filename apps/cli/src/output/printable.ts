@@ -2,13 +2,9 @@
 
 import { type Buffer, isUtf8 } from "node:buffer";
 import { bufferOf } from "@titan/kv-common/import";
+import { escapeControls } from "@titan/platform";
 import type { Encoding } from "../encoding.js";
 
-// Matches characters that could break a line, move the cursor or make one key look like another:
-// control characters, line and paragraph separators, and bidirectional marks. It also matches
-// U+FFFD, which readers would take for lost bytes.
-const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff\ufffd]/u;
-const UNSAFE_IN_PROSE = /[^\P{Cc}\n\t]|[\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/u;
 const NAMED: Readonly<Record<string, string>> = {
   "\n": "\\n",
   "\r": "\\r",
@@ -25,7 +21,7 @@ export function printable(bytes: Uint8Array, encoding: Encoding = "utf8"): strin
   if (encoding !== "utf8") return buffer.toString(encoding);
   if (isUtf8(buffer)) {
     const text = buffer.toString("utf8");
-    if (!UNSAFE.test(text) && !text.includes("\\")) return text;
+    if (isPlain(text) && !text.includes("\\")) return text;
   }
   let line = "";
   for (let at = 0; at < buffer.length; ) {
@@ -42,8 +38,13 @@ export function printable(bytes: Uint8Array, encoding: Encoding = "utf8"): strin
  */
 export function terminalText(bytes: Uint8Array): { text: string; isExact: boolean } {
   const text = isUtf8(bytes) ? bufferOf(bytes).toString("utf8") : undefined;
-  if (text !== undefined && !UNSAFE_IN_PROSE.test(text)) return { text, isExact: true };
+  if (text !== undefined && escapeControls(text, "\n\t") === text) return { text, isExact: true };
   return { text: printable(bytes), isExact: false };
+}
+
+/** Readers would take U+FFFD for lost bytes, so it is not plain either. */
+function isPlain(text: string): boolean {
+  return escapeControls(text) === text && !text.includes("\ufffd");
 }
 
 /** The bytes of the UTF-8 character that begins at `at`, or one byte when there is none. */
@@ -59,7 +60,7 @@ function escapeCharacter(character: Buffer): string {
     const text = character.toString("utf8");
     const named = NAMED[text];
     if (named !== undefined) return named;
-    if (!UNSAFE.test(text)) return text;
+    if (isPlain(text)) return text;
   }
   return Array.from(character, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
 }

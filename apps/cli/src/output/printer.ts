@@ -1,9 +1,11 @@
 /**
  * Prints a command's output. A command supplies each result both as text and as an object, and
  * `--json` selects which is printed. Results go to standard output, and everything else to standard
- * error.
+ * error. All text passes through `escapeControls` here, so a command need not know which parts of it
+ * come from users.
  */
 
+import { escapeControls } from "@titan/platform";
 import picocolors from "picocolors";
 import type { Encodings } from "../encoding.js";
 import type { Failure } from "../failure.js";
@@ -13,6 +15,10 @@ import { printable } from "./printable.js";
 import type { Streams } from "./streams.js";
 
 export type Colors = ReturnType<typeof picocolors.createColors>;
+
+/** The parser puts its suggestion on a line of its own. */
+const BEFORE_SUGGESTION = /\n(?=\(Did you mean .*\?\)$)/;
+const NO_COLORS = picocolors.createColors(false);
 
 export interface OutputSettings {
   readonly json: boolean;
@@ -25,8 +31,8 @@ export class Printer {
   readonly isJson: boolean;
   readonly streams: Streams;
   /** The colours for standard output. They leave text as it is when colour is off. */
-  readonly colors: Colors;
-  readonly errorColors: Colors;
+  readonly #colors: Colors;
+  readonly #errorColors: Colors;
   readonly #encodings: Encodings;
   readonly #isShell: boolean;
 
@@ -34,8 +40,8 @@ export class Printer {
     const { env, isTerminal, isErrorTerminal } = streams;
     this.isJson = json;
     this.streams = streams;
-    this.colors = picocolors.createColors(color ?? wantsColor(env, isTerminal));
-    this.errorColors = picocolors.createColors(color ?? wantsColor(env, isErrorTerminal));
+    this.#colors = picocolors.createColors(color ?? wantsColor(env, isTerminal));
+    this.#errorColors = picocolors.createColors(color ?? wantsColor(env, isErrorTerminal));
     this.#encodings = encodings;
     this.#isShell = isShell;
   }
@@ -45,12 +51,22 @@ export class Printer {
   }
 
   answer(json: object, text: (colors: Colors) => string): Promise<void> {
-    return this.isJson ? this.json(json) : this.streams.write(text(this.colors));
+    return this.isJson ? this.json(json) : this.streams.write(this.render(text));
+  }
+
+  /**
+   * Returns lines for standard output. If they need escaping, they lose their colours, because the
+   * codes of those could not be told from codes in users' text.
+   */
+  render(text: (colors: Colors) => string): string {
+    const plain = text(NO_COLORS);
+    const escaped = escapeControls(plain, "\n\t");
+    return escaped === plain ? text(this.#colors) : escaped;
   }
 
   /** Confirms a change with a line that begins with `OK:`. */
   done(text: string, json: object): Promise<void> {
-    return this.answer(json, ({ green }) => `${green("OK:")} ${text}\n`);
+    return this.answer(json, ({ green }) => `${green("OK:")} ${escapeResult(text)}\n`);
   }
 
   /**
@@ -59,13 +75,18 @@ export class Printer {
    */
   async remark(text: string, json?: object): Promise<void> {
     if (this.isJson) return json && this.json(json);
-    await (this.#isShell ? this.streams.write(`${text}\n`) : this.streams.note(`titan: ${text}\n`));
+    const line = `${escapeControls(text)}\n`;
+    await (this.#isShell ? this.streams.write(line) : this.streams.note(`titan: ${line}`));
+  }
+
+  /** Prints a line on standard error, without a prefix. */
+  note(text: string): Promise<void> {
+    return this.streams.note(`${escapeControls(text)}\n`);
   }
 
   /** Prints a result on standard error, for commands whose standard output carries data. */
   aside(text: string, json: object): Promise<void> {
-    const line = this.isJson ? jsonLine(json) : `titan: ${text}\n`;
-    return this.streams.note(line);
+    return this.streams.note(this.isJson ? jsonLine(json) : `titan: ${escapeResult(text)}\n`);
   }
 
   /** Like {@link Printer.aside}, for the last output. As JSON it includes the warnings. */
@@ -79,7 +100,7 @@ export class Printer {
    */
   async warn(text: string): Promise<void> {
     if (this.isJson) this.streams.deferredWarnings.push(text);
-    else await this.streams.note(`titan: warning: ${text}\n`);
+    else await this.note(`titan: warning: ${text}`);
   }
 
   /** Prints the warnings that no failure or summary has included. */
@@ -98,12 +119,12 @@ export class Printer {
   /** Prints a line that is only for a person who is watching. */
   async hint(text: string): Promise<void> {
     const isWatched = !this.isJson && (this.streams.isTerminal || this.#isShell);
-    if (isWatched) await this.streams.note(`${this.errorColors.dim(text)}\n`);
+    if (isWatched) await this.streams.note(`${this.#errorColors.dim(escapeControls(text))}\n`);
   }
 
   /** Replaces the status line of a terminal; `""` removes it. */
   async status(text: string): Promise<void> {
-    if (!this.isJson) await this.streams.status(text);
+    if (!this.isJson) await this.streams.status(escapeControls(text));
   }
 
   entry(entry: ShownEntry): Promise<void> {
@@ -118,12 +139,13 @@ export class Printer {
   }
 
   failureText({ message, advice }: Failure): string {
-    const lead = this.errorColors.red(this.#isShell ? "Error:" : "titan:");
-    return `${lead} ${message}\n${advice === undefined ? "" : `${advice}\n`}`;
+    const lead = this.#errorColors.red(this.#isShell ? "Error:" : "titan:");
+    const lines = [...message.split(BEFORE_SUGGESTION), ...(advice === undefined ? [] : [advice])];
+    return `${lead} ${lines.map((line) => escapeControls(line)).join("\n")}\n`;
   }
 
   entryLine({ key, value }: Pick<ShownEntry, "key" | "value">): string {
-    const name = this.colors.cyan(printable(key, this.#encodings.key));
+    const name = this.#colors.cyan(printable(key, this.#encodings.key));
     if (value === undefined) return `${name}\n`;
     return `${name}\t${printable(value, this.#encodings.value)}\n`;
   }
@@ -132,6 +154,12 @@ export class Printer {
   quoted(key: Uint8Array): string {
     return `'${printable(key, this.#encodings.key)}'`;
   }
+}
+
+/** A result is one line, which indented lines with details may follow. */
+function escapeResult(text: string): string {
+  const lines = text.split("\n  ").map((line) => escapeControls(line));
+  return lines.join("\n  ");
 }
 
 function wantsColor(env: Environment, isTerminal: boolean): boolean {

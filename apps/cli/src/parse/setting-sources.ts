@@ -1,4 +1,5 @@
 /** Where each effective setting comes from, and which sources were overridden. */
+import { existingPart } from "@titan/platform";
 import { colorFromEnv } from "../output/printer.js";
 import type { Environment } from "../ports.js";
 import { CREDENTIAL_VARIABLES } from "./credential-flags.js";
@@ -20,6 +21,9 @@ const UNREAD_VARIABLES = {
   TITAN_KEYSPACE: "keyspace",
   TITAN_TIMEOUT: "timeout",
 };
+
+/** A certificate's file may hold its private key too. */
+const SECRET_FILES = ["--token-file", "--tls-key-file", "--tls-cert-file"];
 
 export function settingSources(settings: Settings, env: Environment): SettingSource[] {
   const flag = (...names: string[]): string | undefined =>
@@ -61,13 +65,8 @@ function credentialSources(settings: Settings, env: Environment): SettingSource[
         settings.givenFlags.find((one) => one.startsWith("--tls-")) ?? "an https:// endpoint";
     }
     const overrides = value !== null && inherited !== null && !isSame ? variable : undefined;
-    // A private key may have been given in place of its path.
-    return {
-      name: flag.slice(2),
-      value: value?.includes("-----") ? "(hidden)" : value,
-      source,
-      overrides,
-    };
+    const shown = value !== null && SECRET_FILES.includes(flag) ? existingPart(value) : value;
+    return { name: flag.slice(2), value: shown, source, overrides };
   });
   const implied = tlsOptionIn(rows);
   const isReplaced = env["TITAN_TOKEN"] && settings.givenFlags.includes("--token-file");

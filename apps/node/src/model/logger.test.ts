@@ -20,6 +20,12 @@ test("json lines are objects with level, time, message and fields", () => {
   });
 });
 
+test("a field of a pretty line cannot pass for further fields or lines", () => {
+  const { lines, logger } = linesOf("pretty");
+  logger.warn({ a: "x user=y", b: "x\ny", c: "\u001b" }, "one\ntwo");
+  expect(lines[0]?.slice(19)).toBe('one\\ntwo a="x user=y" b="x\\ny" c=\\u001b\n');
+});
+
 test("pretty log lines are human-readable, with an error's stack below them", () => {
   const { lines, logger } = linesOf("pretty");
   logger.warn({ requests: 3, error: new Error("disk") }, "stopping");

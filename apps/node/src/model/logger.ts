@@ -1,5 +1,5 @@
 /** Structured logs, as JSON lines or for a terminal. Keys and values are never logged. */
-import { guardListener } from "@titan/platform";
+import { escapeControls, guardListener } from "@titan/platform";
 import pino from "pino";
 
 /** The logger interface that the server needs. Pino's loggers implement it. */
@@ -29,12 +29,17 @@ export const silentLogger: Logger = {
   error: NOTHING,
 };
 
+/** Wraps a sink so that text reaches it without control characters, except for line ends. */
+export function escaping(sink: LogSink): LogSink {
+  return { write: (text) => sink.write(escapeControls(text, "\n")) };
+}
+
 export function createLogger(
   options: { readonly level: LogLevel; readonly format: LogFormat },
   sink: LogSink,
 ): Logger {
-  const destination =
-    options.format === "json" ? sink : { write: (line: string) => sink.write(toPretty(line)) };
+  const format = options.format === "json" ? (line: string) => line : toPretty;
+  const destination = { write: (line: string) => escaping(sink).write(format(line)) };
   return pino(
     {
       level: options.level,
@@ -54,11 +59,12 @@ function toPretty(line: string): string {
   const rest = Object.entries(fields).map(([name, value]) => ` ${name}=${shown(value)}`);
   const stack = (error as { stack?: unknown } | undefined)?.stack;
   const below = typeof stack === "string" ? `\n  ${stack.replaceAll("\n", "\n  ")}` : "";
-  return `${clock} ${String(level).padEnd(5)} ${String(msg)}${rest.join("")}${below}\n`;
+  return `${clock} ${String(level).padEnd(5)} ${escapeControls(String(msg))}${rest.join("")}${below}\n`;
 }
 
+/** Quotes a text that could be read as a further field or line. */
 function shown(value: unknown): string {
-  return typeof value === "string" ? value : JSON.stringify(value);
+  return typeof value === "string" && !/[=\n]|^"/.test(value) ? value : JSON.stringify(value);
 }
 
 export const COMPONENTS = [

@@ -1,6 +1,6 @@
 /** The command line: settings, start, signals and exit code. */
 
-import type { Clock } from "@titan/platform";
+import { type Clock, escapeControls } from "@titan/platform";
 import { hostLookups } from "@titan/platform/host-lookups";
 import { logGrpcTo } from "../frontends/grpc/grpc-server.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
@@ -12,7 +12,7 @@ import {
   EXIT_SIGNAL_BASE,
   EXIT_USAGE,
 } from "../model/exit-code.js";
-import { createLogger, type Logger, type LogSink, withLevels } from "../model/logger.js";
+import { createLogger, escaping, type Logger, type LogSink, withLevels } from "../model/logger.js";
 import { NodeError, withContainerAdvice } from "../model/node-error.js";
 import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
@@ -105,7 +105,7 @@ export async function runCommand(
 
 /** Standard output is a valid config file; everything else goes to standard error. */
 function printConfig({ settings, sources, warnings }: Config, io: ProcessIo): void {
-  io.stdout.write(`${JSON.stringify(settings, undefined, 2)}\n`);
+  io.stdout.write(`${escapeControls(JSON.stringify(settings, undefined, 2), "\n")}\n`);
   for (const [name, origin] of Object.entries(describeSources(sources))) {
     io.stderr.write(`${name} = ${origin}\n`);
   }
@@ -241,7 +241,7 @@ export function processIo(process: NodeJS.Process): ProcessIo {
   return {
     environment: process.env,
     stdout: process.stdout,
-    stderr: process.stderr,
+    stderr: escaping(process.stderr),
     onSignal: (callback) => {
       for (const name of Object.keys(SIGNAL_NUMBERS) as StopSignal[]) {
         if (name !== "SIGHUP" || stopsOnHangup) process.on(name, () => callback(name));

@@ -22,7 +22,7 @@ export function run(onServing: () => void): void {
     // alive.
     (code) => process.exit(code),
     (error: unknown) => {
-      process.stderr.write(`titan-node: ${error instanceof Error ? error.stack : String(error)}\n`);
+      io.stderr.write(`titan-node: ${error instanceof Error ? error.stack : String(error)}\n`);
       process.exit(EXIT_CRASH);
     },
   );

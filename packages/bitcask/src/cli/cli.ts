@@ -4,7 +4,7 @@
  */
 
 import { EntryReader, formatEntryLine, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
-import { reasonOf, SystemClock } from "@titan/platform";
+import { escapeControls, reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
 import { repair, verify } from "../api/maintenance/on-demand.js";
 import { restore } from "../api/maintenance/restore.js";
@@ -56,13 +56,13 @@ function withAdvice(error: unknown): unknown {
 function report(error: unknown, ports: CliPorts): ExitCode {
   if (error instanceof OutputClosed) return EXIT.ok;
   if (error instanceof UsageError) {
-    ports.writeError(`bitcask: ${error.message}\nTry: bitcask --help\n`);
+    ports.writeError(`bitcask: ${escapeControls(error.message)}\nTry: bitcask --help\n`);
     return EXIT.usage;
   }
   const message = isHeldByOther(error) ? withoutWaysOut(error) : reasonOf(error);
   const known = error instanceof LoadError ? error.cause : error;
   const code = isBitcaskError(known) ? ` (${known.code})` : "";
-  ports.writeError(`bitcask: ${message}${code}\n`);
+  ports.writeError(`bitcask: ${escapeControls(message)}${code}\n`);
   return isBitcaskError(known) && known.code === "BITCASK_LOCKED" ? EXIT.locked : EXIT.failed;
 }
 
@@ -231,7 +231,8 @@ async function loadEntries(
 }
 
 function warn(warnings: readonly string[], ports: CliPorts): void {
-  for (const warning of warnings) ports.writeError(`bitcask: warning: ${warning}\n`);
+  for (const warning of warnings)
+    ports.writeError(`bitcask: warning: ${escapeControls(warning)}\n`);
 }
 
 function directoryOf({ arguments: [directory = ""] }: CommandLine): string {
@@ -302,6 +303,6 @@ async function print(
   result: unknown,
   text: string,
 ): Promise<ExitCode> {
-  await ports.write(line.isJson ? toJson(result) : text);
+  await ports.write(escapeControls(line.isJson ? toJson(result) : text, "\n"));
   return EXIT.ok;
 }

@@ -2,8 +2,7 @@
  * Reads the command's encryption keys from files and the environment. They are never given on the
  * command line, which other users of the machine can read, and messages never show them.
  */
-import { reasonOf } from "@titan/platform";
-import { looksLikeSecret } from "@titan/platform/secrets";
+import { existingPart, reasonWithoutPath } from "@titan/platform";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../model/encryption-options.js";
 import type { CliPorts } from "./ports.js";
 import { UsageError } from "./usage.js";
@@ -64,13 +63,10 @@ async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
       chunks.push(chunk);
     }
   } catch (error) {
-    if (looksLikeSecret(path)) {
-      throw new UsageError(
-        "cannot read the key: --key-file takes the path of a readable file, not the key itself",
-      );
-    }
-    const why = reasonOf(error);
-    throw new UsageError(`cannot read the key: ${why}`, { cause: error });
+    throw new UsageError(
+      `cannot read the key in ${existingPart(path)}: ${reasonWithoutPath(error)}; ` +
+        "--key-file takes the path of a readable file, not the key itself",
+    );
   }
   return Buffer.concat(chunks);
 }

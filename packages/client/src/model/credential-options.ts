@@ -1,6 +1,6 @@
 /** How a client secures its connections and says who it is. */
 import { checkOptions, isBytes, type OptionNames } from "@titan/platform";
-import { HIDDEN, inspectAs, looksLikeSecret } from "@titan/platform/secrets";
+import { hideProperties } from "@titan/platform/secrets";
 
 /** Certificates and keys are PEM. Files are read again for each new connection. */
 export interface TlsOptions {
@@ -137,20 +137,16 @@ export function optionsFromEnv(
   const isEnabled = flag("TITAN_TLS_ENABLED");
   const options = {
     endpoints: text("TITAN_ENDPOINTS")?.match(/[^,\s]+/g) ?? undefined,
-    tls: isEnabled !== false && Object.values(tls).some(Boolean) ? tls : isEnabled,
+    tls:
+      isEnabled !== false && Object.values(tls).some(Boolean)
+        ? hideProperties(tls, ["keyFile", "certFile"])
+        : isEnabled,
     token: text("TITAN_TOKEN"),
     tokenFile: text("TITAN_TOKEN_FILE"),
   };
   const set = Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),
   );
-  // Secrets are hidden only from `inspect`. JSON keeps them, since programs pass these options to
-  // other processes that way.
-  const hidden = {
-    ...(options.token !== undefined && { token: HIDDEN }),
-    ...(looksLikeSecret(options.tokenFile ?? "") && { tokenFile: HIDDEN }),
-    ...(options.tls === tls &&
-      looksLikeSecret(tls.keyFile ?? "") && { tls: { ...tls, keyFile: HIDDEN } }),
-  };
-  return Object.keys(hidden).length === 0 ? set : inspectAs(set, () => ({ ...set, ...hidden }));
+  // JSON keeps the secrets, since programs pass these options to other processes that way.
+  return hideProperties(set, ["token", "tokenFile"]);
 }

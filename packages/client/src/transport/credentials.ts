@@ -3,8 +3,14 @@
 import "../../static/preload-grpc.cjs";
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
-import { reasonOf, throwIfAborted, unlessAborted } from "@titan/platform";
-import { HIDDEN, looksLikeSecret } from "@titan/platform/secrets";
+import {
+  existingPart,
+  reasonOf,
+  reasonWithoutPath,
+  throwIfAborted,
+  unlessAborted,
+} from "@titan/platform";
+import { HIDDEN } from "@titan/platform/secrets";
 import {
   decodeText,
   type Pem,
@@ -181,17 +187,19 @@ function pemOf(tls: TlsOptions, name: "ca" | "cert" | "key"): Pem | undefined {
   const [content, file] = [tls[name], tls[`${name}File`]];
   if (content !== undefined) return { text: decodeText(content), source: `tls.${name}` };
   if (file === undefined) return undefined;
-  const source = `the TLS ${name} file ${looksLikeSecret(file) ? HIDDEN : file}`;
-  return { text: readText(file, source), source };
+  const kind = `the TLS ${name} file`;
+  // A certificate's file may hold its private key too.
+  return { text: readText(file, kind, name !== "ca"), source: `${kind} ${file}` };
 }
 
-function readText(path: string, source: string): string {
-  let why: string | undefined;
+function readText(path: string, kind: string, isSecret = true): string {
+  let reason: string;
   try {
     return decodeText(readFileSync(path));
   } catch (error) {
-    // The rest of the message repeats the path, which may be a token given by mistake.
-    [why] = reasonOf(error).split(",");
+    reason = reasonWithoutPath(error);
   }
-  throw new RangeError(`cannot read ${source} (${why}): check its path and permissions`);
+  const shown = isSecret ? existingPart(path) : path;
+  const source = shown === HIDDEN ? kind : `${kind} ${shown}`;
+  throw new RangeError(`cannot read ${source} (${reason}): check its path and permissions`);
 }

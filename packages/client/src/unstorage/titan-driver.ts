@@ -8,7 +8,7 @@ import {
   prefixOf,
   warnOfUnknown,
 } from "@titan/kv-common/unstorage";
-import { HIDDEN, inspectAs } from "@titan/platform/secrets";
+import { HIDDEN, hideProperties } from "@titan/platform/secrets";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
 import type { ClientOptions } from "../model/options.js";
@@ -77,9 +77,10 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
       if (!("withValues" in client || "view" in client)) await text.close();
     },
   };
-  if (!("token" in client || "tls" in client)) return driver;
+  if (!("token" in client || "tokenFile" in client || "tls" in client)) return driver;
   const view = (): object => ({ ...driver, options: { ...options, client: HIDDEN } });
-  return Object.defineProperty(inspectAs(driver, view), "toJSON", { value: view, writable: true });
+  hideProperties(driver, ["options"]);
+  return Object.defineProperty(driver, "toJSON", { value: view, writable: true });
 }
 
 function textOf(client: NonNullable<AnyOptions["client" | "store"]>): KeyValueStore<string> {

@@ -8,8 +8,9 @@
  * `clear()` and `iterator()` of `app` must leave them out. A *legacy key* is one that an earlier
  * release stored without any namespace, for a Keyv with `useKeyPrefix: false`.
  */
+
 import type { EventEmitter } from "node:events";
-import { isRecord } from "@titan/platform";
+import { escapeControls, isRecord } from "@titan/platform";
 import { attempt } from "../values/value-parts.js";
 
 /**
@@ -158,7 +159,7 @@ export class KeyvNamespaces {
   warn(problem: string, detail = ""): void {
     if (this.#warnings.has(problem)) return;
     this.#warnings.add(problem);
-    process.emitWarning(problem + detail, "TitanKeyvWarning");
+    process.emitWarning(escapeControls(problem + detail), "TitanKeyvWarning");
   }
 
   #scopeProblem(): string | undefined {

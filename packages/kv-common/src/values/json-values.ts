@@ -1,5 +1,7 @@
 /** JSON encoding that refuses what `JSON.stringify` would silently drop or change. */
+
 import { TextDecoder, types } from "node:util";
+import { escapeControls } from "@titan/platform";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { checkJson } from "./json-syntax.js";
 
@@ -69,7 +71,7 @@ function warnOfConversion(type: string, path: string): void {
     `${path && `${path}: `}a ${type} is stored as JSON and reads back as ` +
     `${type === "Date" ? "a string" : "a plain object"}; to keep it, set values to a serializer ` +
     `such as ${type === "Date" ? "superjson or devalue" : "devalue"}, or to a schema that converts it`;
-  process.emitWarning(message, "TitanValueWarning");
+  process.emitWarning(escapeControls(message), "TitanValueWarning");
 }
 
 function isScalar(value: unknown): boolean {
@@ -200,7 +202,7 @@ function objectProblem(value: object): string {
     const message =
       `${name} is stored as JSON and reads back as a plain object, without its methods, ` +
       "accessors and private fields; give it a toJSON method to confirm";
-    process.emitWarning(message, "TitanValueWarning");
+    process.emitWarning(escapeControls(message), "TitanValueWarning");
   }
   return "";
 }

@@ -1,5 +1,5 @@
 /** Keeps one undecodable entry from blocking the other entries of a read or a `take`. */
-import { guardListener, reasonOf } from "@titan/platform";
+import { escapeControls, guardListener, reasonOf } from "@titan/platform";
 
 /** An entry as it is stored. `value` is empty in a read of keys only. */
 export interface RawEntry {
@@ -74,7 +74,7 @@ export async function takeDecodable<Raw extends RawEntry, Row>(
       first.batch.map(({ key, value }) => ({ key, value })),
     );
   }
-  const message = `take() skipped an entry, which stays stored: ${reasonOf(first.error)}`;
+  const message = `take() skipped an entry, which stays stored: ${escapeControls(reasonOf(first.error))}`;
   process.emitWarning(`${message}; handle such entries with onError`, "TitanValueWarning");
   return rows;
 }

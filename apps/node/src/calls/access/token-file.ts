@@ -1,7 +1,6 @@
 /** Reads `--root-token-file` and `--join-token-file`. */
 
-import { reasonOf } from "@titan/platform";
-import { looksLikeSecret } from "@titan/platform/secrets";
+import { existingPart, reasonOf } from "@titan/platform";
 import { NodeError } from "../../model/node-error.js";
 import { decodeText, readSettingsFile } from "../../model/settings/text-file.js";
 
@@ -15,9 +14,9 @@ export async function readTokenFile(
   try {
     token = decodeText(readSettingsFile(path)).trim();
   } catch (error) {
-    const message = looksLikeSecret(path)
-      ? `${flag}: cannot read the file; specify its path, not the token itself`
-      : `${flag}: cannot read ${path}: ${reasonOf(error)}`;
+    const message =
+      `${flag}: cannot read ${existingPart(path)}: ${reasonOf(error)}; ` +
+      "specify the path of a file, not the token itself";
     throw new NodeError("NODE_CONFIG_INVALID", message);
   }
   if (/^[!-~]{32,512}$/.test(token)) return token;

@@ -17,7 +17,10 @@ function saved(content: string | Buffer): string {
 test("a token file may be big-endian UTF-16, and a token in place of a path is not shown", async () => {
   const path = saved(Buffer.from(`${SECRET}\r\n`, "utf16le").swap16());
   expect(await readTokenFile("--flag", path)).toBe(SECRET);
-  await expect(readTokenFile("--flag", SECRET)).rejects.toThrow(/^\D*not the token itself$/);
+  await expect(readTokenFile("--flag", SECRET)).rejects.toThrow(
+    /\(hidden\).*not the token itself$/,
+  );
+  await expect(readTokenFile("--flag", SECRET)).rejects.not.toThrow(SECRET.slice(0, 8));
   await expect(readTokenFile("--flag", directory)).rejects.toThrow("it is a directory");
 });
 

@@ -2,7 +2,7 @@
 
 import { closeSync, openSync, readSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
-import { posixCode, reasonOf } from "@titan/platform";
+import { posixCode, reasonWithoutPath } from "@titan/platform";
 
 const MAX_FILE_BYTES = 1024 * 1024;
 
@@ -37,8 +37,7 @@ function explainReadError(error: unknown, path: string): string {
   if (code === "EACCES") {
     return `EACCES: permission denied for user ID ${process.getuid?.() ?? "of this process"}`;
   }
-  // The rest of the system's message repeats the path, which may be a key given by mistake.
-  if (code !== "ENOENT") return reasonOf(error).replace(/,.*/s, "");
+  if (code !== "ENOENT") return reasonWithoutPath(error);
   if (path.startsWith("~")) return 'ENOENT: no such file ("~" is not expanded)';
   return `ENOENT: no such file${isAbsolute(path) ? "" : ` (the working directory is ${resolve()})`}`;
 }

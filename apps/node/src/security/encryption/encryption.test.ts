@@ -61,7 +61,8 @@ test("a bad key file is refused without showing a key", async () => {
   expect(cut).toThrow("no valid key in line 2");
   expect(cut).not.toThrow(hex.slice(1, 9));
   expect(() => parseKeyFile(Buffer.from("\n"), "keys")).toThrow("holds no key");
-  await expect(readKeyFile(hex)).rejects.toThrow(/^[^\d]*not the key itself$/);
+  await expect(readKeyFile(hex)).rejects.toThrow(/\(hidden\).*not the key itself$/);
+  await expect(readKeyFile(hex)).rejects.not.toThrow(hex.slice(0, 8));
   await expect(readKeyFile(import.meta.dirname)).rejects.toThrow("cannot be read");
 });
 

@@ -1,7 +1,12 @@
 /** Reads `--encryption-key-file`, and tracks which keys a data directory needs. */
 
-import { type FileSystem, readSmallFile, reasonOf, replaceFile } from "@titan/platform";
-import { looksLikeSecret } from "@titan/platform/secrets";
+import {
+  existingPart,
+  type FileSystem,
+  readSmallFile,
+  reasonOf,
+  replaceFile,
+} from "@titan/platform";
 import { z } from "zod";
 import { decodeJson } from "../../model/json.js";
 import { NodeError } from "../../model/node-error.js";
@@ -14,15 +19,12 @@ const ADVICE =
 
 /** @throws NodeError `NODE_CONFIG_INVALID` */
 export async function readKeyFile(path: string): Promise<DataKeys> {
-  if (decodeKey(path) !== undefined) {
-    const message = "--encryption-key-file takes the path of a file, not the key itself";
-    throw new NodeError("NODE_CONFIG_INVALID", message);
-  }
   let bytes: Buffer;
   try {
     bytes = readSettingsFile(path);
   } catch (error) {
-    throw invalid(looksLikeSecret(path) ? "(hidden)" : path, `cannot be read: ${reasonOf(error)}`);
+    const advice = "specify the path of a file, not the key itself";
+    throw invalid(existingPart(path), `cannot be read: ${reasonOf(error)}; ${advice}`);
   }
   return parseKeyFile(bytes, path);
 }

@@ -8,8 +8,7 @@ import {
   type SecureContext,
   type SecureContextOptions,
 } from "node:tls";
-import { reasonOf } from "@titan/platform";
-import { looksLikeSecret } from "@titan/platform/secrets";
+import { existingPart, reasonOf, reasonWithoutPath } from "@titan/platform";
 import {
   decodeText,
   type Pem,
@@ -134,13 +133,13 @@ async function read(flag: string, path: string, { readFile }: CertificatePorts):
   const source = `${flag} ${path}`;
   try {
     return { source, text: decodeText(await readFile(path)) };
-  } catch (cause) {
-    if (looksLikeSecret(path)) {
-      // oxlint-disable-next-line preserve-caught-error -- The cause repeats the path.
-      throw new Error(`cannot read ${flag}: specify a path, not the content of the file`);
-    }
-    const message = `cannot read ${source} (${reasonOf(cause)}): check its path and permissions`;
-    throw new Error(message, { cause });
+  } catch (error) {
+    // A certificate's file may hold its private key too.
+    const shown = flag === "--tls-ca-file" ? path : existingPart(path);
+    // oxlint-disable-next-line preserve-caught-error -- The cause repeats the path.
+    throw new Error(
+      `cannot read ${flag} ${shown} (${reasonWithoutPath(error)}): check its path and permissions`,
+    );
   }
 }
 

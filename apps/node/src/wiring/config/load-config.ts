@@ -186,7 +186,9 @@ function validate(sources: Sources): Settings {
     const at = issue.path[1];
     const part: unknown = Array.isArray(value) && typeof at === "number" ? value[at] : value;
     const subject = kind === "container" || kind === "mode" ? `${name} (${source})` : source;
-    return [`${subject}: ${quote(part)}: ${issue.message}${likelyCause(part)}`];
+    return [
+      `${subject}: ${quoteGiven({ name, value: part })}: ${issue.message}${likelyCause(part)}`,
+    ];
   });
   throw new ConfigError(problems.join("\n"));
 }

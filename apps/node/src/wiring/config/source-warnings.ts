@@ -2,8 +2,6 @@
 
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { looksLikeSecret } from "@titan/platform/secrets";
-import { quote } from "../../model/settings/quote.js";
 import {
   helpOf,
   isDefault,
@@ -57,15 +55,16 @@ function unitProblem({ name, value }: Given): string | undefined {
 function pathProblem({ name, value, kind }: Given, configFile = ""): string | undefined {
   const { placeholder } = helpOf(name);
   if (typeof value !== "string") return undefined;
-  if (placeholder !== "DIR" && (placeholder !== "FILE" || looksLikeSecret(value))) return undefined;
+  if (placeholder !== "DIR" && placeholder !== "FILE") return undefined;
+  const resolved = quoteGiven({ name, value: resolve(value) });
   const mistake = PATH_MISTAKES.find(([pattern]) => pattern.test(value))?.[1];
-  if (mistake !== undefined) return `is used literally, as ${quote(resolve(value))}: ${mistake}`;
+  if (mistake !== undefined) return `is used literally, as ${resolved}: ${mistake}`;
   if (kind !== "file" || isAbsolute(value) || resolve(dirname(configFile)) === resolve()) {
     return undefined;
   }
   return (
     "is relative to the working directory, not to the config file, and means " +
-    `${quote(resolve(value))}; use an absolute path`
+    `${resolved}; use an absolute path`
   );
 }
 

@@ -1,6 +1,7 @@
 /** Values as the operator gave them, and how messages show them. */
 
-import { looksLikeSecret } from "@titan/platform/secrets";
+import { existingPart } from "@titan/platform";
+import { HIDDEN } from "@titan/platform/secrets";
 import { quote } from "../../model/settings/quote.js";
 import type { SettingName } from "../../model/settings/settings.js";
 
@@ -27,8 +28,17 @@ export class ConfigError extends Error {
   readonly code = "NODE_CONFIG_INVALID";
 }
 
-/** As {@link quote}, but hides a key or token that was given in place of its file. */
-export function quoteGiven({ name, value }: Given): string {
-  const isSecret = name.endsWith("File") && typeof value === "string" && looksLikeSecret(value);
-  return isSecret ? "(hidden)" : quote(value);
+/** The settings that name a file with a secret. A certificate's file may hold its key too. */
+const SECRET_FILES: readonly SettingName[] = [
+  "encryptionKeyFile",
+  "rootTokenFile",
+  "joinTokenFile",
+  "tlsKeyFile",
+  "tlsCertFile",
+];
+
+/** As {@link quote}, but shows the path of a secret only as far as it exists. */
+export function quoteGiven({ name, value }: Pick<Given, "name" | "value">): string {
+  if (!SECRET_FILES.includes(name) || value === null || value === "") return quote(value);
+  return typeof value === "string" ? quote(existingPart(value)) : HIDDEN;
 }

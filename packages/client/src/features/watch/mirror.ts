@@ -1,8 +1,10 @@
 /** A read-only map in memory that follows a range of keys. */
+
 import { inspect } from "node:util";
 import {
   bindContext,
   checkOptions,
+  escapeControls,
   type OptionNames,
   onAbort,
   outsideTransactions,
@@ -293,5 +295,5 @@ function createWarner(): (error: unknown) => void {
 }
 
 function warn(error: unknown): void {
-  process.emitWarning(reasonOf(error), "TitanMirrorWarning");
+  process.emitWarning(escapeControls(reasonOf(error)), "TitanMirrorWarning");
 }

@@ -1,0 +1,68 @@
+/** Users' text stays text in the output of every command, and in both formats of the node's log. */
+import { expect, test } from "vitest";
+import { startNode } from "./every-command.js";
+import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+
+const TEXT = "mark\u001b[31m\u0007\r\u007f\u009b2J\u0085\u2028\u202e\u2066\u061c\nforged user=x";
+const RAW = /[^\P{Cc}\n\t]|[\u2028\u202e\u2066\u061c]/u;
+/** The command's own colours, and the codes that redraw its status line. */
+// oxlint-disable-next-line no-control-regex
+const OWN_CODES = /(?<!mark)\u001b\[\d+m|\r\u001b\[K/g;
+const SLOW = { timeout: 120_000 };
+
+test.each(["--color", "--json"])("no command prints raw controls with %s", SLOW, async (flag) => {
+  const { runAll, bury, logs } = await startNode();
+  await bury(1, JSON.stringify(TEXT), TEXT);
+  for await (const { line, stdout, stderr } of runAll(TEXT, [flag])) {
+    const shown = (stdout + stderr).replace(OWN_CODES, "");
+    expect.soft(shown, line).not.toMatch(RAW);
+    expect.soft(shown, line).not.toMatch(/^forged/m);
+  }
+  for (const lines of [logs.json, logs.pretty]) {
+    expect(lines.join("")).toContain("\\u202e");
+    expect(lines.filter((line) => RAW.test(line) || /^forged/m.test(line))).toEqual([]);
+  }
+  const requests = logs.json.map((line) => JSON.parse(line).request);
+  expect(requests).toContainEqual({ name: TEXT });
+});
+
+test("a command's own line breaks and colours stay", SLOW, async () => {
+  const { run, directory } = await startNode();
+  const { stdout } = await run(["backup", `${directory}/backup`, "--color"]);
+  expect(stdout).toContain("\u001b[32mOK:");
+  expect(stdout).toMatch(/\n {2}moment .*\n {2}keyspaces /);
+  expect((await run(["scna"])).stderr).toContain("\n(Did you mean scan?)\n");
+});
+
+test("a pipe gets the exact value, and JSON that parses to it", async () => {
+  const client = testClient();
+  await client.seed(TEXT, TEXT);
+  expect((await titan(["get", TEXT], { client })).stdout).toBe(TEXT);
+  for (const words of [["get", TEXT, "--json"], ["scan", "--json"], ["export"]]) {
+    const { stdout } = await titan(words, { client });
+    expect(JSON.parse(stdout)).toMatchObject({ key: TEXT, value: TEXT });
+  }
+});
+
+test("a row that cannot be printed as usual does not hide the others", SLOW, async () => {
+  const { client, run, bury } = await startNode();
+  const deep = "[".repeat(100_000) + "]".repeat(100_000);
+  for (const [id, json] of [deep, "not JSON", "1"].entries()) await bury(id, json, "failed");
+  const { code, stdout } = await run(["queue", "dead", "q", "--json"]);
+  const letters = stdout.trimEnd().split("\n");
+  expect([code, ...letters.map((line) => JSON.parse(line).json)]).toEqual([
+    0,
+    deep,
+    "not JSON",
+    "1",
+  ]);
+
+  await client.access.createUser("u");
+  await client.access.createToken("u");
+  const rules = await client.access.list();
+  const tokens = [{ id: "late", createdAtMs: 9e15 }, ...(rules.users[0]?.tokens ?? [])];
+  const other = testClient();
+  other.access.list = async () => ({ ...rules, users: [{ name: "u", tokens }] }) as never;
+  expect((await titan(["token", "list"], { client: other })).stdout).toContain(tokens[1]?.id);
+});
