@@ -237,8 +237,8 @@ export class NodeState {
     if (this.term !== term) {
       invariant(term > this.term, () => `term ${term} after term ${this.term}`);
       this.term = term;
-      this.vote = undefined;
       this.leaderlessTerms += 1;
+      this.vote = undefined;
     }
     this.leader = undefined;
     this.electionElapsed = 0;

@@ -28,7 +28,7 @@ interface LaterParts {
   isMemoryFull(shard: number): boolean;
   onSealed(): void;
   /** Called when a store cannot be written for lack of disk space. */
-  onDiskFull?(): void;
+  onDiskFull(): void;
 }
 
 const MESSAGE_DELAYS = {
@@ -144,7 +144,7 @@ function replicaInit(
     group: { ...MESSAGE_DELAYS, ...windows, maxEntryBytes: maxEntryBytes(settings) },
     onStalled: (error: unknown) => {
       const lacksDescriptors = posixCode(error) === "BITCASK_TOO_MANY_FILES";
-      if (!lacksDescriptors) later.onDiskFull?.();
+      if (!lacksDescriptors) later.onDiskFull();
       const cause = lacksDescriptors ? "a lack of file descriptors" : "a full disk";
       logger.error({ error, shard }, `a replica is blocked by ${cause}`);
     },
