@@ -5,6 +5,7 @@
  */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import {
   createReadStream,
@@ -222,6 +223,27 @@ const CLUSTER = {
     const client = new TitanClient({ url: `http://${api}`, values: "json", ...LONG_TIMEOUT });
     await useCommonApi(client, "", { detectsNesting: false });
     strictEqual(await (await fetch(`http://${api}/v1/kv/a`)).text(), "7");
+    await client.close();
+    await kill(server);
+  },
+
+  async "a server keeps serving beyond half of --max-memory, where it collects garbage"() {
+    const { TitanClient } = await import("@titan/client");
+    const [address] = await freeAddresses(1);
+    const limitBytes = 384 * 1024 * 1024;
+    const limit = ["--max-memory", String(limitBytes)];
+    const server = await startServer("memory", "--grpc-addr", address, ...limit);
+    const client = new TitanClient({ endpoints: [address], values: "bytes", ...LONG_TIMEOUT });
+    const value = randomBytes(500_000);
+    for (let round = 0, roundsBeyond = 0; roundsBeyond < 5; round += 1) {
+      // Long keys stay in the index, so that the memory grows on every runtime.
+      const keys = Array.from({ length: 64 }, (_, at) => `${round}/${at}/`.padEnd(60_000));
+      await Promise.all(keys.map((key) => client.put(key, value.subarray(0, 1))));
+      await Promise.all(["a", "b", "c", "d"].map((key) => client.put(key, value)));
+      ok(value.equals(await client.get("a")));
+      const { activity } = await client.status();
+      if (activity.residentBytes > limitBytes / 2) roundsBeyond += 1;
+    }
     await client.close();
     await kill(server);
   },

@@ -40,6 +40,7 @@ export {
 } from "./nesting.js";
 export { GroupFileSystem, NodeFileSystem } from "./node/node-file-system.js";
 export { NodeProcessTable } from "./node/process-table.js";
+export { hostOfNode } from "./node-host.js";
 export {
   checkOptions,
   misnamedOptionCheck,

@@ -18,6 +18,7 @@ import { type GrpcServer, listenGrpc } from "./grpc/grpc-server.js";
 import { HealthState } from "./grpc/health-service.js";
 import { SERVED_NAMES } from "./grpc/reflection-service.js";
 import type { ApiPort } from "./http/api-port.js";
+import { HTTP2_WINDOW_BYTES } from "./http2-window.js";
 import type { NodeExtension } from "./node-extension.js";
 
 export interface FrontendSetup extends Omit<HandlerSetup, "hello"> {
@@ -40,7 +41,6 @@ export interface Frontends {
 }
 
 const MAX_HEALTH_WATCHERS = 1024;
-const HTTP2_WINDOW_BYTES = 65_535;
 
 /** @throws NodeError, and then leaves no port open */
 export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {

@@ -1,14 +1,14 @@
 /** Checks the nodes that share a machine, which are those that advertise the same Raft host. */
-import { formatSize } from "@titan/platform";
+import { formatSize, hostOfNode } from "@titan/platform";
 import type { ClusterNodeStatus, ClusterStatus } from "../features/admin/cluster-status.js";
 import { type Finding, listed, shardsNamed, warning } from "./finding.js";
 
-const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
+const LOOPBACK = /^(127\.[\d.]+|localhost|::1)$/;
 const NO_DELAY = { delaysRestart: false };
 
 export function checkMachines(cluster: ClusterStatus): readonly Finding[] {
   const { nodes } = cluster;
-  const hosts = [...new Set(nodes.map(hostOf))];
+  const hosts = [...new Set(nodes.map(hostOfNode))];
   const memory = hosts.flatMap((host) => checkMemoryLimits(host, nodes));
   // A single machine has no choice of placement. On loopback, it runs a development cluster.
   if (hosts.length < 2) return hosts.some((host) => LOOPBACK.test(host)) ? [] : memory;
@@ -17,7 +17,7 @@ export function checkMachines(cluster: ClusterStatus): readonly Finding[] {
 }
 
 function checkSharedReplicas({ nodes, shards }: ClusterStatus): readonly Finding[] {
-  const hosts = new Map(nodes.map((node) => [node.nodeId, hostOf(node)]));
+  const hosts = new Map(nodes.map((node) => [node.nodeId, hostOfNode(node)]));
   const shared = new Set<string>();
   const exposed = shards.filter(({ replicas, move }) => {
     if (move !== undefined) return false;
@@ -39,7 +39,7 @@ function checkSharedReplicas({ nodes, shards }: ClusterStatus): readonly Finding
 
 function checkVoters(host: string, nodes: readonly ClusterNodeStatus[]): readonly Finding[] {
   const voters = nodes.filter(({ metaVoter }) => metaVoter === true);
-  const local = voters.filter((node) => hostOf(node) === host);
+  const local = voters.filter((node) => hostOfNode(node) === host);
   if (local.length < 2 || 2 * local.length <= voters.length) return [];
   return [
     warning(
@@ -52,7 +52,9 @@ function checkVoters(host: string, nodes: readonly ClusterNodeStatus[]): readonl
 }
 
 function checkMemoryLimits(host: string, nodes: readonly ClusterNodeStatus[]): readonly Finding[] {
-  const local = nodes.filter((node) => hostOf(node) === host && node.maxMemoryBytes !== undefined);
+  const local = nodes.filter(
+    (node) => hostOfNode(node) === host && node.maxMemoryBytes !== undefined,
+  );
   const limitBytes = local.reduce((sum, { maxMemoryBytes = 0 }) => sum + maxMemoryBytes, 0);
   const machineBytes = Math.max(...local.map(({ machineMemoryBytes = 0 }) => machineMemoryBytes));
   if (local.length < 2 || limitBytes <= machineBytes) return [];
@@ -65,8 +67,4 @@ function checkMemoryLimits(host: string, nodes: readonly ClusterNodeStatus[]): r
       NO_DELAY,
     ),
   ];
-}
-
-function hostOf({ raftAddr }: ClusterNodeStatus): string {
-  return raftAddr.replace(/:\d+$/, "");
 }

@@ -21,6 +21,8 @@ interface MemoryGovernorDeps {
   readonly collectGarbage?: (() => void) | undefined;
   /** @param share the fraction of their configured sizes that the caches may use, at most 1 */
   readonly resizeCaches: (share: number) => void;
+  /** The fraction of their configured sizes that the node's replicas leave to caches and budgets. */
+  readonly shareBesideReplicas?: (() => number) | undefined;
   /** The lowest `writeRate` of the other nodes, which receive this node's writes. */
   readonly peerWriteRate: () => number;
 }
@@ -33,6 +35,8 @@ const SHRINK_ABOVE = 0.75;
 const THROTTLE_ABOVE = 0.8;
 const MIN_RATE_ABOVE = 0.95;
 const MIN_CACHE_SHARE = 1 / 4;
+/** The node warns when its replicas leave less than this share. */
+const CROWDED_BELOW = 1 / 2;
 const SHRINK_PAUSE_MS = 500;
 const GROW_PAUSE_MS = 10_000;
 /** A collection blocks the event loop, so the next one waits for this many times its duration. */
@@ -65,7 +69,7 @@ const WARNING_PAUSE_MS = 60_000;
 
 export class MemoryGovernor {
   readonly maxBytes: number;
-  /** The share of their configured sizes that the caches may use. */
+  /** The share of their sizes that the caches may use under the current memory pressure. */
   cacheShare = 1;
   /** The bytes per second that this node can take; undefined if there is no limit. */
   writeRate: number | undefined;
@@ -77,6 +81,7 @@ export class MemoryGovernor {
   readonly #nextWriteMs = { small: 0, large: 0 };
   #clusterRate = Infinity;
   #hasWrites = false;
+  #shareBesideReplicas = 1;
   #resizedMs = -Infinity;
   #warnedMs = -Infinity;
   #collection = { notBeforeMs: -Infinity, residentBytes: 0, writtenBytes: 0 };
@@ -92,6 +97,7 @@ export class MemoryGovernor {
   govern(budgets: readonly MemoryBudget[]): void {
     this.#budgets = budgets;
     for (const budget of budgets) budget.onTaken = (bytes) => this.#onTaken(bytes);
+    if (this.#shareBesideReplicas < 1) this.#applyShares();
   }
 
   start(): void {
@@ -165,6 +171,7 @@ export class MemoryGovernor {
     const residentBytes = this.#measure();
     if (residentBytes === undefined) return;
     const used = residentBytes / this.maxBytes;
+    this.#followReplicas();
     this.#resizeCaches(used);
     if (used > SHRINK_ABOVE) this.#collect(residentBytes);
     else this.#collection.residentBytes = 0;
@@ -188,6 +195,20 @@ export class MemoryGovernor {
     }
   }
 
+  #followReplicas(): void {
+    const { shareBesideReplicas, logger, maxBytes } = this.#deps;
+    const before = this.#shareBesideReplicas;
+    const share = shareBesideReplicas?.() ?? 1;
+    if (share === before) return;
+    this.#shareBesideReplicas = share;
+    this.#applyShares();
+    if (share >= CROWDED_BELOW || before < CROWDED_BELOW) return;
+    logger.warn(
+      { maxBytes },
+      "the node's replicas take over half of the memory for data and calls, so it may exceed --max-memory: raise that, or add nodes",
+    );
+  }
+
   #resizeCaches(used: number): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const sinceMs = nowMs - this.#resizedMs;
@@ -199,6 +220,11 @@ export class MemoryGovernor {
     this.cacheShare = share;
     this.#resizedMs = nowMs;
     this.#collection.residentBytes = 0;
+    this.#applyShares();
+  }
+
+  #applyShares(): void {
+    const share = Math.max(MIN_CACHE_SHARE, this.cacheShare * this.#shareBesideReplicas);
     this.#deps.resizeCaches(share);
     for (const budget of this.#budgets) budget.resize(share);
   }

@@ -5,7 +5,11 @@ import type { RaftGroup } from "@titan/raft";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
-import { type MemoryPlan, replicaPlanOf } from "../../model/settings/memory-settings.js";
+import {
+  type MemoryPlan,
+  replicaPlanOf,
+  shareBesideReplicas,
+} from "../../model/settings/memory-settings.js";
 import type { NodeReports } from "../control/node-reports.js";
 import { MemoryGovernor } from "../limits/memory-governor.js";
 import type { NodeData } from "./setup.js";
@@ -13,6 +17,7 @@ import type { NodeData } from "./setup.js";
 export function createGovernor(
   { memory, shard, ports }: NodeData,
   reports: NodeReports,
+  countReplicas: () => number,
   logger: Logger,
 ): MemoryGovernor {
   const { cacheGroup, indexMemory } = shard.store ?? {};
@@ -21,6 +26,7 @@ export function createGovernor(
     maxBytes: memory.maxBytes,
     logger: loggerOf(logger, "store"),
     peerWriteRate: () => reports.peerWriteRate(),
+    shareBesideReplicas: () => shareBesideReplicas(memory, countReplicas()),
     resizeCaches(share) {
       if (cacheGroup !== undefined) resizeCacheGroup(cacheGroup, share * memory.cacheBytes);
       indexMemory?.resize(Math.max(MIN_INDEX_MEMORY_BYTES, Math.floor(share * memory.indexBytes)));

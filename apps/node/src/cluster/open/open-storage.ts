@@ -106,7 +106,8 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     onLeft,
     onSilence: () => shared.finder.look(),
   });
-  const memory: Cluster["memory"] = createGovernor(data, reports, logger);
+  const countReplicas = (): number => replicas.replicas().length;
+  const memory: Cluster["memory"] = createGovernor(data, reports, countReplicas, logger);
   return { ...opened, replicas, clones, reports, leaders, keyMemory, memory, quotas, transactions };
 }
 

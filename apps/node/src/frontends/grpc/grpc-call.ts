@@ -17,6 +17,8 @@ import { type BaseCall, CallInternals, type SentStatus } from "./internals.js";
 import { Outlet } from "./outlet.js";
 import { type RequestBounds, Upload } from "./request-bounds.js";
 
+const SERVER_FAILED = { code: status.UNKNOWN, details: "the server has failed" };
+
 type Listener = Parameters<BaseCall["start"]>[0];
 
 /** A method of Titan's API. Only a unary method has `handle`. */
@@ -160,8 +162,13 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
   onOwnStatus(sent: SentStatus): SentStatus | undefined {
     // Keep grpc-js from ending a call whose deadline has overflowed.
     if (sent.code === status.DEADLINE_EXCEEDED && this.timeLeftMs === undefined) return undefined;
-    // grpc-js refuses an oversized request with this code and no details, so substitute our error.
     if (sent.code !== status.RESOURCE_EXHAUSTED) return sent;
+    // grpc-js also uses this code for whatever is thrown while it receives data.
+    if (!sent.details.includes("larger than")) {
+      process.emitWarning(sent.details);
+      return SERVER_FAILED;
+    }
+    // Its refusal of an oversized request has no error details, so substitute ours.
     return this.#deps.bounds.tooLarge[this.mayHaveServed ? "unknown" : "not-applied"];
   }
 
@@ -175,7 +182,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
       if (error instanceof CallError) return call.sendStatus(await toGrpcStatus(error.failure));
       // `Calls` turns every failure into a `CallError`, so any other error is a bug in the server.
       process.emitWarning(isError(error) ? error : String(error));
-      call.sendStatus({ code: status.UNKNOWN, details: "the server has failed" });
+      call.sendStatus(SERVER_FAILED);
     }
   }
 }

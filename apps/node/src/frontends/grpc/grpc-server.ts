@@ -23,7 +23,7 @@ import { addExtraServices } from "./extra-routes.js";
 import { GrpcCall, type GrpcCallDeps, OUTLET_HEADER, type Route } from "./grpc-call.js";
 import { toServerError } from "./grpc-status.js";
 import type { HealthState } from "./health-service.js";
-import { checkInternals, unwrapBindError } from "./internals.js";
+import { checkInternals, startOnPort, unwrapBindError } from "./internals.js";
 import { requestBounds } from "./request-bounds.js";
 import { SecureGrpcPort } from "./secure-grpc-port.js";
 import { SurplusConnections } from "./surplus-connections.js";
@@ -104,7 +104,7 @@ export async function listenGrpc(
   const sockets = new ServerSockets(address, surplus);
   let port: number;
   try {
-    port = await (secure?.listen(server, address) ?? server.listen(address));
+    port = await (secure?.listen(server, address) ?? startOnPort(server, address));
   } catch (error) {
     sockets.destroy();
     await secure?.close();

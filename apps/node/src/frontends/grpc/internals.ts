@@ -4,7 +4,7 @@
  * `grpc-call.test.ts` fail if a new version changes these internals.
  */
 import { EventEmitter } from "node:events";
-import type { ServerHttp2Stream } from "node:http2";
+import type { ServerHttp2Stream, ServerOptions } from "node:http2";
 import {
   type ConnectionInjector,
   Server,
@@ -15,6 +15,7 @@ import { BaseServerInterceptingCall } from "@grpc/grpc-js/build/src/server-inter
 import { allowPingsWhileDraining } from "@titan/platform";
 import type { Server as NiceServer } from "nice-grpc";
 import { NodeError } from "../../model/node-error.js";
+import { HTTP2_WINDOW_BYTES } from "../http2-window.js";
 
 export type BaseCall = ServerInterceptingCallInterface;
 export type SentStatus = Parameters<BaseCall["sendStatus"]>[0];
@@ -100,25 +101,52 @@ export function checkInternals(): void {
 }
 
 /**
- * Starts the gRPC server without binding a port, so that the caller can inject TLS connections.
+ * Calls `server.listen`, in which `bind` stands in for the `bindAsync` of the grpc-js server.
  *
- * nice-grpc creates its grpc-js server in `listen`, binds it at once and never exposes it. So
- * `bindAsync` is replaced for that one synchronous step. If the replacement ever fails, the invalid
- * address makes the start fail rather than serve plaintext. The certificate providers of grpc-js
- * are no alternative: they cannot serve plaintext on the same port, or tell a client why its
- * certificate is refused.
+ * nice-grpc creates that server in `listen`, binds it at once and never exposes it. So `bindAsync`
+ * is replaced for that one synchronous step, which also sets the window of the server's streams.
+ * grpc-js has an option for that only on clients.
  */
-export async function startWithoutPort(server: NiceServer): Promise<() => ConnectionInjector> {
+function listenThrough(
+  server: NiceServer,
+  address: string,
+  bind: Server["bindAsync"],
+): Promise<number> {
   // eslint-disable-next-line typescript/unbound-method -- it is only put back
   const { bindAsync } = Server.prototype;
-  const servers: Server[] = [];
-  Server.prototype.bindAsync = function (this: Server, _address, _credentials, onBound) {
-    servers.push(this);
-    onBound(null, 0);
+  Server.prototype.bindAsync = function (this: Server, ...args) {
+    const options = Reflect.get(this, "commonServerOptions") as ServerOptions;
+    options.settings = { ...options.settings, initialWindowSize: HTTP2_WINDOW_BYTES };
+    bind.apply(this, args);
   };
-  const started = server.listen("ipv4:none");
+  const started = server.listen(address);
   Server.prototype.bindAsync = bindAsync;
-  await started;
+  return started;
+}
+
+/** Starts the gRPC server without TLS. @returns its port */
+export function startOnPort(server: NiceServer, address: string): Promise<number> {
+  // eslint-disable-next-line typescript/unbound-method -- it is applied to the server
+  return listenThrough(server, address, Server.prototype.bindAsync);
+}
+
+/**
+ * Starts the gRPC server without binding a port, so that the caller can inject TLS connections.
+ *
+ * If `bindAsync` ever fails to be replaced, the invalid address makes the start fail rather than
+ * serve plaintext. The certificate providers of grpc-js are no alternative: they cannot serve
+ * plaintext on the same port, or tell a client why its certificate is refused.
+ */
+export async function startWithoutPort(server: NiceServer): Promise<() => ConnectionInjector> {
+  const servers: Server[] = [];
+  await listenThrough(
+    server,
+    "ipv4:none",
+    function (this: Server, _address, _credentials, onBound) {
+      servers.push(this);
+      onBound(null, 0);
+    },
+  );
   return () => (servers[0] as Server).createConnectionInjector(ServerCredentials.createInsecure());
 }
 

@@ -20,6 +20,7 @@ import { answerHalfClosed } from "../../model/node-internals.js";
 import { callPlanOf, memoryPlanOf } from "../../model/settings/memory-settings.js";
 import type { ConnectionVerdict } from "../../security/tls/connections.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
+import { HTTP2_WINDOW_BYTES } from "../http2-window.js";
 import {
   type ApiConnection,
   CHECK_MS,
@@ -204,6 +205,7 @@ export class ApiPort {
       maxSessionMemory: 2 ** 20,
       maxHeaderListPairs: MAX_HEADERS,
       settings: {
+        initialWindowSize: HTTP2_WINDOW_BYTES,
         maxConcurrentStreams: settings.maxStreamsPerConnection,
         // Beyond this, Node resets the stream without a reason.
         maxHeaderListSize: maxHeaderBytes + HEADER_BYTES,

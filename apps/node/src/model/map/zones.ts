@@ -1,5 +1,5 @@
 /** The failure domains of nodes. They are derived from the map, and never stored in it. */
-import { hostOf } from "../settings/host-port.js";
+import { hostOfNode } from "@titan/platform";
 import type { ClusterMap, MapNode } from "./cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 
@@ -8,12 +8,7 @@ type Members = Pick<ClusterMap, "nodes" | "replicationFactor" | "featureLevel">;
 /** With three hosts, three or more replicas can be placed so that no host has a majority. */
 const ENOUGH_HOSTS = 3;
 
-/**
- * Returns the host of a node's Raft address. Nodes on the same host are assumed to fail together.
- */
-export function hostOfNode({ raftAddr }: Pick<MapNode, "raftAddr">): string {
-  return hostOf(raftAddr).toLowerCase();
-}
+export { hostOfNode };
 
 export function countHosts(nodes: readonly MapNode[]): number {
   return new Set(nodes.map(hostOfNode)).size;

@@ -7,6 +7,9 @@ import { byteSize, choice, MiB, number, setting, wholeNumber } from "./value-typ
 export const MIN_MEMORY_BYTES = 384 * MiB;
 /** The baseline memory of a process: the runtime, the code and an idle heap. */
 const PROCESS_BYTES = 128 * MiB;
+/** The replicas that the baseline includes, and the memory of each further one while it is empty. */
+const BASELINE_REPLICAS = 16;
+const REPLICA_BYTES = 0.4 * MiB;
 /** The share of a disk index's budget that the stores give to their active memtables. */
 const MEMTABLE_SHARE = 0.16;
 
@@ -120,6 +123,15 @@ export function historyPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
   const shares = Math.max(16, replicas);
   const bytes = Math.min(shares * 4 * MiB, Math.floor(maxBytes / 16));
   return { changes: shares * 16_384, bytes: Math.max(bytes, (replicas * MiB) / 4) };
+}
+
+/**
+ * The fraction of their planned sizes that is left for the caches and calls of a node, once its
+ * `replicas` have their own memory.
+ */
+export function shareBesideReplicas({ maxBytes }: MemoryPlan, replicas: number): number {
+  const replicaBytes = Math.max(0, replicas - BASELINE_REPLICAS) * REPLICA_BYTES;
+  return Math.max(0, 1 - replicaBytes / Math.max(1, maxBytes - PROCESS_BYTES));
 }
 
 /** The limits of one replica on a node that has `replicas` of them. */

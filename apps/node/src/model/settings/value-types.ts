@@ -125,7 +125,7 @@ export function hostPort() {
 export function number(min: number, max: number) {
   const problem = `expected a number from ${min} to ${max}`;
   const toNumber = (text: string): number =>
-    /^[0-9]+(\.[0-9]+)?$/.test(text) ? Number(text) : Number.NaN;
+    /^(\d+(\.\d+)?|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
   return z
     .union([z.number(), z.string().transform(toNumber)], problem)
     .refine((value) => value >= min && value <= max, problem);

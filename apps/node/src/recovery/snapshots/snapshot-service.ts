@@ -12,7 +12,7 @@ import { ENTRIES, RESULTS, SMALL, sum } from "../../calls/rpc/response-sizes.js"
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { withPages } from "../../model/joined-pages.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { checkKey, type KvLimits } from "../../model/kv/limits.js";
+import { checkKey, type KvLimits, MAX_KEY_BYTES } from "../../model/kv/limits.js";
 import { scopeOf } from "../../model/kv/snapshot-id.js";
 import type { MapKeyspace } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
@@ -20,7 +20,7 @@ import { Reservation } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
-import { toShardRange } from "../../routing/scan-range.js";
+import { encodeCursor, toShardRange } from "../../routing/scan-range.js";
 import type { ShardRange } from "../../shard/shard-replica.js";
 import type { ClusterSnapshots } from "./cluster-snapshots.js";
 import { LEASE_MS } from "./snapshot-leases.js";
@@ -34,8 +34,15 @@ const NOTHING = new Uint8Array(0);
 /** One step of a count covers as many keys on each node as this many pages of a scan. */
 const PAGES_PER_COUNT = 64;
 const MAX_COUNT_WORK = 65_536;
-/** Pages are joined only up to this size. */
+/** Pages are joined only up to this size, which is the most that a gRPC client accepts by default. */
 const JOINED = { bytes: 4 * 1024 * 1024, keys: 16_384 };
+/** At least what the encoding adds to a key and its value: tags, lengths, revisions and a TTL. */
+const FRAMING_BYTES = 64;
+
+interface PageSizes extends KvLimits {
+  /** The limit on the encoded response. A single page has none, since its settings bound it. */
+  readonly encodedBytes: number;
+}
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
 export function createSnapshotService(
@@ -108,15 +115,27 @@ function withSizes<Response>(
   sizes: KvLimits,
   request: Pick<ScanSnapshotRequest, "pages">,
   { memory }: RequestScope,
-  serve: (sizes: KvLimits) => Promise<Response>,
+  serve: (sizes: PageSizes) => Promise<Response>,
 ): Promise<Response> {
   const { scanPageBytes: bytes, scanPageKeys: keys } = sizes;
   const wanted = Math.min(request.pages ?? 1, JOINED.bytes / bytes);
   // A merge reads about twice what it returns.
   return withPages(memory, wanted, 2 * bytes, (pages) => {
     const scanPageKeys = Math.max(keys, Math.min(pages * keys, JOINED.keys));
-    return serve({ ...sizes, scanPageBytes: pages * bytes, scanPageKeys });
+    const encodedBytes = pages > 1 ? JOINED.bytes : Infinity;
+    return serve({ ...sizes, scanPageBytes: pages * bytes, scanPageKeys, encodedBytes });
   });
+}
+
+/** Returns the first items whose encoding fits `maxBytes`, and at least one. */
+function firstWithin<Item>(
+  items: readonly Item[],
+  maxBytes: number,
+  bytesOf: (item: Item) => number,
+): readonly Item[] {
+  let bytes = 0;
+  const end = items.findIndex((item) => (bytes += FRAMING_BYTES + bytesOf(item)) > maxBytes);
+  return end < 0 ? items : items.slice(0, Math.max(1, end));
 }
 
 async function open(
@@ -166,7 +185,7 @@ function promisedRange(parts: Parts, request: OpenSnapshotRequest): ShardRange |
 async function read(
   parts: Parts,
   request: ReadSnapshotRequest,
-  sizes: KvLimits,
+  sizes: PageSizes,
   scope: RequestScope,
 ) {
   const { snapshotId: id, keysOnly } = request;
@@ -183,13 +202,14 @@ async function read(
     bytes += entry?.value.length ?? 0;
     return fits;
   });
-  return { results: fitting.map((one) => fromRead(one.entry, { ...one, nowMs: timeOf(one) })) };
+  const sent = firstWithin(fitting, sizes.encodedBytes, ({ entry }) => entry?.value.length ?? 0);
+  return { results: sent.map((one) => fromRead(one.entry, { ...one, nowMs: timeOf(one) })) };
 }
 
 async function scan(
   parts: Parts,
   request: ScanSnapshotRequest,
-  { scanPageKeys, scanPageBytes: maxBytes }: KvLimits,
+  { scanPageKeys, scanPageBytes: maxBytes, encodedBytes }: PageSizes,
   { timeoutMs, trace, memory }: RequestScope,
 ) {
   const { snapshotId: id, reverse, cursor, pageSize, keysOnly } = request;
@@ -209,8 +229,14 @@ async function scan(
   const scope = { timeoutMs, trace, stream: memory instanceof Reservation ? memory : undefined };
   const page = await parts.snapshots.scan(id, range, { maxKeys, maxBytes, keysOnly }, scope);
   const timeOf = timeIn(id);
-  const entries = page.entries.map((entry) => fromEntry(entry.key, entry, timeOf(entry)));
-  return { entries, cursor: page.cursor };
+  // The cursor repeats the last key.
+  const roomBytes = encodedBytes - MAX_KEY_BYTES - FRAMING_BYTES;
+  const sent = firstWithin(page.entries, roomBytes, ({ key, value }) => key.length + value.length);
+  const cutAfter = sent.length < page.entries.length ? sent.at(-1) : undefined;
+  return {
+    entries: sent.map((entry) => fromEntry(entry.key, entry, timeOf(entry))),
+    cursor: cutAfter === undefined ? page.cursor : encodeCursor(cutAfter.key, reverse),
+  };
 }
 
 /**

@@ -19,10 +19,12 @@ const HEAD_RANGE = 2 ** 52 / INDEX_RANGE;
 /** Runs up to this long are sorted by insertion. */
 const SHORT_RUN = 12;
 
+// All stores share these arrays, which hold nothing between calls.
+const scratch = new Int32Array(LEAF_RECORDS);
+const scratchComposites = new Float64Array(LEAF_RECORDS);
+
 export class LeafSort {
   readonly #records: RecordTable;
-  readonly #scratch = new Int32Array(LEAF_RECORDS);
-  readonly #composites = new Float64Array(LEAF_RECORDS);
 
   constructor(records: RecordTable) {
     this.#records = records;
@@ -36,7 +38,7 @@ export class LeafSort {
   /** Merges the sorted `ids[0, sorted)` and `ids[sorted, count)` in place. */
   merge(ids: Int32Array, sorted: number, count: number): void {
     const records = this.#records;
-    const tail = this.#scratch;
+    const tail = scratch;
     tail.set(ids.subarray(sorted, count));
     let end = sorted;
     // Going down from the tail's largest key, each block of the sorted part moves only once.
@@ -70,8 +72,8 @@ export class LeafSort {
       return;
     }
     const count = to - from;
-    const composites = this.#composites.subarray(0, count);
-    this.#scratch.set(ids.subarray(from, to));
+    const composites = scratchComposites.subarray(0, count);
+    scratch.set(ids.subarray(from, to));
     gatherHeads(this.#records, ids, { from, to }, skip, composites);
     let lowest = Number.POSITIVE_INFINITY;
     let highest = 0;
@@ -95,7 +97,7 @@ export class LeafSort {
     let runHead = -1;
     for (let index = 0; index < count; index++) {
       const composite = composites[index] as number;
-      ids[from + index] = this.#scratch[composite % INDEX_RANGE] as number;
+      ids[from + index] = scratch[composite % INDEX_RANGE] as number;
       const head = Math.floor(composite / INDEX_RANGE);
       if (head === runHead) continue;
       if (index - runStart > 1) runs.push(runStart, index);

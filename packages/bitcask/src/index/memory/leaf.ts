@@ -85,12 +85,15 @@ export function createLeaf(budget: MemoryBudget, records = 0, block?: ImageBlock
  */
 export const PARTS = 4;
 
+// All stores share these arrays, which hold nothing between divisions.
+const heads = new Float64Array(LEAF_RECORDS);
+/** The part that each record goes to. */
+const parts = new Uint8Array(LEAF_RECORDS);
+
 /** Divides a leaf by key, without sorting it. */
 export class LeafDivision {
   readonly #records: RecordTable;
-  readonly #heads = new Float64Array(LEAF_RECORDS);
-  /** The part that each record goes to, and how many go to each. */
-  readonly #parts = new Uint8Array(LEAF_RECORDS);
+  /** How many records go to each part. */
   readonly #counts = new Int32Array(PARTS);
 
   constructor(records: RecordTable) {
@@ -106,9 +109,8 @@ export class LeafDivision {
    */
   divide(leaf: Leaf, bounds: readonly KeyWords[], skip: number, budget: MemoryBudget): Leaf[] {
     const { ids, count, sorted } = leaf;
-    const parts = this.#parts;
     const counts = this.#counts;
-    gatherHeads(this.#records, ids, { from: 0, to: count }, skip, this.#heads);
+    gatherHeads(this.#records, ids, { from: 0, to: count }, skip, heads);
     counts.fill(0);
     this.#choose(ids, { from: 0, to: sorted }, bounds, skip);
     // The sorted part of the leaf gives each new leaf its sorted part.
@@ -133,8 +135,6 @@ export class LeafDivision {
 
   /** Finds the parts of `ids[from, to)`, whose heads have been gathered. */
   #choose(ids: Int32Array, { from, to }: IdRange, bounds: readonly KeyWords[], skip: number): void {
-    const heads = this.#heads;
-    const parts = this.#parts;
     const counts = this.#counts;
     const [first = 0, second = 0, third = 0] = bounds.map((bound) =>
       headOf(wordAt(bound, skip), wordAt(bound, skip + 1)),

@@ -35,6 +35,8 @@ const MAX_DEPTH = 16;
  * the 65,536 segments overflows.
  */
 const MAX_TOTAL = 65_536 * 5500;
+/** All stores share it, since it holds nothing once a segment has grown or split. */
+const scratch = new SegmentScratch();
 
 /** The records that the numbers in the index refer to. */
 export interface KeyedRecords {
@@ -51,7 +53,6 @@ export class HashIndex {
   /** The top `depths[segment]` bits that all hashes of a segment share. */
   readonly #prefixes: number[] = [];
   /** Holds the entries of a segment while it grows or splits. */
-  readonly #scratch = new SegmentScratch();
   readonly #records: KeyedRecords;
   readonly #budget: MemoryBudget;
   /** The slabs that are still in the image, wholly or in part. */
@@ -380,9 +381,9 @@ export class HashIndex {
   #resize(segment: number, slots: number): void {
     const slab = this.#writableSlabOf(segment);
     const base = baseOf(segment);
-    this.#scratch.takeAll(slab, base, this.#slots[segment] as number);
+    scratch.takeAll(slab, base, this.#slots[segment] as number);
     this.#slots[segment] = slots;
-    this.#scratch.putStaying(slab, base, slots);
+    scratch.putStaying(slab, base, slots);
   }
 
   #split(segment: number): void {
@@ -393,7 +394,6 @@ export class HashIndex {
     this.#depths[segment] = depth + 1;
     this.#prefixes[segment] = prefix;
     if (depth === this.#depth) this.#doubleDirectory();
-    const scratch = this.#scratch;
     const slab = this.#writableSlabOf(segment);
     scratch.takeHalves(slab, baseOf(segment), this.#slots[segment] as number, 31 - depth);
     this.#counts[segment] = scratch.staying;
