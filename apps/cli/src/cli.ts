@@ -18,8 +18,8 @@ export async function runCli(words: readonly string[], ports: CliPorts): Promise
   let compat: OpenMode | undefined;
   // In a compatibility mode, wait for the node to start, because scripts for the other stores call
   // a node right after launching it.
-  const openClient: CliPorts["openClient"] = (settings) =>
-    ports.openClient(settings, compat !== undefined);
+  const openClient: CliPorts["openClient"] = (settings, waitsFor) =>
+    ports.openClient(settings, compat === undefined ? waitsFor : "server");
   const exitCode = await run(words, { ...ports, openClient }, async (initial) => {
     const { env, version } = ports;
     const { mode, rest } = selectMode(words, env);
@@ -53,7 +53,9 @@ async function run(
     ];
     for (const warning of warnings) await runner.warn(warning, fallback);
     if (parsed.kind === "text") return await runner.say(parsed.text, fallback);
-    client = await ports.openClient(toClientSettings(parsed.settings));
+    // The shell has one client for all its commands, and a script of them is bulk work too.
+    const waitsFor = parsed.kind === "shell" || parsed.isBulk ? "rate-limit" : undefined;
+    client = await ports.openClient(toClientSettings(parsed.settings), waitsFor);
     if (parsed.kind === "shell") {
       const exitCode = await runShell(parsed.settings, ports, client);
       return exitCode === EXIT.ok ? await runner.end(exitCode, fallback) : exitCode;

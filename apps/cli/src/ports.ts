@@ -20,6 +20,12 @@ export interface ClientSettings {
   readonly credentials?: Environment;
 }
 
+/**
+ * What a call waits for until its timeout: a rate limit, or also a server that is down. After other
+ * failures it is tried just a few times.
+ */
+export type WaitsFor = "rate-limit" | "server";
+
 /** Signals that are passed on to a command. */
 export type PassedSignal = "SIGINT" | "SIGTERM";
 
@@ -94,10 +100,9 @@ export interface CliPorts {
   readonly lookupHost: (name: string) => Promise<unknown>;
   /**
    * Creates a client, which connects on its first call.
-   * @param waitsForServer whether calls are retried until their timeout, and not just a few times
    * @throws UsageError for a malformed endpoint
    */
-  readonly openClient: (settings: ClientSettings, waitsForServer?: boolean) => Promise<ByteClient>;
+  readonly openClient: (settings: ClientSettings, waitsFor?: WaitsFor) => Promise<ByteClient>;
   /** Calls `listener` on each Ctrl-C. @returns a function that removes it */
   readonly onInterrupt: (listener: () => void) => () => void;
   /**

@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { isatty } from "node:tty";
 import { runCli } from "./cli.js";
 import { UsageError } from "./errors.js";
-import type { ByteClient, ClientSettings, CliPorts } from "./ports.js";
+import type { ByteClient, ClientSettings, CliPorts, WaitsFor } from "./ports.js";
 import { runProcess } from "./system/child-process.js";
 import { systemClock } from "./system/clock.js";
 import { createFile, sizeOf } from "./system/files.js";
@@ -25,13 +25,14 @@ let hasUsedClient = false;
 /** The SDK is loaded on demand, so that help and usage errors need no gRPC. */
 async function openClient(
   { endpoints, timeoutMs, credentials = {} }: ClientSettings,
-  waitsForServer = false,
+  waitsFor?: WaitsFor,
 ): Promise<ByteClient> {
   hasUsedClient = true;
   const { TitanClient, optionsFromEnv } = await import("@titan/client");
   try {
     // A person is waiting, so a server that is down is reported after a few tries.
-    const retry = waitsForServer ? {} : { maxAttempts: 4 };
+    const retry =
+      waitsFor === "server" ? {} : { maxAttempts: 4, countsRateLimited: waitsFor !== "rate-limit" };
     return new TitanClient({
       ...optionsFromEnv(credentials),
       endpoints,

@@ -1,7 +1,7 @@
 /** Parses a command line, or a line of the shell, into work. Nothing runs here. */
 
 import { type Command, CommanderError, type Help } from "commander";
-import { COMMANDS } from "./commands/all.js";
+import { COMMANDS, isBulk } from "./commands/all.js";
 import { namesOf, outlineOf, type ProgramOutline } from "./completion/outline.js";
 import { UsageError } from "./errors.js";
 import { CliCommand, type Work } from "./parse/command.js";
@@ -16,6 +16,7 @@ import { trackFlags } from "./parse/unused-flags.js";
 export interface ParsedWork {
   readonly kind: "work";
   readonly work: Work;
+  readonly isBulk: boolean;
   readonly settings: Settings;
   /** The command's usage line, for errors that show only when it runs. */
   readonly usage: string;
@@ -56,6 +57,7 @@ export function parseWords(
     return {
       kind: "work",
       work: chosen.work,
+      isBulk: chosen.command !== undefined && isBulk(chosen.command),
       settings,
       usage: usage ?? "",
       warnings: warningsOf(),

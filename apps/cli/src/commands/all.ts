@@ -1,5 +1,6 @@
 /** Every command, in the order in which help lists them. */
 
+import type { Command } from "commander";
 import type { CliCommand } from "../parse/command.js";
 import { registerAccess } from "./access.js";
 import { registerBackup } from "./backup.js";
@@ -70,3 +71,14 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerSettings,
   registerCompletion,
 ];
+
+const BULK_COMMANDS = ["scan", "batch", "export", "import", "backup", "restore", "promote"];
+
+/** Whether a parsed command reads or writes any number of keys, and so waits out a rate limit. */
+export function isBulk(command: Command): boolean {
+  const name = command.name();
+  if (name === "delete") return command.getOptionValue("prefix") === true;
+  if (name === "queue") return command.args[0] === "dead" || command.args[0] === "stats";
+  if (name === "mget") return command.getOptionValue("nonAtomic") === true;
+  return BULK_COMMANDS.includes(name);
+}

@@ -42,6 +42,7 @@ export class PutWindow {
   #writtenBytes = 0;
   /** The delay that is expected of the next put. */
   #leadMs = 0;
+  #appliedAtMs = -Infinity;
   #wake: () => void = () => {};
   readonly #client: ByteClient;
   readonly #call: CommandContext["call"] & QuorumOptions;
@@ -82,9 +83,10 @@ export class PutWindow {
     if (expired.isSibling === true || !this.#written.delete(name)) return;
     while (!this.hasFailed && !this.#hasRoomFor(name, name.length)) await this.#untilNext();
     if (this.hasFailed) return;
-    const deleted = this.#client
-      .delete(expired.key, { ...this.#call, retryUnknown: true })
-      .catch((error: unknown) => this.failures.push({ at: expired, error }));
+    const options = { ...this.#call, retryUnknown: true };
+    const deleted = this.#pastRateLimit(() => this.#client.delete(expired.key, options)).catch(
+      (error: unknown) => this.failures.push({ at: expired, error }),
+    );
     this.#track(name, name.length, deleted);
   }
 
@@ -117,6 +119,22 @@ export class PutWindow {
     return new Promise((resolve) => (this.#wake = resolve));
   }
 
+  /**
+   * Under a rate limit, the writes in flight compete, and some lose until their timeout. Such a write
+   * is repeated as long as others succeed while it waits.
+   */
+  async #pastRateLimit<Result>(write: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      const startMs = this.#clock.monotonicMs();
+      try {
+        return await write();
+      } catch (error) {
+        const isLimited = isClientError(error) && error.reason === "RATE_LIMITED";
+        if (!isLimited || this.hasFailed || this.#appliedAtMs <= startMs) throw error;
+      }
+    }
+  }
+
   /** Never rejects. */
   async #send(put: ImportEntry, siblings?: SiblingLines): Promise<void> {
     const { key, value } = put;
@@ -126,12 +144,14 @@ export class PutWindow {
       // An additional sibling (a concurrent value of a quorum key) cannot be rewritten to correct
       // its TTL, so use the maximum lead.
       const leadMs = siblings === undefined ? this.#leadMs : MAX_LEAD_MS;
-      const isInTime = await this.#write(put, leadMs, async (ttlMs) => {
+      const send = async (ttlMs: number | undefined): Promise<void> => {
         // Writing the same value twice does no harm, so an unknown outcome is retried.
         const options = { ...this.#call, ttlMs, retryUnknown: true };
         isAdded = siblings !== undefined && (await siblings.add(put, options));
         if (!isAdded) ({ revision } = await this.#client.put(key, value, options));
-      });
+      };
+      const isInTime = await this.#pastRateLimit(() => this.#write(put, leadMs, send));
+      this.#appliedAtMs = this.#clock.monotonicMs();
       if (!isInTime && (isAdded || !(await this.#correct(put, revision)))) this.late += 1;
       this.applied += 1;
     } catch (error) {

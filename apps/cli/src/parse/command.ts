@@ -35,6 +35,7 @@ export type Work = (context: CommandContext) => Ending;
 /** The result of parsing: the work to run, or text to print instead. */
 export interface Chosen {
   work?: Work;
+  command?: Command;
   text: string;
 }
 
@@ -112,7 +113,10 @@ export class CliCommand extends Command {
 
   /** Like {@link run}, for a command that checks its options before any client is opened. */
   plan(toWork: (...args: never[]) => Work): this {
-    return this.action((...args) => void (this.chosen.work = toWork(...(args as never[]))));
+    return this.action((...args) => {
+      this.chosen.work = toWork(...(args as never[]));
+      this.chosen.command = this;
+    });
   }
 }
 

@@ -50,7 +50,12 @@ export interface CallContext {
   readonly routes: LeaderRoutes;
   readonly budget: RetryBudget;
   readonly logger: Logger;
-  readonly retry: { readonly maxAttempts: number; readonly baseMs: number; readonly maxMs: number };
+  readonly retry: {
+    readonly maxAttempts: number;
+    readonly countsRateLimited?: boolean | undefined;
+    readonly baseMs: number;
+    readonly maxMs: number;
+  };
 }
 
 /** Where a call should go. Without a target or a key, any endpoint will do. */
@@ -75,6 +80,8 @@ export class Attempts {
   readonly #policy: RetryPolicy;
   readonly #destination: Destination;
   #count = 0;
+  /** The tries that do not count toward the limit. */
+  #uncounted = 0;
   #last: ClientError | undefined;
   #uncertain = false;
   /** The number of parallel tries of a write through a load balancer that may have been applied. */
@@ -102,7 +109,7 @@ export class Attempts {
 
   get #maxAttempts(): number {
     const { maxAttempts } = this.#context.retry;
-    return Math.min(maxAttempts, this.#destination.maxAttempts ?? maxAttempts);
+    return Math.min(maxAttempts + this.#uncounted, this.#destination.maxAttempts ?? Infinity);
   }
 
   /** Chooses where the next try goes and counts it, so the caller must then send it. */
@@ -150,6 +157,7 @@ export class Attempts {
   /** Resets the count of tries and the last error, after the call has made progress. */
   restart(): void {
     this.#count = 0;
+    this.#uncounted = 0;
     this.#last = undefined;
   }
 
@@ -187,11 +195,12 @@ export class Attempts {
     }
     const outcome = this.#outcomeWith(verdict.outcome);
     this.#last = toClientError(error, { ...verdict, outcome }, { endpoint, attempts: this.#count });
+    const isThrottled = this.#last.reason === "RATE_LIMITED";
+    if (isThrottled && context.retry.countsRateLimited === false) this.#uncounted += 1;
     if (!verdict.retry || this.#count >= this.#maxAttempts) throw this.#last;
 
     const jitterMs = fullJitterMs(context.random, this.#count, context.retry);
     const delayMs = Math.max(error.retryAfterMs ?? 0, jitterMs);
-    const isThrottled = this.#last.reason === "RATE_LIMITED";
     if (isThrottled) scope.onThrottled();
     if (!scope.hasTimeFor(delayMs)) throw this.#last;
     if (isThrottled) scope.slot?.pause();

@@ -24,6 +24,8 @@ import type { WriteOptions } from "./requests.js";
 export interface RetryOptions {
   /** The most tries of a call, with the first; at least 1. @default as its deadline allows */
   readonly maxAttempts?: number | undefined;
+  /** Whether a try that a rate limit refuses counts toward `maxAttempts`. @default true */
+  readonly countsRateLimited?: boolean | undefined;
   /** Upper bound of the first random wait in milliseconds; doubles with each try. @default 25 */
   readonly baseDelayMs?: number | undefined;
   /** Most milliseconds between two tries, unless the server asks for more. @default 1_000 */
@@ -111,7 +113,8 @@ export interface ResolvedOptions
   readonly endpoints: readonly Endpoint[];
   readonly credentials: ResolvedCredentials | undefined;
   readonly keys: KeysOption;
-  readonly retry: Readonly<Record<keyof RetryOptions, number>> & {
+  readonly retry: Readonly<Record<keyof typeof RETRY_DEFAULTS, number>> & {
+    readonly countsRateLimited?: boolean | undefined;
     /** Tokens of the budget that come back without a call that succeeds. */
     readonly renewedPerSecond: number;
   };
@@ -202,14 +205,17 @@ function checkFlag(name: string, value: boolean): void {
 }
 
 function resolveRetry(given: RetryOptions): ResolvedOptions["retry"] {
-  checkOptions(given, RETRY_DEFAULTS, "retry");
-  const number = (name: keyof RetryOptions, min: number, max: number) =>
+  checkOptions(given, { ...RETRY_DEFAULTS, countsRateLimited: true }, "retry");
+  const { countsRateLimited } = given;
+  checkFlag("retry.countsRateLimited", countsRateLimited ?? true);
+  const number = (name: keyof typeof RETRY_DEFAULTS, min: number, max: number) =>
     given[name] === undefined
       ? Math.max(min, RETRY_DEFAULTS[name])
       : checkInteger(given[name] ?? RETRY_DEFAULTS[name], `retry.${name}`, min, max);
   const baseDelayMs = number("baseDelayMs", 1, MAX_TIMER_MS);
   return {
     maxAttempts: number("maxAttempts", 1, 1_000),
+    countsRateLimited,
     baseDelayMs,
     maxDelayMs: number("maxDelayMs", baseDelayMs, MAX_TIMER_MS),
     budget: number("budget", 0, 1_000_000),

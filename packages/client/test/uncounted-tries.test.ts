@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { createTestServer } from "../src/testing/index.js";
+
+test.each([
+  { reason: "RATE_LIMITED", countsRateLimited: false, result: "v" },
+  { reason: "RATE_LIMITED", countsRateLimited: undefined, result: "RATE_LIMITED" },
+  { reason: "OVERLOADED", countsRateLimited: false, result: "OVERLOADED" },
+] as const)("a call with two tries that is refused three times: %j", async (row) => {
+  await using server = createTestServer();
+  const { reason, countsRateLimited } = row;
+  const retry = { maxAttempts: 2, countsRateLimited };
+  const client = server.client({ retry, timeoutMs: 60_000 });
+  await client.put("k", "v");
+  // The test server has no quotas, so its types lack this reason.
+  const failure = { method: "get", reason: reason as "OVERLOADED" } as const;
+  for (let time = 0; time < 3; time += 1) server.failNext(failure);
+  expect(await client.get("k").catch((error) => error.reason)).toBe(row.result);
+});
