@@ -270,9 +270,6 @@ importers:
       '@peculiar/x509':
         specifier: ^3.1.0
         version: 3.1.0(@peculiar/asn1-schema@3.1.1(asn1js@4.1.0))(asn1js@4.1.0)
-      csv-parse:
-        specifier: ^7.0.3
-        version: 7.0.3
       reflect-metadata:
         specifier: ^0.2.2
         version: 0.2.2
@@ -831,6 +828,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      csv-parse:
+        specifier: ^7.0.3
+        version: 7.0.3
       typescript:
         specifier: 'catalog:'
         version: 5.9.3

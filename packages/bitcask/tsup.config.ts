@@ -1,5 +1,7 @@
+import { writeFile } from "node:fs/promises";
 import { defineConfig } from "tsup";
 import { compact } from "../../scripts/build/compact-output.js";
+import { licenseNotices } from "../../scripts/build/license-notices.js";
 import { builtIns } from "./built-ins.config.js";
 
 const entry = ["", "level/", "keyv/", "unstorage/", "shared/", "testing/"].map(
@@ -11,9 +13,24 @@ function withoutImport(code: string): string {
   return code.replaceAll(/\bimport\(\s*("[^"]+")\s*\)/g, "Promise.resolve().then(()=>require($1))");
 }
 
+function writeNotices(): Promise<void> {
+  const notices = licenseNotices(
+    "The command bitcask",
+    [],
+    ["../kv-common/node_modules/csv-parse"],
+  );
+  return writeFile("dist/THIRD-PARTY-LICENSES", notices);
+}
+
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([
-  { entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"], ...builtIns("esm") },
+  {
+    entry: [...entry, "src/cli/main.ts"],
+    format: "esm",
+    clean: ["!**/*.cjs"],
+    onSuccess: writeNotices,
+    ...builtIns("esm"),
+  },
   // Entry points share one copy of the store. With `treeshake`, Rollup converts the chunks to
   // CommonJS; tsup's other converter also rewrites class fields and `?.` into slower code.
   {

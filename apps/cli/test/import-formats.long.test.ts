@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
-import { EntryReader, InputError } from "@titan/kv-common/import";
+import { InputError } from "@titan/kv-common/import";
+import { createEntryReader } from "@titan/kv-common/import-reader";
 import { SeededRandom, seedFrom, VirtualClock } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
-import { tableEntries } from "../src/input/table.js";
 import { titan } from "./rig.js";
 import { type TestClient, testClient } from "./test-client.js";
 
@@ -147,9 +147,7 @@ test.each([
 async function readTable(bytes: Buffer, size: number): Promise<string[][] | string> {
   const chunks: Buffer[] = [];
   for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.subarray(at, at + size));
-  const reader = new EntryReader({}, (file, decoder) =>
-    tableEntries(file, decoder, { quotes: true }),
-  );
+  const reader = createEntryReader({});
   const rows: string[][] = [];
   try {
     for await (const { key, value } of reader.read(Readable.from(chunks))) {

@@ -2,14 +2,16 @@
 
 import { Buffer } from "node:buffer";
 import type { BatchOperation, QuorumOptions } from "@titan/client";
+import { type ImportEntry, type ImportOptions, InputError } from "@titan/kv-common/import";
+import { createEntryReader } from "@titan/kv-common/import-reader";
 import { Option } from "commander";
 import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { isClientError } from "../failure.js";
-import { linesOf } from "../input/lines.js";
-import { type BatchLine, parseBatchLine, parseTxn } from "../input/operations.js";
+import { parseTxn } from "../input/operations.js";
 import { readChunks, readText } from "../input/read.js";
+import { checkEntry, hasRecordOptions, withRecordOptions } from "../input/record-options.js";
 import { counted } from "../output/format.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
@@ -27,15 +29,20 @@ const MAX_BATCH_OPERATIONS = 1_000_000;
 /** The reasons with which a quorum keyspace and an older cluster refuse an atomic batch. */
 const CANNOT_BE_ATOMIC: readonly unknown[] = ["NEEDS_CONSENSUS", "CROSS_SHARD"];
 
-interface BatchFlags extends QuorumOptions {
+interface BatchFlags extends ImportOptions, QuorumOptions {
   readonly atomic?: true;
   readonly nonAtomic?: true;
+}
+
+interface BatchRecord {
+  readonly operation: BatchOperation<Uint8Array>;
+  readonly expiresAtMs: number | undefined;
 }
 
 export function registerBatch(program: CliCommand): void {
   const usage = program.isShell ? "<file|pairs>" : "[file|pairs] [options]";
   const atomicHelp = "fail if pairs cannot be stored atomically";
-  withWriteLevels(program.define("batch", usage, "apply several puts and deletes"))
+  const command = withWriteLevels(program.define("batch", usage, "apply several puts and deletes"))
     .description(
       "Applies puts and deletes from a file atomically, on any shards. Given two or more " +
         "arguments, it stores them as key-value pairs. Where pairs cannot be stored atomically, " +
@@ -44,14 +51,18 @@ export function registerBatch(program: CliCommand): void {
     .fileArgument()
     .argument("[pairs...]", "instead of a file: KEY VALUE [KEY VALUE ...]")
     .option("--non-atomic", "apply each shard's part separately, which is faster")
-    .addOption(new Option("--atomic", atomicHelp).conflicts("nonAtomic"))
+    .addOption(new Option("--atomic", atomicHelp).conflicts("nonAtomic"));
+  withRecordOptions(command)
     .addHelpText("after", BATCH_HELP)
     .run(async (context, first: string | undefined, rest: string[], flags: BatchFlags) => {
       const { client, call, print } = context;
       const hasPairs = first !== undefined && rest.length > 0;
+      if (hasPairs && hasRecordOptions(flags)) {
+        throw new UsageError("the options that describe a file do not apply to pairs");
+      }
       const operations = hasPairs
         ? putsOf([first, ...rest], context)
-        : await readOperations(first ?? "-", context);
+        : await readOperations(first ?? "-", flags, context);
       const apply = (allowNonAtomic: boolean): Promise<unknown> =>
         noting(
           context,
@@ -86,47 +97,53 @@ function putsOf(words: readonly string[], context: CommandContext): BatchOperati
 }
 
 const BATCH_HELP = `
-Each line of the file is a JSON object:
+The file has any format that 'titan import' reads. In JSON, a record can also be a delete:
   {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
   {"type":"delete","key":"user:2"}
-Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty lines are skipped. If a line
-is invalid, it is reported and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
+Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. If a record is invalid, it is reported
+and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
 `;
 
 function nameOf({ key }: BatchOperation<Uint8Array>): string {
   return Buffer.from(key).toString("latin1");
 }
 
+function toOperation({ key, value, ttlMs, isDelete }: ImportEntry): BatchOperation<Uint8Array> {
+  if (isDelete) return { type: "delete", key };
+  return ttlMs === undefined ? { type: "put", key, value } : { type: "put", key, value, ttlMs };
+}
+
 async function readOperations(
   file: string,
+  flags: ImportOptions,
   { ports, call, print }: CommandContext,
 ): Promise<BatchOperation<Uint8Array>[]> {
-  const lines: BatchLine[] = [];
+  const reader = createEntryReader({ ...flags, isBatch: true });
+  const records: BatchRecord[] = [];
   let bytes = 0;
   let expired = 0;
   const keys = new Set<string>();
-  for await (const line of linesOf(readChunks(ports, file, call.signal))) {
-    if (line.text.trim() === "") continue;
-    const parsed = parseBatchLine(line);
-    const { operation, expiresAtMs = Infinity } = parsed;
-    if (expiresAtMs <= ports.clock.wallMs() && !keys.has(nameOf(operation))) {
+  for await (const entry of reader.read(readChunks(ports, file, call.signal))) {
+    checkEntry(entry);
+    const operation = toOperation(entry);
+    const { expiresAtMs } = entry;
+    if ((expiresAtMs ?? Infinity) <= ports.clock.wallMs() && !keys.has(nameOf(operation))) {
       expired += 1;
       continue;
     }
     keys.add(nameOf(operation));
-    bytes += operation.key.length + (operation.type === "put" ? operation.value.length : 0);
-    if (lines.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
-      throw new UsageError(
-        `line ${line.number}: a batch has at most ${MAX_BATCH_OPERATIONS} operations and ` +
-          `${MAX_BATCH_BYTES} bytes; split the input`,
-      );
+    bytes += entry.key.length + entry.value.length;
+    if (records.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
+      const limits = `${MAX_BATCH_OPERATIONS} operations and ${MAX_BATCH_BYTES} bytes`;
+      throw new InputError(`a batch has at most ${limits}; split the input`, entry);
     }
-    lines.push(parsed);
+    records.push({ operation, expiresAtMs });
   }
+  for (const warning of reader.warnings) await print.warn(warning);
   // Convert expiry times to TTLs only now, because reading the input may have taken long.
   const nowMs = ports.clock.wallMs();
   const written = new Set<string>();
-  const operations = lines.flatMap(({ operation, expiresAtMs }) => {
+  const operations = records.flatMap(({ operation, expiresAtMs }) => {
     if (expiresAtMs !== undefined && expiresAtMs <= nowMs) {
       expired += 1;
       // The last line of a key wins even if it has expired.

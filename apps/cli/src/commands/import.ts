@@ -2,21 +2,16 @@
 
 import type { QuorumOptions } from "@titan/client";
 import {
-  checkImportOptions,
-  EntryReader,
-  type ImportEntry,
+  type EntryReader,
   type ImportOptions,
-  InputError,
-  JSON_FORMATS,
   lastCompleteLine,
   positionText,
 } from "@titan/kv-common/import";
-import { reasonOf } from "@titan/platform";
-import { checkKey } from "../encoding.js";
-import { StoppedMidway, UsageError } from "../errors.js";
+import { createEntryReader } from "@titan/kv-common/import-reader";
+import { StoppedMidway } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { readChunks } from "../input/read.js";
-import type { TableOptions } from "../input/table.js";
+import { checkEntry, withRecordOptions } from "../input/record-options.js";
 import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
@@ -25,41 +20,24 @@ import { ImportLimits } from "./import-limits.js";
 import { PutWindow } from "./put-window.js";
 import { SiblingLines } from "./sibling-lines.js";
 
-interface ImportFlags extends ImportOptions, TableOptions, QuorumOptions {
+interface ImportFlags extends ImportOptions, QuorumOptions {
   readonly dryRun?: true;
 }
 
 export function registerImport(program: CliCommand): void {
   const usage = program.isShell ? "<file> [options]" : "[file] [options]";
-  withWriteLevels(program.define("import", usage, "store the keys and values of a file"))
+  const command = withWriteLevels(
+    program.define("import", usage, "store the keys and values of a file"),
+  )
     .description(
       "Stores keys and values from a JSON, CSV or TSV file. Other keys are unchanged. Each key " +
         "is stored separately: a failed import reports which keys were stored, and can be repeated.",
     )
     .fileArgument()
-    .option("--dry-run", "check the file without storing anything")
-    .choiceOption("--format <name>", "the format (default: detected)", [
-      ...JSON_FORMATS,
-      "csv",
-      "tsv",
-    ])
-    .option("--encoding <name>", "the character encoding, such as windows-1252")
-    .option("--key-column, --key-field <name>", "the field with the key (default: key)")
-    .option("--value-column, --value-field <name>", "the field with the value (default: value)")
-    .option("--whole-record", "store each row or record as a JSON object")
-    .option("--columns <names>", "CSV: the columns of a file without a header", (text) =>
-      text.split(","),
-    )
-    .option("--delimiter <character>", "CSV: the delimiter (default: detected)", parseDelimiter)
-    .option("--no-quotes", "CSV: quotes are ordinary characters")
+    .option("--dry-run", "check the file without storing anything");
+  withRecordOptions(command)
     .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
     .run(run);
-}
-
-function parseDelimiter(text: string): string {
-  if (text === "tab" || text === "\\t") return "\t";
-  if (/^[^"\r\n]$/u.test(text)) return text;
-  throw new UsageError(`--delimiter takes one character or "tab", not '${text}'`);
 }
 
 function createReader(
@@ -67,27 +45,13 @@ function createReader(
   { encodings }: CommandContext,
   limits: ImportLimits,
 ): EntryReader {
-  const isTable = (flags.columns ?? flags.delimiter) !== undefined || !flags.quotes;
-  const format = flags.format ?? (isTable ? "csv" : undefined);
-  if (isTable && format !== "csv" && format !== "tsv") {
-    throw new UsageError("--columns, --delimiter and --no-quotes apply to CSV and TSV only");
-  }
-  const options = { ...flags, format, keyEncoding: encodings.key, valueEncoding: encodings.value };
-  checkImportOptions(options);
-  const target = { handlesSiblings: true, maxValueBytes: () => limits.maxValueBytes() };
-  return new EntryReader({ ...options, ...target }, async function* (text, decoder) {
-    // Loaded on demand, so that other commands start without the CSV parser.
-    const { tableEntries } = await import("../input/table.js");
-    yield* tableEntries(text, decoder, flags);
+  return createEntryReader({
+    ...flags,
+    keyEncoding: encodings.key,
+    valueEncoding: encodings.value,
+    handlesSiblings: true,
+    maxValueBytes: () => limits.maxValueBytes(),
   });
-}
-
-function checkEntry(entry: ImportEntry): void {
-  try {
-    checkKey(entry.key);
-  } catch (error) {
-    throw new InputError(reasonOf(error), entry);
-  }
 }
 
 async function run(context: CommandContext, path: string | undefined, flags: ImportFlags): Ending {

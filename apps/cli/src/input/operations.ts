@@ -1,5 +1,5 @@
 /**
- * Reads the JSON that `batch` and `txn` take. An operation is an object:
+ * Reads the JSON that `txn` takes. An operation is an object:
  *
  *     {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
  *     {"type":"delete","key":{"base64":"/w=="}}
@@ -15,12 +15,10 @@ import { isRecord, reasonOf } from "@titan/platform";
 import { checkKey, decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";
-import type { Line } from "./lines.js";
 
 type JsonObject = Record<string, unknown>;
-type OperationType = keyof typeof FIELDS;
-type Operation<Type> = Extract<TxnOperation<Uint8Array>, { readonly type: Type }>;
 
+const TYPES = ["put", "delete", "get"] as const;
 const FIELDS = {
   put: ["type", "key", "value", "ttlMs", "revision"],
   delete: ["type", "key"],
@@ -29,45 +27,22 @@ const FIELDS = {
 const OPERATORS = ["equal", "not-equal", "less", "greater"] as const;
 /** Far more than a server takes. Each value needs about a hundred bytes once it is parsed. */
 const MAX_JSON_VALUES = 1_000_000;
-const LINE_EXAMPLE = '{"type":"put","key":"k","value":"v"}';
 const TXN_EXAMPLE =
   '{"if":[{"key":"k","exists":false}],"then":[{"type":"put","key":"k","value":"v"}]}';
 
-export interface BatchLine {
-  readonly operation: Operation<"put" | "delete">;
-  readonly expiresAtMs?: number;
-}
-
-/**
- * A put may have `expiresAtMs`, as `titan export` writes it, which takes precedence over `ttlMs`.
- */
-export function parseBatchLine(line: Line): BatchLine {
-  return at(`line ${line.number}`, () => {
-    const { expiresAtMs, ...fields } = parseObject(line.text, LINE_EXAMPLE);
-    if (expiresAtMs === undefined) return { operation: toOperation(fields, ["put", "delete"]) };
-    if (fields["type"] === "delete") throw new UsageError('a "delete" has no field "expiresAtMs"');
-    const put = toOperation(fields, ["put"]);
-    if (!isIntegerFrom(1, expiresAtMs)) {
-      throw new UsageError('"expiresAtMs" must be a whole number of milliseconds since 1970');
-    }
-    return { operation: put, expiresAtMs };
-  });
-}
-
 /** The file of `txn` is one object with the lists `if`, `then` and `otherwise`. */
 export function parseTxn(text: string): TxnRequest<Uint8Array> {
-  const object = parseObject(text, TXN_EXAMPLE);
+  const object = parseObject(text);
   checkFields(object, "a transaction", ["if", "then", "otherwise"]);
   const invalid = (field: string, why: string): Error =>
     new UsageError(`${field === "body" ? "the transaction" : field} ${why}`);
   const numbers = checkConditionText(text, invalid);
   checkOperationText(text, invalid);
-  const toStep = (step: JsonObject) => toOperation(step, ["put", "delete", "get"]);
   return {
     if: listOf(object, "if", (item, index) => toCompare(item, numbers.get(index))),
     // biome-ignore lint/suspicious/noThenProperty: the word of the API
-    then: listOf(object, "then", toStep),
-    otherwise: listOf(object, "otherwise", toStep),
+    then: listOf(object, "then", toOperation),
+    otherwise: listOf(object, "otherwise", toOperation),
   };
 }
 
@@ -84,7 +59,7 @@ function at<T>(place: string, parse: () => T): T {
   }
 }
 
-function parseObject(text: string, example: string): JsonObject {
+function parseObject(text: string): JsonObject {
   if (text.length > MAX_JSON_VALUES && checkJson(text, MAX_JSON_VALUES).values > MAX_JSON_VALUES) {
     throw new UsageError(`the JSON has more than ${MAX_JSON_VALUES} values; split the input`);
   }
@@ -94,12 +69,12 @@ function parseObject(text: string, example: string): JsonObject {
   } catch (error) {
     throw new UsageError(`not JSON: ${reasonOf(error)}`);
   }
-  return toObject(value, example);
+  return toObject(value);
 }
 
-function toObject(value: unknown, example: string): JsonObject {
+function toObject(value: unknown): JsonObject {
   if (isRecord(value)) return value;
-  throw new UsageError(`expected an object such as ${example}`);
+  throw new UsageError(`expected an object such as ${TXN_EXAMPLE}`);
 }
 
 function listOf<Item>(
@@ -109,9 +84,7 @@ function listOf<Item>(
 ): Item[] {
   const list = txn[name] ?? [];
   if (!Array.isArray(list)) throw new UsageError(`"${name}" must be an array`);
-  return list.map((item, index) =>
-    at(`${name}[${index}]`, () => toItem(toObject(item, TXN_EXAMPLE), index)),
-  );
+  return list.map((item, index) => at(`${name}[${index}]`, () => toItem(toObject(item), index)));
 }
 
 function checkFields(object: JsonObject, what: string, fields: readonly string[]): void {
@@ -123,21 +96,18 @@ function checkFields(object: JsonObject, what: string, fields: readonly string[]
 }
 
 /** A put needs no `type` and may have a `revision`, so that lines of `scan --json` can be put back. */
-function toOperation<const Type extends OperationType>(
-  object: JsonObject,
-  types: readonly Type[],
-): Operation<Type> {
-  const type = types.find((one) => one === (object["type"] ?? "put"));
+function toOperation(object: JsonObject): TxnOperation<Uint8Array> {
+  const type = TYPES.find((one) => one === (object["type"] ?? "put"));
   if (type === undefined) {
-    const names = oneOf(types.map((one) => `"${one}"`));
+    const names = oneOf(TYPES.map((one) => `"${one}"`));
     throw new UsageError(`"type" must be ${names}, not ${JSON.stringify(object["type"])}`);
   }
   checkFields(object, `a "${type}"`, FIELDS[type]);
   const key = checkKey(toBytes(object["key"], "key"));
-  return (type === "put" ? toPut(key, object) : { type, key }) as Operation<Type>;
+  return type === "put" ? toPut(key, object) : { type, key };
 }
 
-function toPut(key: Uint8Array, object: JsonObject): Operation<"put"> {
+function toPut(key: Uint8Array, object: JsonObject): TxnOperation<Uint8Array> {
   const { ttlMs } = object;
   if (ttlMs !== undefined && !isIntegerFrom(1, ttlMs)) {
     throw new UsageError('"ttlMs" must be a whole number of milliseconds, at least 1');

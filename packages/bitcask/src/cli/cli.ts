@@ -3,7 +3,8 @@
  * open.
  */
 
-import { EntryReader, formatEntryLine, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
+import { type EntryReader, formatEntryLine, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
+import { createEntryReader } from "@titan/kv-common/import-reader";
 import { escapeControls, reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
 import { repair, verify } from "../api/maintenance/on-demand.js";
@@ -135,7 +136,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   async load(line, ports) {
     const file = line.arguments[1] ?? "-";
     const source = file === "-" ? ports.stdin : ports.openInput(file);
-    const reader = new EntryReader(line.input);
+    const reader = createEntryReader(line.input);
     const { expired, ...result } = await loadEntries(line, ports, reader, source).finally(() =>
       warn(reader.warnings, ports),
     );

@@ -1,6 +1,7 @@
 /** The help text, the parser of the command line, and the exit codes. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/kv-common/import";
+import { type ImportOptions, JSON_FORMATS } from "@titan/kv-common/import";
+import { resolveImportOptions } from "@titan/kv-common/import-reader";
 import { parseQuantity, reasonOf, SIZE_UNITS } from "@titan/platform";
 import { MIN_INDEX_MEMORY_BYTES } from "../model/index-memory.js";
 
@@ -15,8 +16,8 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
   dump DIR                 write entries as JSON lines to standard output
       --prefix TEXT        only keys with this prefix
       --limit N            at most N entries
-  load DIR [FILE]          load FILE or standard input: JSON lines, an array, an object, or
-                           an export of etcd or Consul; gzip and UTF-16 are detected
+  load DIR [FILE]          load FILE or standard input: JSON lines, an array, an object, CSV,
+                           TSV, or an export of etcd or Consul; gzip and UTF-16 are detected
       --create             create the store if it does not exist
       --batch N            entries per atomic batch, 1 to 100000 (default 1000)
       --dry-run            check the input, write nothing
@@ -25,6 +26,9 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --key-field NAME     the field that holds the key (default: key)
       --value-field NAME   the field that holds the value (default: value); others are ignored
       --whole-record       store each record as a JSON object
+      --columns NAMES      CSV: the columns of a file without a header
+      --delimiter CHAR     CSV: the delimiter, or "tab" (default: detected)
+      --no-quotes          CSV: quotes are ordinary characters
       --base64, --hex      keys and values are strings in this encoding; omit for a dump
       --key-encoding NAME, --value-encoding NAME
                            the encoding of only keys or only values: utf8, hex or base64
@@ -84,6 +88,9 @@ const LOAD_OPTIONS = {
   "key-field": { type: "string" },
   "value-field": { type: "string" },
   "whole-record": { type: "boolean" },
+  columns: { type: "string" },
+  delimiter: { type: "string" },
+  "no-quotes": { type: "boolean" },
   base64: { type: "boolean" },
   hex: { type: "boolean" },
   "key-encoding": { type: "string" },
@@ -160,22 +167,27 @@ function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
   if (values.hex && values.base64) throw new UsageError("specify --hex or --base64, not both");
   const both = values.hex ? "hex" : values.base64 ? "base64" : undefined;
   const encodings = ["utf8", "hex", "base64"] as const;
+  if (values.format === "csv" || values.format === "tsv") {
+    throw new UsageError("CSV and TSV need no --format; to name their delimiter, use --delimiter");
+  }
   const options: ImportOptions = {
     format: choice("format", values.format, JSON_FORMATS),
     encoding: values.encoding,
     keyField: values["key-field"],
     valueField: values["value-field"],
     wholeRecord: values["whole-record"],
+    columns: values.columns?.split(","),
+    delimiter: values.delimiter,
+    quotes: values["no-quotes"] !== true,
     keyEncoding: choice("key-encoding", values["key-encoding"], encodings) ?? both,
     valueEncoding: choice("value-encoding", values["value-encoding"], encodings) ?? both,
     prefersDecoding: true,
   };
   try {
-    checkImportOptions(options);
+    return resolveImportOptions(options);
   } catch (error) {
     throw new UsageError(reasonOf(error), { cause: error });
   }
-  return options;
 }
 
 function choice<Name extends string>(

@@ -1,14 +1,14 @@
 /**
- * The streaming reader of `titan import` and `bitcask load`. It decodes the input to text
- * (`text.ts`), detects its format, and yields its entries. On the way it collects warnings, such as
- * for duplicate keys.
+ * The streaming reader of `titan import`, `titan batch` and `bitcask load`. It decodes the input to
+ * text (`text.ts`), detects its format, and yields its entries. On the way it collects warnings, such
+ * as for duplicate keys.
  */
 import { isExport, mayBeExport, SAMPLE_LENGTH } from "./export-detection.js";
 import { InputError, type Position } from "./input-error.js";
 import { jsonEntries } from "./json-entries.js";
 import { LiveCollections } from "./live-collections.js";
 import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
-import { decodeText, peek, resolveEncoding } from "./text.js";
+import { decodeText, peek } from "./text.js";
 
 /** Reads an input that is not JSON. */
 type TableReader = (
@@ -27,18 +27,6 @@ const MAX_LEADING_BLANKS = 64 * 1024;
 /** Memory for the keys that are remembered to report duplicates, and the overhead of each. */
 const SEEN_BYTES = 16 * 1024 * 1024;
 const SEEN_OVERHEAD_BYTES = 64;
-
-/** @throws InputError for options that are invalid or contradict each other */
-export function checkImportOptions(options: ImportOptions): void {
-  const { format = "json", encoding, valueField, wholeRecord } = options;
-  if (encoding !== undefined) resolveEncoding(encoding);
-  if (wholeRecord && valueField !== undefined) {
-    throw new InputError("specify --value-field or --whole-record, not both");
-  }
-  if (new RecordDecoder(options).selectsFields && ["object", "etcd", "consul"].includes(format)) {
-    throw new InputError(`--format ${format} has no fields to select`);
-  }
-}
 
 /**
  * Returns the last line that is completely read once the entry at this position has been read. An
@@ -80,13 +68,14 @@ export class EntryReader {
    * @throws InputError, or what `source` throws
    */
   async *read(source: AsyncIterable<Uint8Array>, target?: Target): AsyncGenerator<ImportEntry> {
+    const isBatch = this.#decoder.options.isBatch === true;
     const isWriting = target?.put !== undefined;
     const collections = target && new LiveCollections((range) => target.keys(range), isWriting);
     this.#collections = collections;
     const decoded = decodeText(source, this.#decoder.options.encoding);
     try {
       for await (const entry of await this.#open(decoded)) {
-        this.#remember(entry);
+        if (!isBatch) this.#remember(entry);
         const mark = await collections?.note(entry.key, entry.value);
         // A failure to store the mark is ignored. The user still gets the warning, and if the
         // failure lasts, the write of the entry itself reports it.
@@ -96,6 +85,7 @@ export class EntryReader {
     } finally {
       await decoded.return(undefined);
     }
+    if (isBatch) return;
     if (this.#seenBytes === 0) this.#decoder.warn("the input has no entries");
     const keys = [...this.#seen];
     const isBase64 = (key: string): boolean => key.length % 4 === 0 && /^[\w+/]+=?=?$/.test(key);

@@ -2,17 +2,9 @@
 
 export { checkJson } from "../values/json-syntax.js";
 export { bufferOf, formatEntryLine, jsonBytes, type LineEntry } from "./entry-line.js";
-export { checkImportOptions, EntryReader, lastCompleteLine } from "./entry-reader.js";
+export { EntryReader, lastCompleteLine } from "./entry-reader.js";
 export { excerpt, InputError, type Position, positionText } from "./input-error.js";
 export { type DirectWrite, LiveCollections } from "./live-collections.js";
-export { MAX_FIELDS, MAX_RECORD_LENGTH } from "./record-limit.js";
-export {
-  decodeBytes,
-  type Field,
-  type ImportEntry,
-  type ImportOptions,
-  JSON_FORMATS,
-  normalizeName,
-  type RecordDecoder,
-} from "./records.js";
-export { decodeText, peek } from "./text.js";
+export { MAX_RECORD_LENGTH } from "./record-limit.js";
+export { decodeBytes, type ImportEntry, type ImportOptions, JSON_FORMATS } from "./records.js";
+export { decodeText } from "./text.js";

@@ -8,7 +8,13 @@
  */
 import { excerpt, InputError } from "./input-error.js";
 import { JsonScanner } from "./json-scanner.js";
-import { type ImportEntry, normalizeName, type RecordDecoder } from "./records.js";
+import {
+  type ImportEntry,
+  type ImportOptions,
+  normalizeName,
+  type RecordDecoder,
+} from "./records.js";
+import { withoutLoneReturns } from "./text.js";
 
 type Entries = AsyncGenerator<ImportEntry>;
 type Layout = "records" | "array" | "object" | "etcd";
@@ -35,7 +41,7 @@ const PLAIN_LINE = new RegExp(
 
 /** @throws InputError */
 export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordDecoder): Entries {
-  const json = new JsonScanner(text, decoder.limit);
+  const json = new JsonScanner(withoutLoneReturns(text), decoder.limit);
   if ((await json.peek()) === "") return;
   const layout = await layoutOf(json, decoder);
   // Files of the same layout may be concatenated.
@@ -67,17 +73,19 @@ async function layoutOf(json: JsonScanner, decoder: RecordDecoder): Promise<Layo
   if (first === "[") return "array";
   if (first !== "{" || decoder.selectsFields || format === "consul") return "records";
   decoder.formatAdvice = OBJECT_ADVICE;
-  const layout = await json.lookAhead(() => inspectObject(json, format === "etcd"));
+  const layout = await json.lookAhead(() => inspectObject(json, decoder.options));
   return layout === "object" && format === "etcd" ? "etcd" : layout;
 }
 
-async function inspectObject(json: JsonScanner, isEtcd: boolean): Promise<Layout> {
+async function inspectObject(json: JsonScanner, options: ImportOptions): Promise<Layout> {
+  const isEtcd = options.format === "etcd";
+  const recordFields = options.isBatch ? ["key", "value", "type"] : ["key", "value"];
   const { line, offset } = json;
   for await (const _ of json.items("{")) {
     // An object begins where a name should, so the first line is a truncated record.
     if ((await json.peek()) === "{") return "records";
     const name = await json.name();
-    if (["key", "value"].includes(normalizeName(name))) return "records";
+    if (recordFields.includes(normalizeName(name))) return "records";
     if (name === "kvs" && (await json.peek()) === "[") {
       // The array can be large, so only its first element is inspected.
       if (isEtcd || (await json.items("[").next()).done) return "etcd";

@@ -1,5 +1,6 @@
 /** Converts records (JSON objects, or rows of a table) to entries. */
 import { Buffer } from "node:buffer";
+import { extendedJsonKey } from "./extended-json.js";
 import { excerpt, InputError, type Position, positionText } from "./input-error.js";
 import { compact, partsOf, unquote } from "./json-scanner.js";
 import { MAX_FIELDS, RecordLimit } from "./record-limit.js";
@@ -28,6 +29,16 @@ export interface ImportOptions {
   readonly valueField?: string | undefined;
   /** Stores each record as a JSON object. */
   readonly wholeRecord?: boolean | undefined;
+  /** The names of the columns of a table without a header. */
+  readonly columns?: readonly string[] | undefined;
+  readonly delimiter?: string | undefined;
+  /** Whether `"` encloses the cells of a table. @default true */
+  readonly quotes?: boolean | undefined;
+  /**
+   * Whether the records are the operations of a batch. They may then be deletes, and neither a
+   * repeated key nor a `ttlMs` is worth a warning.
+   */
+  readonly isBatch?: boolean | undefined;
   /**
    * Whether the caller handles siblings (concurrent values of one key in a quorum keyspace). If so,
    * they are not reported as duplicate keys.
@@ -46,6 +57,8 @@ export interface ImportEntry extends Position {
   readonly expiresAtMs?: number | undefined;
   /** Whether the value is concurrent with that of the previous entry, which has the same key. */
   readonly isSibling?: boolean | undefined;
+  /** Whether a batch deletes the key. The value is then empty. */
+  readonly isDelete?: boolean | undefined;
 }
 
 /** A name, and the JSON text of its value. */
@@ -60,6 +73,7 @@ const FOREIGN_FIELDS = {
   consul: /^(key|value|flags|namespace|partition|session|(lock|create|modify)index)$/,
 };
 const FIELD_ADVICE = "select fields with --key-field and --value-field or --whole-record";
+const NOTHING = new Uint8Array(0);
 const MAX_WARNINGS = 100;
 /** Longer names are compared exactly, because rewriting a huge cell takes much memory. */
 const MAX_NAME_LENGTH = 1024;
@@ -184,6 +198,11 @@ export class RecordDecoder {
       const members = list.map(([name, json]) => `${JSON.stringify(name)}:${json}`);
       return { ...at, key, value: this.#bytes(`{${members.join(",")}}`, "value", at) };
     }
+    if (this.options.isBatch && valueField === undefined && fields.has("type")) {
+      if (operationType(list, fields, this.keyName, at) === "delete") {
+        return { ...at, key: this.#field(keyJson, "key", at), value: NOTHING, isDelete: true };
+      }
+    }
     // Unknown fields are not reported if the key is missing, which is the more useful error.
     if (valueField === undefined && keyJson !== undefined) this.#checkFields(list, at);
     const value = fields.get(this.valueName);
@@ -201,7 +220,7 @@ export class RecordDecoder {
     const remainingMs = milliseconds(record.ttlMs, "ttlMs", at);
     const expiresAtMs = milliseconds(record.expiresAtMs, "expiresAtMs", at);
     const ttlMs = expiresAtMs === undefined ? remainingMs : undefined;
-    if (ttlMs !== undefined) {
+    if (ttlMs !== undefined && !this.options.isBatch) {
       this.warn('"ttlMs" counts from now, not from when the file was written', at);
     } else if (expiresAtMs !== undefined && expiresAtMs >= 1e9 && expiresAtMs < 1e11) {
       this.warn('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
@@ -262,10 +281,9 @@ export class RecordDecoder {
     const [name, text, more] = partsOf(json, 3);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
     if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
-    // mongoexport writes an ObjectId in this form.
-    if (tag === "$oid" && role === "key" && text?.[0] === '"')
-      return this.#bytes(text, role, at, "utf8");
-    return this.#bytes(json, role, at);
+    const wrapped = role === "key" ? extendedJsonKey(json) : undefined;
+    if (wrapped === undefined) return this.#bytes(json, role, at);
+    return this.#bytes(JSON.stringify(wrapped.text), role, at, wrapped.encoding);
   }
 
   #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Buffer {
@@ -291,6 +309,32 @@ export class RecordDecoder {
       : "";
     throw new InputError(`the ${role} ${excerpt(text)} ${fault}${why}`, at);
   }
+}
+
+/** Checks a record of a batch that has a `type`. */
+function operationType(
+  list: readonly Field[],
+  fields: Fields,
+  keyName: string,
+  at: Position,
+): "put" | "delete" {
+  const json = fields.get("type") ?? "null";
+  const type = json === "null" ? "put" : json[0] === '"' && unquote(json);
+  if (type !== "put" && type !== "delete") {
+    throw new InputError(`"type" must be "put" or "delete", not ${json.slice(0, 40)}`, at);
+  }
+  // As in `txn`, the key of an operation is never a number.
+  const key = fields.get(keyName) ?? '""';
+  if (!/^["{]/.test(key)) {
+    throw new InputError('"key" must be a string, {"base64":"…"} or {"hex":"…"}', at);
+  }
+  if (key[0] === '"' && /\p{Surrogate}/u.test(unquote(key))) {
+    throw new InputError('"key" has an unpaired surrogate', at);
+  }
+  if (type === "put") return type;
+  const [stray] = list.find(([name]) => !["type", keyName].includes(normalizeName(name))) ?? [];
+  if (stray === undefined) return type;
+  throw new InputError(`a "delete" has no field ${excerpt(stray)}; it has type and key`, at);
 }
 
 function originOf(fields: Fields): "etcd" | "consul" | undefined {

@@ -10,6 +10,8 @@ import { excerpt, InputError } from "./input-error.js";
 type Bytes = AsyncIterable<Uint8Array>;
 
 const SLICE_BYTES = 64 * 1024;
+/** Some tools turn CRLF into CRCRLF, which is still one line end. */
+const LONE_RETURN = /\r(?!\r?\n)/g;
 const STREAM = { stream: true };
 
 /** File types that cannot be imported, by their first four bytes in hexadecimal. */
@@ -91,6 +93,17 @@ export function countNewlines(text: string): number {
   return count;
 }
 
+/** Replaces each CR that ends a line by itself with LF. Only JSON may be changed like this. */
+export async function* withoutLoneReturns(text: AsyncIterable<string>): AsyncGenerator<string> {
+  let held = "";
+  for await (const chunk of text) {
+    const whole = held + chunk;
+    // The next chunk may begin with the LF of these.
+    held = /\r{0,2}$/.exec(whole.slice(-2))?.[0] ?? "";
+    yield whole.slice(0, whole.length - held.length).replaceAll(LONE_RETURN, "\n");
+  }
+}
+
 function validPrefix(decoder: TextDecoder, bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) {
@@ -121,17 +134,19 @@ async function* decodeAs(encoding: string, bytes: Bytes): AsyncGenerator<string>
   // A decoder that fails loses its state and reports no offset. So a second decoder stays one slice
   // behind, and repeats the failed slice byte by byte to find the line.
   const trailing = new TextDecoder(encoding, { fatal: true });
-  let line = 1;
+  // Lines end with LF, or else with CR.
+  const ends = { lineFeeds: 0, returns: 0 };
   const invalid = (): InputError =>
     new InputError(
-      `line ${line} is not ${encoding.toUpperCase()}; save it as UTF-8, or import it with --encoding, such as windows-1252`,
+      `line ${1 + (ends.lineFeeds || ends.returns)} is not ${encoding.toUpperCase()}; save it as UTF-8, or import it with --encoding, such as windows-1252`,
     );
   for await (const chunk of bytes) {
     for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
       const slice = chunk.subarray(at, at + SLICE_BYTES);
       const decoded = attempt(() => decoder.decode(slice, STREAM));
       const text = decoded ?? validPrefix(trailing, slice);
-      line += countNewlines(text);
+      ends.lineFeeds += countNewlines(text);
+      if (ends.lineFeeds === 0) ends.returns += text.split("\r").length - 1;
       if (text !== "") yield text;
       if (decoded === undefined) throw invalid();
       trailing.decode(slice, STREAM);

@@ -1,25 +1,11 @@
 /** Reads CSV and TSV. Cells are text and are never converted, so numbers keep their digits. */
 import { Buffer } from "node:buffer";
-import {
-  excerpt,
-  type Field,
-  type ImportEntry,
-  InputError,
-  MAX_FIELDS,
-  normalizeName,
-  peek,
-  type RecordDecoder,
-} from "@titan/kv-common/import";
 import { CsvError, type Options, Parser } from "csv-parse";
 import { parse } from "csv-parse/sync";
-
-export interface TableOptions {
-  readonly delimiter?: string;
-  /** The names of the columns of a file without a header. */
-  readonly columns?: readonly string[];
-  /** Whether `"` encloses cells. */
-  readonly quotes: boolean;
-}
+import { excerpt, InputError } from "./input-error.js";
+import { MAX_FIELDS } from "./record-limit.js";
+import { type Field, type ImportEntry, normalizeName, type RecordDecoder } from "./records.js";
+import { peek } from "./text.js";
 
 interface Layout {
   readonly names: readonly string[];
@@ -67,13 +53,13 @@ const QUOTE_ADVICE = 'write a quote inside a quoted cell as "", or use --no-quot
 export async function* tableEntries(
   source: AsyncIterable<string>,
   decoder: RecordDecoder,
-  options: TableOptions,
 ): AsyncGenerator<ImportEntry> {
+  const { options } = decoder;
   let length = 0;
   const [chunks, text] = await peek(source, (chunk) => (length += chunk.length) >= HEAD_LENGTH);
   const head = chunks.join("").slice(0, HEAD_LENGTH);
   if (length < HEAD_LENGTH && head.trim() === "") return;
-  const layout = findLayout(head, decoder, options);
+  const layout = findLayout(head, decoder);
   const toFields = fieldSelector(layout, decoder);
   const names = layout.names.map(normalizeName);
   const headerLine = options.columns === undefined ? layout.title.length + 1 : 0;
@@ -106,12 +92,13 @@ function firstRow(text: string, dialect: Options): string[] {
   }
 }
 
-function findLayout(head: string, decoder: RecordDecoder, options: TableOptions): Layout {
-  const { format, wholeRecord, keyField = "key", valueField = "value" } = decoder.options;
+function findLayout(head: string, decoder: RecordDecoder): Layout {
+  const { options } = decoder;
+  const { format, wholeRecord, keyField = "key", valueField = "value" } = options;
   const given = options.delimiter ?? (format === "tsv" ? "\t" : undefined);
   const dialects = (given === undefined ? DELIMITERS : [given]).map((delimiter) => ({
     delimiter,
-    quote: options.quotes ? '"' : false,
+    quote: options.quotes === false ? false : '"',
     record_delimiter: ["\r\n", "\n", "\r"],
     relax_quotes: true,
     relax_column_count: true,
@@ -157,7 +144,7 @@ function findLayout(head: string, decoder: RecordDecoder, options: TableOptions)
   }
   throw new InputError(
     `expected JSON, or a CSV or TSV header with ${expected}, found ${excerpt(lines[first]?.trim() ?? "")}; ` +
-      "select other columns with --key-column and --value-column or --whole-record, or name " +
+      "select other columns with --key-field and --value-field or --whole-record, or name " +
       "those of a file without a header with --columns key,value",
     { line: first + 1 },
   );
@@ -167,6 +154,8 @@ function findLayout(head: string, decoder: RecordDecoder, options: TableOptions)
 function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Field[] {
   const { keyName, valueName, options } = decoder;
   const { wholeRecord, valueField } = options;
+  const hasTypes = options.isBatch === true && !wholeRecord && valueField === undefined;
+  const known = [keyName, valueName, ...EXPIRY_COLUMNS, ...(hasTypes ? ["type"] : [])];
   const header = { line: layout.title.length + 1 };
   const width = layout.names.findLastIndex((name) => name !== "") + 1;
   const used = new Map<string, { readonly label: string; readonly index: number }>();
@@ -174,11 +163,11 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
     const name = normalizeName(label);
     const column = label === "" ? `column ${index + 1}` : `the column ${excerpt(label)}`;
     if (used.has(name)) throw new InputError(`${column} occurs twice`, header);
-    if (wholeRecord ? name !== "" : [keyName, valueName, ...EXPIRY_COLUMNS].includes(name)) {
+    if (wholeRecord ? name !== "" : known.includes(name)) {
       used.set(name, { label, index });
     } else if (valueField === undefined) {
       if (/^(p?ttl|expir)/.test(name)) {
-        const advice = "use ttlMs or expiresAtMs, or ignore it with --value-column value";
+        const advice = "use ttlMs or expiresAtMs, or ignore it with --value-field value";
         throw new InputError(`the unit of ${column} is not known; ${advice}`, header);
       }
       decoder.warn(`${column} is not imported`);
@@ -189,7 +178,13 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
       const advice = "quote cells that contain the delimiter";
       throw new InputError(`the row has ${cells.length} cells, not ${width}; ${advice}`, { line });
     }
-    return [...used].map(([name, { label, index }]): Field => {
+    const typeAt = hasTypes ? used.get("type")?.index : undefined;
+    const isDelete = typeAt !== undefined && cells[typeAt]?.trim() === "delete";
+    // A delete has no value and no expiry, so it leaves their cells empty.
+    const columns = [...used].filter(
+      ([name, { index }]) => !isDelete || name === keyName || !isBlank(cells[index] ?? ""),
+    );
+    return columns.map(([name, { label, index }]): Field => {
       const cell = cells[index];
       if (!wholeRecord && name !== keyName && name !== valueName) {
         const text = cell?.trim() ?? "";
