@@ -37,7 +37,9 @@ function check(ring: Ring, options: PlacementOptions): Placement {
 
   const spreadOf = (ids: readonly string[]) => {
     const zones = ids.map((id) => ring.node(id)!.zone);
-    return zones.map((zone) => zones.filter((other) => other === zone).length).toSorted();
+    return zones
+      .map((zone) => zones.filter((other) => other === zone).length)
+      .toSorted((a, b) => a - b);
   };
   assert.deepEqual(shared.map(spreadOf), plain.map(spreadOf), what);
   for (const ids of shared) assert.equal(new Set(ids).size, ids.length, what);

@@ -96,6 +96,8 @@ export const FEATURE_LEVELS = {
   lateAnswers: 10,
   /** Peers send several pages of a shard's changes at once. */
   joinedChanges: 10,
+  /** Replicas are divided among the zones first, and then by weight within each. */
+  zoneShares: 11,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

@@ -3,6 +3,7 @@ import { placeShards, Ring, TokenRanges } from "@titan/ring";
 import { DEFAULT_KEYSPACE, DEFAULT_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
 import { evenLeaders } from "./even-leaders.js";
+import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 import type { NodeFacts } from "./map-command.js";
 import { formatToken, layoutOf } from "./shard-layout.js";
 import { NEW_STANDBY } from "./standby.js";
@@ -48,7 +49,7 @@ export function genesisMap(
   // would undo the placement.
   const needsLevel = separatesHosts(members) && countHosts(nodes) < nodes.length;
   const zoned = nodes.map((node) => ({ ...node, zone: zoneOf(members, node.number) }));
-  const placement = placeReplicas(zoned, shape);
+  const placement = placeReplicas(zoned, { ...shape, featureLevel });
   const shards = TokenRanges.even(shape.shards).starts.map((token, shard): MapShard => {
     const replicas = placement[shard] ?? [];
     const start = formatToken(token);
@@ -78,9 +79,10 @@ export function genesisMap(
  */
 export function placeReplicas(
   nodes: readonly MapNode[],
-  { shards, replicationFactor, virtualNodes }: ClusterShape,
+  shape: ClusterShape & Pick<ClusterMap, "featureLevel">,
   previous?: readonly MapShard[],
 ): readonly (readonly number[])[] {
+  const { shards, replicationFactor, virtualNodes } = shape;
   const ring = new Ring(
     nodes.map(({ id, weight, zone }) => ({ id, weight, zone: zone === "" ? undefined : zone })),
     { virtualNodes },
@@ -89,7 +91,8 @@ export function placeReplicas(
   const numberOf = new Map(nodes.map(({ number, id }) => [id, number]));
   const before = previous?.map(({ replicas }) => replicas.flatMap((node) => idOf.get(node) ?? []));
   const sizes = previous && layoutOf({ shards: previous }).sizes;
-  const wanted = { shards, replicas: replicationFactor, previous: before, sizes };
+  const zoneShares = featureLevelOf(shape) >= FEATURE_LEVELS.zoneShares;
+  const wanted = { shards, replicas: replicationFactor, previous: before, sizes, zoneShares };
   const placed = placeShards(ring, wanted).map((ids) =>
     ids.flatMap((id) => numberOf.get(id) ?? []),
   );
