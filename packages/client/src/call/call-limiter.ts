@@ -1,8 +1,9 @@
 /**
  * A FIFO semaphore that limits the calls in flight. A running call holds a *slot*, and the others wait
- * in a bounded queue, the *line*.
+ * in a bounded queue, the *line*. Urgent calls have a line of their own. The two lines take turns, so
+ * that neither can block the other.
  */
-import { type CallEnd, listenTo, nothing } from "../model/call-scope.js";
+import { type CallEnd, CallScope, listenTo, nothing } from "../model/call-scope.js";
 
 /**
  * A node of a circular doubly linked list. A `Set` would be slow as a queue, because finding its first
@@ -39,6 +40,8 @@ export class CallLimiter {
   #waiting = 0;
   /** The sentinel of the list: its `next` is the first waiter, and its `previous` is the last. */
   readonly #line = new Place();
+  readonly #urgentLine = new Place();
+  #wasLastUrgent = false;
 
   constructor(maxRunning: number, maxWaiting: number) {
     this.#maxRunning = maxRunning;
@@ -63,6 +66,7 @@ export class CallLimiter {
 
   /** Waits in several lines at once. @returns the limiter that has granted a slot */
   static waitForAny(limiters: readonly CallLimiter[], end: CallEnd): Promise<CallLimiter> {
+    const isUrgent = end instanceof CallScope && end.isUrgent;
     return new Promise((resolve, reject) => {
       const places = limiters.map((limiter) => ({ limiter, place: new Place() }));
       const leave = (): void => {
@@ -78,7 +82,7 @@ export class CallLimiter {
           unlisten();
           resolve(limiter);
         };
-        place.joinBefore(limiter.#line);
+        place.joinBefore(isUrgent ? limiter.#urgentLine : limiter.#line);
         limiter.#waiting += 1;
       }
     });
@@ -105,7 +109,9 @@ export class CallLimiter {
    * Wakes the first waiter without counting a slot. The caller must account for the slot itself.
    */
   grantFirst(): void {
-    const first = this.#line.next;
+    const isUrgentsTurn = !this.#wasLastUrgent || this.#line.next === this.#line;
+    this.#wasLastUrgent = isUrgentsTurn && this.#urgentLine.next !== this.#urgentLine;
+    const first = (this.#wasLastUrgent ? this.#urgentLine : this.#line).next;
     if (this.#remove(first)) first.grant();
   }
 

@@ -33,6 +33,12 @@ export interface CleanupDeps {
   readonly usedAtMs: () => number;
 }
 
+/** The setting of a client whose requests cannot be detached, but only dropped. */
+export interface CleanupSettings {
+  /** Whether something else keeps the process alive. The client then counts as in use. */
+  readonly staysAlive?: () => boolean;
+}
+
 /** What is known about the requests of a call. */
 export interface Effect<Answer> {
   /** The latest answer. */
@@ -57,7 +63,7 @@ export interface CleanupOptions extends CallOptions {
 
 const RETRY_MS = 1_000;
 /** How long a late answer, and then a release, keep the process of an unused client alive. */
-const UNUSED_MS = 500;
+export const UNUSED_MS = 500;
 /**
  * The shortest pause after a dropped release. It outlasts the probes and connection attempts that
  * the release has caused, which also keep the process alive.

@@ -40,7 +40,8 @@ export class SlotClaim {
   /** @throws ScopeEnd; ClientError `CLIENT_OVERLOADED` beyond `maxQueuedCalls` or `maxWaitMs` */
   acquire(scope: CallScope): Promise<void> {
     const { maxWaitMs } = this.#options;
-    if (maxWaitMs === undefined || maxWaitMs >= scope.remainingMs()) return this.#wait(scope);
+    if (maxWaitMs === undefined || maxWaitMs >= scope.remainingMs() || scope.isUrgent)
+      return this.#wait(scope);
     const bounded = scope.inner(maxWaitMs);
     return this.#wait(bounded)
       .finally(() => bounded.finish())
@@ -56,11 +57,11 @@ export class SlotClaim {
     while (!this.tryAcquire()) {
       const throttle = this.#throttle;
       if (throttle !== undefined) {
-        if (!throttle.tryAcquire()) await this.#withRoom(throttle).wait(scope);
+        if (!throttle.tryAcquire()) await this.#withRoom(throttle, scope).wait(scope);
         this.#isCounted = true;
         continue;
       }
-      this.#slot = await this.#withRoom(slots).wait(this.#key, scope);
+      this.#slot = await this.#withRoom(slots, scope).wait(this.#key, scope);
       if (this.#throttle === undefined) return;
       // The keyspace has run into its quota during the wait.
       this.#releaseSlot(true);
@@ -84,8 +85,9 @@ export class SlotClaim {
     return this.#isCounted ? undefined : this.#slots.throttleOf(this.#keyspace);
   }
 
-  #withRoom<Queue extends { hasRoom(): boolean }>(queue: Queue): Queue {
-    if (queue.hasRoom()) return queue;
+  #withRoom<Queue extends { hasRoom(): boolean }>(queue: Queue, scope: CallScope): Queue {
+    // A lock, leased key or snapshot has one renewal at a time, which bounds the urgent calls.
+    if (scope.isUrgent || queue.hasRoom()) return queue;
     const message = `${this.#options.maxQueuedCalls} calls are already queued (maxQueuedCalls)`;
     throw notApplied("CLIENT_OVERLOADED", message);
   }

@@ -3,6 +3,7 @@
 import type { ValuesOption } from "@titan/kv-common";
 import { checkOptions, isRecord } from "@titan/platform";
 import type { OptionTable } from "@titan/platform/option-table";
+import type { CleanupSettings } from "../call/cleanup.js";
 import { toAuthorization } from "../model/credential-options.js";
 import type { KeysOption } from "../model/keys.js";
 import {
@@ -58,7 +59,7 @@ export interface ClientOptions<
   readonly multiplexing?: boolean | undefined;
 }
 
-export interface ResolvedFetchOptions extends ResolvedOptions {
+export interface ResolvedFetchOptions extends ResolvedOptions, CleanupSettings {
   /** The base URL, without a trailing slash. */
   readonly url: string;
   readonly fetch: Fetch | undefined;
@@ -128,7 +129,9 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
   const uncached = isBrowser ? {} : uncachedInit(base);
   const origin: unknown = Reflect.get(globalThis, "origin");
   const isCrossOrigin = isBrowser && origin !== undefined && origin !== url.origin;
-  const runtime = { isolatesCalls, isBrowser, isCrossOrigin, mayResend };
+  // A page or Worker has no exit that a request could delay.
+  const staysAlive = (): boolean => isBrowser || isolatesCalls || isListening();
+  const runtime = { isolatesCalls, isBrowser, isCrossOrigin, mayResend, staysAlive };
   return { ...common, ...own, ...runtime, sessionsAreOptional, uncached };
 }
 
@@ -154,6 +157,14 @@ function sendsOnce(isWorker: boolean): boolean {
   if ("Deno" in globalThis || "Bun" in globalThis) return false;
   const host = Reflect.get(globalThis, "process") as { versions?: { node?: string } } | undefined;
   return isWorker || host?.versions?.node !== undefined;
+}
+
+/** Whether a listening server keeps this process alive. Timers and sockets may be the client's own. */
+function isListening(): boolean {
+  const host = Reflect.get(globalThis, "process") as
+    | { getActiveResourcesInfo?(): string[] }
+    | undefined;
+  return host?.getActiveResourcesInfo?.().includes("TCPServerWrap") === true;
 }
 
 /** Messages leave the URL out, since it may hold a secret. */

@@ -28,6 +28,9 @@ const MAX_CHECK_MS = 86_400_000;
 const MIN_ATTEMPT_MS = 100;
 const MIN_ATTEMPT_SHARE = 0.1;
 
+/** The option that marks a call as {@link CallScope.isUrgent}. */
+export const IS_URGENT: unique symbol = Symbol("urgent");
+
 /** The reason of a scope's signal. Never leaves the package. */
 export class ScopeEnd extends Error {
   override readonly name: string = "ScopeEnd";
@@ -53,6 +56,8 @@ export class CallScope extends Deadline {
   #companion: CallScope | undefined;
   /** Whether a retry was skipped for lack of time. */
   ranOut = false;
+  /** Whether the call keeps a lock, lease or snapshot alive, and so overtakes the queued calls. */
+  isUrgent = false;
   #cancelTimer: (() => void) | undefined;
   readonly #cancelUser: (() => void) | undefined;
   /** Called at each check of a call that takes long, since its server may be stalled. */

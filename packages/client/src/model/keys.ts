@@ -35,6 +35,12 @@ export function keyToBytes(key: Key): Uint8Array {
   return bytes;
 }
 
+/** Checks a key that is used again after its call has returned, and copies it if it can change. */
+export function retainKey(key: Key): Key {
+  const bytes = keyToBytes(key);
+  return typeof key === "string" ? key : bytes;
+}
+
 /** @throws ClientError `CLIENT_DECODE_FAILED` if text is wanted and the key is not UTF-8 */
 export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
   if (option === "bytes") return bytes;

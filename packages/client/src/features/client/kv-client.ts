@@ -22,7 +22,7 @@ import { forMany, putAll } from "../../call/many.js";
 import { READ, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { parseEndpoint } from "../../model/endpoint-address.js";
-import { checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
+import { checkKeysOption, type Key, keyToBytes, retainKey } from "../../model/keys.js";
 import { ENTRY_FIELDS, freshness, MessageCodec } from "../../model/messages.js";
 import { CALL_OPTIONS, checkInteger, mapList, WRITE_OPTIONS } from "../../model/options.js";
 import type { CallOnKeys } from "../../model/ports.js";
@@ -376,8 +376,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   election(key: Key): Election {
-    keyToBytes(key);
-    return createElection(key, this.shared.caller, this.lockDeps());
+    return createElection(retainKey(key), this.shared.caller, this.lockDeps());
   }
 
   lease(options: LeaseOptions = {}): Lease<V> {
@@ -402,7 +401,11 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     if (typeof undoAbandonedPuts !== "boolean") {
       throw new TypeError("undoAbandonedPuts must be true or false");
     }
-    const deps = { ...this.shared.caller.cleanupDeps, calls, encode, undoAbandonedPuts };
+    const {
+      cleanupDeps,
+      options: { timeoutMs },
+    } = this.shared.caller;
+    const deps = { ...cleanupDeps, calls, encode, undoAbandonedPuts, timeoutMs };
     return new RenewedLease<V>(leaseTtlOf(options), deps);
   }
 
@@ -459,11 +462,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     takeLock: (request: LockRequest, scope: CallScope, deps: LockDeps) => Promise<Result>,
   ): Promise<Result> {
     checkOptions(options, WRITE_OPTIONS, "lock()");
-    keyToBytes(key);
-    const ttlMs = leaseTtlOf(options);
+    const request = { key: retainKey(key), ttlMs: leaseTtlOf(options) };
     const scope = this.shared.caller.openScope(options);
     try {
-      return await takeLock({ key, ttlMs }, scope, this.lockDeps());
+      return await takeLock(request, scope, this.lockDeps());
     } finally {
       scope.finish();
     }
@@ -472,7 +474,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   private lockDeps(): LockDeps & { readonly calls: api.TitanClient } {
     const { context, cleanupDeps } = this.shared.caller;
     const calls = this.view({ values: "string", keys: "bytes" });
-    return { ...cleanupDeps, calls, random: context.random };
+    const { lockQueues: queues, keyspace } = this.shared;
+    return { ...cleanupDeps, calls, random: context.random, queues, keyspace };
   }
 
   private read(key: Uint8Array, options: api.GetOptions | undefined) {

@@ -45,6 +45,14 @@ export function momentOf(clock: Clock): Moment {
   return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs?.() };
 }
 
+/**
+ * Whether a lease of `leaseMs` from `asked` has less time left than one renewal may take. A new
+ * holder must then renew it before it relies on it.
+ */
+export function isNearlyOver(clock: Clock, asked: Moment, leaseMs: number, ttlMs: number): boolean {
+  return asked.monotonicMs + leaseMs * TRUSTED_SHARE - clock.monotonicMs() < ttlMs / RENEWALS;
+}
+
 /** Whether `forMs` have passed by the wall clock, which runs on while the machine sleeps. */
 export function hasPassedByWall(clock: Clock, asked: Moment, forMs: number): boolean {
   return asked.wallMs !== undefined && (clock.wallMs?.() ?? 0) - asked.wallMs >= forMs;

@@ -8,9 +8,9 @@
 import { setMaxListeners } from "node:events";
 import { captureContext, type InContext, outsideTransactions } from "@titan/platform";
 import { CLEANUP, Cleanup, type CleanupDeps, type HeldLease } from "../../call/cleanup.js";
-import { nothing, wholeMs } from "../../model/call-scope.js";
+import { IS_URGENT, nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
-import { type Key, keyToBytes, toLatin1 } from "../../model/keys.js";
+import { type Key, keyToBytes, retainKey, toLatin1 } from "../../model/keys.js";
 import { asUncertain, isUncertain } from "../../model/outcomes.js";
 import type {
   CallOptions,
@@ -22,6 +22,7 @@ import type {
 } from "../../model/requests.js";
 import {
   hasPassedByWall,
+  isNearlyOver,
   LeaseTimer,
   type Moment,
   momentOf,
@@ -29,6 +30,7 @@ import {
   RETRY_MS,
   TRUSTED_SHARE,
 } from "./lease-timer.js";
+import { Turns } from "./turns.js";
 
 export interface LeaseOptions {
   /** How long the keys outlive their owner, from 1_000 ms to a day. @default 10_000 */
@@ -81,6 +83,8 @@ export interface LeaseCalls<V = Uint8Array> {
 export interface LeaseDeps<V> extends CleanupDeps {
   readonly calls: LeaseCalls;
   readonly undoAbandonedPuts?: boolean;
+  /** The timeout of a put that has none of its own. */
+  readonly timeoutMs?: number;
   encode(value: V): Uint8Array;
 }
 
@@ -109,8 +113,7 @@ interface LeasedKey {
   isWanted: boolean;
   /** When the last put or renewal that succeeded began; undefined before the first. */
   asked: Moment | undefined;
-  /** The end of the queue of this key's writes and renewals. It never rejects. */
-  turn: Promise<unknown>;
+  readonly turns: Turns;
   /** How many puts wait or run; at most {@link MAX_LEASE_PUTS}. */
   puts: number;
   cancelRenewal: () => void;
@@ -152,7 +155,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     const bytes = this.#deps.encode(value);
     const name = toLatin1(keyToBytes(key));
     this.#checkLive();
-    const leased = this.#held.get(name) ?? this.#admit(newKey(key, name));
+    const leased = this.#held.get(name) ?? this.#admit(newKey(retainKey(key), name));
     if (leased.puts >= MAX_LEASE_PUTS) {
       throw notApplied(
         "CLIENT_OVERLOADED",
@@ -160,11 +163,14 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
       );
     }
     leased.puts += 1;
-    try {
-      return await this.#putInTurn(leased, (now) => this.#write(now, bytes, options));
-    } finally {
-      leased.puts -= 1;
-    }
+    return leased.turns.unlessAbortedFirst(options, "not-applied", (onTurn) =>
+      this.#putInTurn(leased, (now) => {
+        onTurn();
+        return this.#write(now, bytes, options);
+      }).finally(() => {
+        leased.puts -= 1;
+      }),
+    );
   }
 
   async delete(key: Key, options?: CallOptions): Promise<boolean> {
@@ -172,12 +178,15 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     this.#checkLive();
     const leased = this.#held.get(name);
     if (leased === undefined) return false;
-    return this.#inTurn(leased, async () => {
-      this.#drop(leased);
-      return this.#remove(leased, options).catch((error: unknown) => {
-        throw asUncertain(error, "the key was detached from the lease and will expire");
-      });
-    });
+    return leased.turns.unlessAbortedFirst(options, "unknown", (onTurn) =>
+      leased.turns.run(async () => {
+        onTurn();
+        this.#drop(leased);
+        return this.#remove(leased, options).catch((error: unknown) => {
+          throw asUncertain(error, "the key was detached from the lease and will expire");
+        });
+      }),
+    );
   }
 
   revoke(): Promise<void> {
@@ -202,7 +211,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     leased: LeasedKey,
     write: (leased: LeasedKey) => Promise<Result>,
   ): Promise<Result> {
-    return this.#inTurn(leased, async () => {
+    return leased.turns.run(async () => {
       this.#checkLive();
       const now = this.#held.get(leased.name);
       if (now !== undefined && now !== leased) return this.#putInTurn(now, write);
@@ -228,10 +237,16 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
       this.#undoPut(leased, answer, last),
     );
     try {
-      const call = { ...options, ttlMs: this.ttlMs, [CLEANUP]: cleanup };
+      // The renewals of a stored key wait for this put, which takes their place.
+      const isNew = leased.asked === undefined;
+      const call = { ...options, ttlMs: this.ttlMs, [CLEANUP]: cleanup, [IS_URGENT]: !isNew };
       const { revision } = await cleanup.unlessDone(calls.put(leased.key, value, call));
       leased.isWanted = true;
-      this.#renewed(leased, { value, revision }, asked);
+      if (isNew && isNearlyOver(clock, asked, this.ttlMs, this.ttlMs)) {
+        await this.#confirm(leased, { value, revision }, asked, options);
+      } else {
+        this.#renewed(leased, { value, revision }, asked);
+      }
       return { revision };
     } catch (error) {
       if (isUncertain(error)) {
@@ -245,6 +260,29 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
       }
       throw error;
     }
+  }
+
+  /**
+   * Renews a new key whose put was answered late, within the put's deadline. The key's TTL may have
+   * begun only just now, but without a renewal it has to be counted from `asked`.
+   */
+  async #confirm(
+    leased: LeasedKey,
+    stored: Stored,
+    asked: Moment,
+    options: CallOptions | undefined,
+  ): Promise<void> {
+    const { clock, timeoutMs = Number.POSITIVE_INFINITY } = this.#deps;
+    const elapsedMs = (): number => clock.monotonicMs() - asked.monotonicMs;
+    leased.stored = stored;
+    leased.unsure = [];
+    const leftMs = Math.floor((options?.timeoutMs ?? timeoutMs) - elapsedMs());
+    if (leftMs > 0) await this.#renew(leased, leftMs, options?.signal).catch(nothing);
+    if (leased.asked !== undefined) return;
+    if (elapsedMs() >= this.ttlMs * TRUSTED_SHARE) return this.#end(NOT_RENEWED);
+    leased.asked = asked;
+    this.#armEnd();
+    this.#renewIn(leased, 0);
   }
 
   /**
@@ -297,7 +335,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
   async #removeAll(why: string, options?: CallOptions): Promise<void> {
     this.#end(why);
     const removals = [...this.#held.values()].map((leased) =>
-      this.#inTurn(leased, async () => {
+      leased.turns.run(async () => {
         await this.#remove(leased, options);
       }),
     );
@@ -312,7 +350,8 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     leased.unsure = [];
     leased.asked = asked;
     this.#armEnd();
-    this.#renewIn(leased, this.ttlMs / RENEWALS);
+    const dueMs = asked.monotonicMs + this.ttlMs / RENEWALS;
+    this.#renewIn(leased, Math.max(0, dueMs - this.#deps.clock.monotonicMs()));
   }
 
   /** Sets the timer that ends the lease when the first of its keys expires. */
@@ -332,7 +371,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
     leased.cancelRenewal = this.#deps.clock.schedule(delayMs, () => {
       const renew = (): Promise<void> => this.#inHolderContext(() => this.#renew(leased));
-      this.#inTurn(leased, renew).catch((error: unknown) => {
+      leased.turns.run(renew).catch((error: unknown) => {
         const isClosed = isClientError(error) && error.code === "CLIENT_CLOSED";
         if (isClosed) this.#end("the client is closed");
         else this.#renewIn(leased, RETRY_MS);
@@ -340,13 +379,14 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     });
   }
 
-  async #renew(leased: LeasedKey): Promise<void> {
+  async #renew(leased: LeasedKey, maxMs = this.ttlMs, signal = this.signal): Promise<void> {
     if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
     if (!leased.isWanted) return this.#drop(leased);
     const { calls, clock } = this.#deps;
     const { key } = leased;
     const asked = momentOf(clock);
-    const options = { timeoutMs: wholeMs(this.ttlMs / RENEWALS), signal: this.signal };
+    const timeoutMs = wholeMs(Math.min(maxMs, this.ttlMs / RENEWALS));
+    const options = { timeoutMs, signal, [IS_URGENT]: true };
     const stored = await this.#ownState(leased, options);
     if (stored === undefined) return this.#lose(leased);
     leased.stored = stored;
@@ -377,12 +417,6 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
       entry.revision === stored?.revision ||
       ownValues(leased).some((value) => areEqual(value, entry.value));
     return isOwn ? { value: entry.value, revision: entry.revision } : undefined;
-  }
-
-  #inTurn<Result>(leased: LeasedKey, work: () => Promise<Result>): Promise<Result> {
-    const done = leased.turn.then(work);
-    leased.turn = done.catch(nothing);
-    return done;
   }
 
   #admit(leased: LeasedKey): LeasedKey {
@@ -433,7 +467,7 @@ function newKey(key: Key, name: string): LeasedKey {
     name,
     ...NEVER_WRITTEN,
     unanswered: [],
-    turn: Promise.resolve(),
+    turns: new Turns(),
     puts: 0,
     cancelRenewal: nothing,
   };

@@ -6,24 +6,17 @@
  */
 
 import { OWNER_DIGITS, OWNER_MARK, withTimeLeft } from "@titan/kv-common";
-import {
-  captureContext,
-  type InContext,
-  outsideTransactions,
-  randomHex,
-  waitFor,
-} from "@titan/platform";
+import { captureContext, type InContext, outsideTransactions, randomHex } from "@titan/platform";
 import type { CompareAndSetResponse } from "@titan/proto";
 import { CLEANUP, Cleanup, type CleanupDeps, type HeldLease } from "../../call/cleanup.js";
-import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
+import { type CallScope, IS_URGENT, nothing, wholeMs } from "../../model/call-scope.js";
 import { ClientError, closedError, isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
-import { MAX_TIMER_MS } from "../../model/options.js";
 import { asUncertain, isUncertain } from "../../model/outcomes.js";
 import type { Random } from "../../model/ports.js";
 import type { CallOptions, CasRequest, CasResult } from "../../model/requests.js";
-import type { KeyWatchEvent, WatchOptions } from "../watch/watch.js";
 import {
+  isNearlyOver,
   LeaseTimer,
   type Moment,
   momentOf,
@@ -31,6 +24,7 @@ import {
   RETRY_MS,
   TRUSTED_SHARE,
 } from "./lease-timer.js";
+import { LockQueues, type WatchCalls } from "./lock-queues.js";
 
 export interface LockOptions extends CallOptions {
   /** How soon the lock of a dead holder is free, from 1_000 ms to a day. @default 10_000 */
@@ -51,20 +45,20 @@ export interface Lock extends AsyncDisposable {
 }
 
 /** A lock needs these calls of a client whose values are text. */
-export interface LockCalls {
+export interface LockCalls extends WatchCalls {
   cas(
     key: Key,
     request: CasRequest<string>,
     options?: CallOptions,
   ): Promise<CasResult<string, Key>>;
-  watch(
-    options: WatchOptions & { readonly keysOnly: true },
-  ): AsyncIterableIterator<KeyWatchEvent<Key>>;
 }
 
 export interface LockDeps extends CleanupDeps {
   readonly calls: LockCalls;
   readonly random: Random;
+  /** The queues of the client. Without them, each caller waits by itself. */
+  readonly queues?: LockQueues;
+  readonly keyspace?: string;
 }
 
 export interface LockRequest {
@@ -88,18 +82,19 @@ export async function acquire(
   deps: LockDeps,
 ): Promise<HeldLock> {
   const claim = newClaim(request, deps);
-  const changes = new Changes(request.key, scope, deps);
+  const waiter = (deps.queues ?? new LockQueues()).join(request.key, deps);
   try {
     for (;;) {
       const attempt = await tryTake(claim, scope, deps);
       if ("token" in attempt) return hold(claim, attempt, deps);
-      await changes.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1));
+      await waiter.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1), scope.signal);
+      if (scope.end !== undefined) throw waitError(scope, scope.end);
     }
   } catch (error) {
     claim.cleanup.start(error);
     throw error;
   } finally {
-    changes.end();
+    waiter.leave();
   }
 }
 
@@ -152,29 +147,38 @@ interface Taken {
 
 /**
  * Tries to take the lock. If another owner has it, returns how long that owner's lease lasts, which
- * may be `Infinity`.
+ * may be `Infinity`. After a late answer, the lock may already have passed to another owner, so it
+ * counts as taken only once it has been renewed.
  */
 async function tryTake(
   { key, owner, ttlMs, cleanup }: Claim,
   scope: CallScope,
   { calls, clock }: LockDeps,
 ): Promise<Taken | { readonly waitMs: number }> {
+  let isRenewal = false;
   for (let isRetry = false; ; isRetry = true) {
     if (scope.end !== undefined) throw waitError(scope);
     const options = withTimeLeft(
-      { signal: scope.signal, [CLEANUP]: cleanup },
+      { signal: scope.signal, [CLEANUP]: cleanup, [IS_URGENT]: isRenewal },
       scope.timeoutMs,
       wholeMs(scope.remainingMs()),
     );
     const asked = momentOf(clock);
     try {
-      const result = await calls.cas(key, { expected: "absent", value: owner, ttlMs }, options);
-      if (result.applied) return { token: result.revision, asked, leaseMs: ttlMs };
-      const { current } = result;
-      // An earlier try took the lock but lost its answer. Its lease has been running since.
-      if (current?.value === owner)
-        return { token: current.revision, asked, leaseMs: current.ttlMs ?? 0 };
-      return { waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
+      const expected = isRenewal ? { value: owner } : "absent";
+      const result = await calls.cas(key, { expected, value: owner, ttlMs }, options);
+      let taken: Taken | undefined;
+      if (result.applied) {
+        taken = { token: result.revision, asked, leaseMs: ttlMs };
+      } else if (result.current?.value === owner) {
+        // An earlier try took the lock but lost its answer. Its lease has been running since.
+        taken = { token: result.current.revision, asked, leaseMs: result.current.ttlMs ?? 0 };
+      } else if (result.current !== undefined || !isRenewal) {
+        return { waitMs: result.current?.ttlMs ?? Number.POSITIVE_INFINITY };
+      }
+      if (taken !== undefined && !isNearlyOver(clock, asked, taken.leaseMs, ttlMs)) return taken;
+      isRenewal = taken !== undefined;
+      continue;
     } catch (error) {
       if (scope.end !== undefined || !isUncertain(error)) {
         const failure = scope.end === undefined ? error : waitError(scope, error);
@@ -185,62 +189,6 @@ async function tryTake(
     await scope.sleep(RETRY_MS).catch((error: unknown) => {
       throw waitError(scope, error);
     });
-  }
-}
-
-/** Wakes a waiter when the lock's key is deleted or expires. */
-class Changes {
-  readonly #scope: CallScope;
-  readonly #deps: LockDeps;
-  readonly #watch: AsyncIterableIterator<KeyWatchEvent<Key>>;
-  #isFollowing = false;
-  #hasChanged = false;
-  #isBroken = false;
-  #wake: () => void = nothing;
-
-  constructor(key: Key, scope: CallScope, deps: LockDeps) {
-    this.#scope = scope;
-    this.#deps = deps;
-    this.#watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
-  }
-
-  /** Resolves when the lock may be free, or after `maxMs`. Rejects when the scope ends. */
-  async next(maxMs: number): Promise<void> {
-    void this.#follow();
-    if (!this.#hasChanged) {
-      const scope = this.#scope;
-      // If the key is not really a lock, its TTL may exceed a timer's maximum delay.
-      const delayMs = Math.min(maxMs, this.#isBroken ? RETRY_MS : MAX_TIMER_MS);
-      await waitFor(this.#deps.clock, delayMs, scope.signal, (wake) => {
-        this.#wake = wake;
-      });
-      if (scope.end !== undefined) throw waitError(scope, scope.end);
-    }
-    this.#hasChanged = false;
-  }
-
-  end(): void {
-    this.#watch.return?.().catch(nothing);
-  }
-
-  async #follow(): Promise<void> {
-    if (this.#isFollowing) return;
-    this.#isFollowing = true;
-    try {
-      for await (const event of this.#watch) {
-        // Progress counts too, since the lock may have been freed before the watch began.
-        if (event.type !== "put") this.#notify();
-      }
-    } catch {
-      // Without a watch, the waiter polls.
-      this.#isBroken = true;
-      this.#notify();
-    }
-  }
-
-  #notify(): void {
-    this.#hasChanged = true;
-    this.#wake();
   }
 }
 
@@ -326,7 +274,8 @@ export class HeldLock implements Lock, HeldLease {
     const timeoutMs = wholeMs(Math.min(this.#validity.leftMs(), ttlMs / RENEWALS));
     try {
       const update = { expected: { value: owner }, value: owner, ttlMs };
-      const { applied } = await calls.cas(key, update, { timeoutMs, signal: this.signal });
+      const options = { timeoutMs, signal: this.signal, [IS_URGENT]: true };
+      const { applied } = await calls.cas(key, update, options);
       if (this.#lost.signal.aborted) return;
       if (applied) this.#trust(asked, ttlMs);
       else this.#lose("its key was deleted or overwritten");

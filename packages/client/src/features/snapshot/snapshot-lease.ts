@@ -9,7 +9,7 @@ import type { OpenSnapshotResponse } from "@titan/proto";
 import type { Caller, HeldLease } from "../../call/caller.js";
 import { READ } from "../../call/retry-policies.js";
 import type { UnaryCalls } from "../../gen/unary-calls.js";
-import { nothing } from "../../model/call-scope.js";
+import { IS_URGENT, nothing } from "../../model/call-scope.js";
 import { type ClientError, closedError, isClientError, notApplied } from "../../model/errors.js";
 import type { CallOptions } from "../../model/requests.js";
 
@@ -164,12 +164,8 @@ export class SnapshotLease implements HeldLease {
     const periodMs = Math.ceil(this.#leaseMs / RENEWALS_PER_LEASE);
     try {
       const request = { snapshotId: this.snapshotId };
-      await this.caller.call(
-        "renewSnapshot",
-        request,
-        { timeoutMs: Math.ceil(periodMs / 2) },
-        READ,
-      );
+      const options = { timeoutMs: Math.ceil(periodMs / 2), [IS_URGENT]: true };
+      await this.caller.call("renewSnapshot", request, options, READ);
       this.#renewedMs = startMs;
       this.#renewIn(periodMs);
     } catch (error) {

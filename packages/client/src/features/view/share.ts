@@ -10,6 +10,7 @@ import { createAlterAdmin } from "../admin/alter-admin.js";
 import { createClusterAdmin } from "../admin/cluster-admin.js";
 import { createLogAdmin } from "../admin/log-admin.js";
 import { createQuotaAdmin } from "../admin/quota-admin.js";
+import { LockQueues } from "../locks/lock-queues.js";
 import { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { Transactions } from "../transaction/transactions.js";
 import type { Shared } from "./view.js";
@@ -22,6 +23,7 @@ export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
   const snapshots = build(() => new SnapshotOpener(caller));
   return {
     caller,
+    lockQueues: build(() => new LockQueues()),
     scanner,
     snapshots,
     transactions: build(() => new Transactions(caller, scanner, snapshots)),

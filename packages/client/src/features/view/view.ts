@@ -9,6 +9,7 @@ import type { AlterAdmin } from "../admin/alter-admin.js";
 import type { ClusterAdmin } from "../admin/cluster-admin.js";
 import type { LogAdmin } from "../admin/log-admin.js";
 import type { QuotaAdmin } from "../admin/quota-admin.js";
+import type { LockQueues } from "../locks/lock-queues.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import type { Transactions } from "../transaction/transactions.js";
 
@@ -19,6 +20,7 @@ export interface Shared {
   readonly logs: LogAdmin;
   readonly quotas: QuotaAdmin;
   readonly caller: Caller;
+  readonly lockQueues: LockQueues;
   readonly scanner: Scanner;
   readonly snapshots: SnapshotOpener;
   readonly transactions: Transactions;
