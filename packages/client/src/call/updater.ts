@@ -16,7 +16,13 @@
  * own call, and each request in the context of one of the updates that it serves.
  */
 
-import { REMOVE, type Remove, retryConflicts, withTimeLeft } from "@titan/kv-common";
+import {
+  nameInKeyspace,
+  REMOVE,
+  type Remove,
+  retryConflicts,
+  withTimeLeft,
+} from "@titan/kv-common";
 import { ChurnMap, captureContext, type InContext } from "@titan/platform";
 import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
 import { type CallScope, latestDeadlineScope } from "../model/call-scope.js";
@@ -128,7 +134,10 @@ export class Updater {
     }
     const scope = this.#caller.openScope(options);
     const { key, keyspace, target } = request;
-    const name = `${Buffer.from(key).toString("base64")} ${keyspace} ${target?.name ?? ""}`;
+    const name = nameInKeyspace(
+      keyspace,
+      `${Buffer.from(key).toString("base64")} ${target?.name ?? ""}`,
+    );
     const queue = this.#queues.get(name) ?? new KeyQueue(this.#caller, request, this.#forecast);
     this.#queues.set(name, queue);
     this.#count += 1;

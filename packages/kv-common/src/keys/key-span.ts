@@ -57,7 +57,11 @@ export function toLatin1(key: Uint8Array): string {
 /** No name of a keyspace contains this character, and no key does when it is read as Latin-1. */
 const KEYSPACE_SEPARATOR = "\u0100";
 
-/** One string for a name within a keyspace, to be used as the key of a map. */
+/**
+ * One string for a name within a keyspace, to be used as the key of a map. The default keyspace
+ * gives the same string whether or not a view names it.
+ */
 export function nameInKeyspace(keyspace: string, name: string): string {
-  return keyspace === "" ? name : keyspace + KEYSPACE_SEPARATOR + name;
+  if (keyspace === "" || keyspace === "default") return name;
+  return keyspace + KEYSPACE_SEPARATOR + name;
 }

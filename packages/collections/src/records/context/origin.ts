@@ -1,5 +1,5 @@
 /** Finds the store or client behind a collection. All handles of that collection share it. */
-import { ORIGIN, type Origin } from "@titan/kv-common";
+import { nameInKeyspace, ORIGIN, type Origin } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";
 import type { Context } from "./context.js";
 
@@ -30,6 +30,6 @@ export function identityOf(context: Context): { readonly owner: object; readonly
   const origin = originOf(context);
   return {
     owner: origin?.handle ?? origin?.owner ?? context.db,
-    name: `${context.layout.name}#${origin?.keyspace ?? ""}`,
+    name: nameInKeyspace(origin?.keyspace ?? "", context.layout.name),
   };
 }

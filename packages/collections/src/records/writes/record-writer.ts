@@ -13,7 +13,14 @@
  * A call waits only for earlier calls, so these waits form no cycle. See
  * docs/internals/scheduling.md.
  */
-import { EXPECT, ORIGIN, type Origin, type RecordWrite, withTimeLeft } from "@titan/kv-common";
+import {
+  EXPECT,
+  nameInKeyspace,
+  ORIGIN,
+  type Origin,
+  type RecordWrite,
+  withTimeLeft,
+} from "@titan/kv-common";
 import { type IndexLayout, keyOf } from "../../format/layout.js";
 import type { RecordOptions } from "../../model/api.js";
 import { CollectionError } from "../../model/errors.js";
@@ -119,7 +126,7 @@ export class RecordWriter {
     const origin = Reflect.get(context.db, ORIGIN) as Origin | undefined;
     this.#clock = origin?.clock ?? HOST_CLOCK;
     const owner = origin?.owner ?? context.db;
-    const name = `${context.layout.name}#${origin?.keyspace ?? ""}`;
+    const name = nameInKeyspace(origin?.keyspace ?? "", context.layout.name);
     const byName = calls.get(owner) ?? new Map<string, Calls>();
     this.calls = byName.get(name) ?? {
       writes: new PendingWrites(),
