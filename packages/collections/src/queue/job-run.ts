@@ -22,7 +22,7 @@ import {
 import type { IsolatedRun } from "./isolation.js";
 import { LeaseSignal } from "./lease-signal.js";
 import type { Move } from "./moves.js";
-import type { QueueContext } from "./queue-context.js";
+import { defaultTtlRefusal, type QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, type JobStatus, toText } from "./queue-keys.js";
 
 const RENEWALS_PER_LEASE = 3;
@@ -282,10 +282,11 @@ export class JobRun implements IsolatedRun {
    *   have been applied. So a lease that was refused during an outage counts from the end of that
    *   outage.
    */
-  #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
+  async #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
     let inDoubt: Move["to"] | undefined;
-    return this.#repeat(async () => {
-      const to = inDoubt ?? destination();
+    let to: Move["to"] = [];
+    const isMoved = await this.#repeat(async () => {
+      to = inDoubt ?? destination();
       try {
         return await this.#context.mover.apply({ from: this.#key, to, isInDoubt: to === inDoubt });
       } catch (error) {
@@ -293,6 +294,19 @@ export class JobRun implements IsolatedRun {
         throw error;
       }
     }, isFinal);
+    if (isMoved && to.length > 0) await this.#keepFromExpiring(to);
+    return isMoved;
+  }
+
+  /**
+   * If the keyspace has been given a default TTL, this removes it from the entries that a move has
+   * written, and ends the worker. The check follows the move, so that it delays none in an outage.
+   */
+  async #keepFromExpiring(written: Move["to"]): Promise<void> {
+    const { defaultTtl, store } = this.#context;
+    if ((await defaultTtl.start()) === undefined) return;
+    for (const { key } of written) await this.#repeat(() => store.persist(key), isOversized);
+    throw defaultTtlRefusal(this.#context);
   }
 
   /**
