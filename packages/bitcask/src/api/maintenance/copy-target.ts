@@ -41,13 +41,11 @@ export class CopyTarget {
     const isMissing = (await fileSystem.stat(directory)) === undefined;
     await createDirectory(fileSystem, directory, true);
     const target = new CopyTarget(fileSystem, directory, isMissing);
-    const found = (await fileSystem.list(directory)).find((name) => !isSystemName(name));
-    if (found !== undefined) {
-      const message = `${directory} is not empty (${found}); the target must be a new or empty directory`;
-      throw new BitcaskError({ code: "BITCASK_TARGET_NOT_EMPTY", message, file: directory });
-    }
+    await target.#assertEmpty();
     try {
-      await createSyncedFile(fileSystem, target.claim(INCOMPLETE_NAME), new Uint8Array(0));
+      await target.#createMarker();
+      // Another copy may have begun and ended since the first listing.
+      await target.#assertEmpty();
       await syncNames(fileSystem, directory);
       await syncAncestors({ fileSystem, directory });
       return await fill(target);
@@ -74,6 +72,31 @@ export class CopyTarget {
     await syncNames(fileSystem, directory);
     await fileSystem.unlink(fileSystem.join(directory, INCOMPLETE_NAME));
     await syncNames(fileSystem, directory);
+  }
+
+  /** @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY` if there is a file that this copy has not created */
+  async #assertEmpty(): Promise<void> {
+    const names = await this.fileSystem.list(this.directory);
+    const found = names.find((name) => !isSystemName(name) && !this.#names.includes(name));
+    if (found !== undefined) throw this.#notEmpty(found);
+  }
+
+  /** Only one copy can create the marker, so it also keeps other copies out of the directory. */
+  async #createMarker(): Promise<void> {
+    try {
+      await createSyncedFile(this.fileSystem, this.claim(INCOMPLETE_NAME), new Uint8Array(0));
+    } catch (error) {
+      if (posixCode(error) !== "EEXIST") throw error;
+      // The marker belongs to another copy, so the cleanup must leave it.
+      this.#names.pop();
+      throw this.#notEmpty(INCOMPLETE_NAME);
+    }
+  }
+
+  #notEmpty(name: string): BitcaskError {
+    const { directory } = this;
+    const message = `${directory} is not empty (${name}); the target must be a new or empty directory`;
+    return new BitcaskError({ code: "BITCASK_TARGET_NOT_EMPTY", message, file: directory });
   }
 
   /** Removes the created files. */
