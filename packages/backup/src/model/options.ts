@@ -1,6 +1,7 @@
 /** What the functions of `@titan/client/backup` take and return. */
 
 import { boundToBytes } from "@titan/kv-common";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { mismatch } from "./errors.js";
 import type { InDoubt } from "./in-doubt.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "./manifest.js";
@@ -204,13 +205,19 @@ export type Selection = BackupPlan["selection"];
 export const PROGRESS_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
 
 export function toSelection({ keyspaces, prefix = "" }: TransferOptions): Selection {
-  if (keyspaces !== undefined && (!Array.isArray(keyspaces) || keyspaces.length === 0)) {
-    throw new TypeError("keyspaces must be a list of at least one name");
-  }
+  if (keyspaces !== undefined) checkKeyspaces(keyspaces);
   return {
     keyspaces: keyspaces === undefined ? null : [...new Set<string>(keyspaces)].sort(),
     prefix: Buffer.from(boundToBytes(prefix, "prefix")).toString("hex"),
   };
+}
+
+/** An item is `undefined` if it comes from an environment variable that is not set. */
+function checkKeyspaces(keyspaces: unknown): void {
+  if (!Array.isArray(keyspaces) || keyspaces.every((name) => name === undefined)) {
+    throw new TypeError("keyspaces must be a list of at least one name");
+  }
+  if (keyspaces.includes(undefined)) warnOnce("an item of keyspaces is undefined, and is ignored");
 }
 
 export function isEverything({ keyspaces, prefix }: Selection): boolean {
