@@ -177,7 +177,12 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const file = line.arguments[1] ?? "-";
     await withStore(line, ports, "read", async (db) => {
       if (file !== "-") return ports.writeFile(file, db.backup());
-      for await (const chunk of db.backup()) await ports.write(chunk);
+      try {
+        for await (const chunk of db.backup()) await ports.write(chunk);
+      } catch (cause) {
+        if (!(cause instanceof OutputClosed)) throw cause;
+        throw new Error("the output was closed, so it is not a complete backup", { cause });
+      }
     });
     return file === "-" ? EXIT.ok : print(line, ports, { file }, `written to ${file}\n`);
   },
@@ -304,6 +309,11 @@ async function print(
   result: unknown,
   text: string,
 ): Promise<ExitCode> {
-  await ports.write(escapeControls(line.isJson ? toJson(result) : text, "\n"));
+  try {
+    await ports.write(escapeControls(line.isJson ? toJson(result) : text, "\n"));
+  } catch (error) {
+    // The command's exit code holds even if nobody reads its report.
+    if (!(error instanceof OutputClosed)) throw error;
+  }
   return EXIT.ok;
 }
