@@ -12,6 +12,16 @@ test("a node that cannot write is a warning that keeps --wait waiting", () => {
   expect(judgedForRestart(found).counts.problem).toBe(1);
 });
 
+test("the work that waits for a node that cannot write is reported with that node", () => {
+  const troubles = ["it cannot write, so its replicas store nothing new", "its disk is slow"];
+  const activity =
+    "waiting: node n3 cannot write; blocked: a vote waits for node n3: repair its disk";
+  const cluster = { ...withNodes({ n3: { troubles } }), balancer: { paused: false, activity } };
+  expect(diagnose([answerOf("n1", cluster)]).causes).toMatchObject([
+    { severity: "problem", meaning: `n3: ${troubles[0]}.`, effects: [{}, { check: "balancer" }] },
+  ]);
+});
+
 test("slow links that all end at one node name that node, and delay no restart", () => {
   const found = diagnose([
     answerOf("n1", withNodes({ n3: SLOW })),

@@ -3,6 +3,7 @@ import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { checkBlockedWork } from "./blocked-work.js";
 import { lookupAdvice } from "./dns-checks.js";
 import {
+  CANNOT_WRITE,
   damageCause,
   diskCause,
   type Finding,
@@ -236,9 +237,9 @@ export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
             : howToRepair(nodeId, Number(trouble.split(" ")[1]), cluster);
           return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
         }
-        if (trouble.startsWith("it cannot write")) {
+        if (trouble.startsWith(CANNOT_WRITE)) {
           const advice = "Repair its disk, or replace the node, before you stop another.";
-          const relation = { cause: diskCause(nodeId), delaysRestart: true };
+          const relation = { ...rootOf(diskCause(nodeId)), delaysRestart: true };
           return warning("troubles", `${nodeId}: ${trouble}.`, advice, relation);
         }
         if (trouble.startsWith("its disk is full")) {

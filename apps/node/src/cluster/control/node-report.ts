@@ -152,10 +152,13 @@ export function troublesOf(
     );
   } else if (host?.isShortOfDescriptors === true) {
     troubles.push("it is out of file descriptors: raise its open file limit (ulimit -n)");
-  } else if (host?.isFit === false && !isMapForked) {
+  }
+  const isShort = host?.isShortOfSpace === true || host?.isShortOfDescriptors === true;
+  // `titan doctor` takes the first trouble of a disk for the cause of the others.
+  if (isBlocked) troubles.push("it cannot write, so its replicas store nothing new");
+  if (host?.isFit === false && !isShort && !isMapForked) {
     troubles.push("its disk is slow, so it leads only groups that have no other leader");
   }
-  if (isBlocked) troubles.push("it cannot write, so its replicas store nothing new");
   if (keyMemory.isFull) {
     troubles.push("its key memory is at the limit (--max-key-memory): new keys are rejected");
   }
