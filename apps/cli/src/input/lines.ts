@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { decodeText, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
 import { UsageError } from "../errors.js";
 
-/** One line without its end, `\n` or `\r\n`. `number` counts from 1. */
+/** One line without its end, `\n`, `\r\n` or `\r`. `number` counts from 1. */
 export interface Line {
   readonly number: number;
   readonly text: string;
@@ -35,5 +35,9 @@ export async function* linesOf(
       text += piece;
     }
   }
-  if (text !== "") yield take();
+  if (number === 1 && text.endsWith("\r")) {
+    // The only line end is CR. Elsewhere, a lone CR may belong to a value.
+    const pieces = text.slice(0, -1).split("\r");
+    for (const piece of pieces) yield { number: number++, text: piece };
+  } else if (text !== "") yield take();
 }
