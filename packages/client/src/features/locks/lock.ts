@@ -9,6 +9,7 @@ import { OWNER_DIGITS, OWNER_MARK, withTimeLeft } from "@titan/kv-common";
 import { captureContext, type InContext, outsideTransactions, randomHex } from "@titan/platform";
 import type { CompareAndSetResponse } from "@titan/proto";
 import { CLEANUP, Cleanup, type CleanupDeps, type HeldLease } from "../../call/cleanup.js";
+import { LockQueues, type WatchCalls } from "../../call/lock-queues.js";
 import { type CallScope, IS_URGENT, nothing, wholeMs } from "../../model/call-scope.js";
 import { ClientError, closedError, isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
@@ -24,7 +25,6 @@ import {
   RETRY_MS,
   TRUSTED_SHARE,
 } from "./lease-timer.js";
-import { LockQueues, type WatchCalls } from "./lock-queues.js";
 
 export interface LockOptions extends CallOptions {
   /** How soon the lock of a dead holder is free, from 1_000 ms to a day. @default 10_000 */

@@ -1,6 +1,7 @@
 /** Builds the state that a client and its views share, for any transport. */
 
 import { Caller } from "../../call/caller.js";
+import { LockQueues } from "../../call/lock-queues.js";
 import { Scanner } from "../../call/scanner.js";
 import { Updater } from "../../call/updater.js";
 import { Watcher } from "../../call/watcher.js";
@@ -10,7 +11,6 @@ import { createAlterAdmin } from "../admin/alter-admin.js";
 import { createClusterAdmin } from "../admin/cluster-admin.js";
 import { createLogAdmin } from "../admin/log-admin.js";
 import { createQuotaAdmin } from "../admin/quota-admin.js";
-import { LockQueues } from "../locks/lock-queues.js";
 import { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { Transactions } from "../transaction/transactions.js";
 import type { Shared } from "./view.js";

@@ -1,5 +1,6 @@
 import type { ResolvedCodec } from "@titan/kv-common";
 import type { Caller } from "../../call/caller.js";
+import type { LockQueues } from "../../call/lock-queues.js";
 import type { Scanner } from "../../call/scanner.js";
 import type { Updater } from "../../call/updater.js";
 import type { Watcher } from "../../call/watcher.js";
@@ -9,7 +10,6 @@ import type { AlterAdmin } from "../admin/alter-admin.js";
 import type { ClusterAdmin } from "../admin/cluster-admin.js";
 import type { LogAdmin } from "../admin/log-admin.js";
 import type { QuotaAdmin } from "../admin/quota-admin.js";
-import type { LockQueues } from "../locks/lock-queues.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import type { Transactions } from "../transaction/transactions.js";
 

@@ -5,17 +5,18 @@
  */
 
 import { waitFor } from "@titan/platform";
-import { nothing } from "../../model/call-scope.js";
-import { type Key, keyToBytes, toLatin1 } from "../../model/keys.js";
-import { MAX_TIMER_MS } from "../../model/options.js";
-import type { Clock } from "../../model/ports.js";
-import type { KeyWatchEvent, WatchOptions } from "../watch/watch.js";
-import { RETRY_MS } from "./lease-timer.js";
+import { nothing } from "../model/call-scope.js";
+import { type Key, keyToBytes, toLatin1 } from "../model/keys.js";
+import { MAX_TIMER_MS } from "../model/options.js";
+import type { Clock } from "../model/ports.js";
+
+/** Without a watch, one waiter tries the lock this often. */
+const POLL_MS = 100;
+
+type KeyEvents = AsyncIterableIterator<{ readonly type: string }>;
 
 export interface WatchCalls {
-  watch(
-    options: WatchOptions & { readonly keysOnly: true },
-  ): AsyncIterableIterator<KeyWatchEvent<Key>>;
+  watch(options: { key: Key; keysOnly: true; signal: AbortSignal }): KeyEvents;
 }
 
 interface QueueDeps {
@@ -56,7 +57,7 @@ class LockQueue {
   readonly #onEmpty: () => void;
   readonly #members = new Set<Member>();
   readonly #end = new AbortController();
-  #watch: AsyncIterableIterator<KeyWatchEvent<Key>> | undefined;
+  #watch: KeyEvents | undefined;
   /** Set while polling replaces a watch that has failed. */
   #cancelPoll: (() => void) | undefined;
 
@@ -116,7 +117,7 @@ class LockQueue {
 
   #poll(): void {
     this.#wakeOne();
-    this.#cancelPoll = this.#deps.clock.schedule(RETRY_MS, () => this.#poll());
+    this.#cancelPoll = this.#deps.clock.schedule(POLL_MS, () => this.#poll());
   }
 
   /** Wakes the first member that sleeps. If all are making a try, the first makes another. */
