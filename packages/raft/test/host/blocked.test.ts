@@ -1,6 +1,7 @@
 /** Hosts that cannot write, and elections on disks that are slow. */
 
 import { afterEach, describe, expect, test } from "vitest";
+import type { RaftGroup } from "../../src/host/raft-group.js";
 import { HostWorld } from "./support/host-world.js";
 import { bytes, JournalMachine } from "./support/journal-machine.js";
 
@@ -87,6 +88,31 @@ describe("a failover", () => {
     slowSyncs(1_100);
     expect(await failOver()).toBeLessThan(15_000);
   });
+
+  test.each([1, 2, 3, 4])(
+    "takes one term on busy disks that are just fit (seed %i)",
+    async (seed) => {
+      world = new HostWorld({ seed, host: { tickMs: 50 } });
+      await world.startGroup(3, () => new JournalMachine(), { successors: () => [1, 2, 3] });
+      const { term } = (await world.leader()).status();
+      // Each host also has a group of its own, which keeps its log writing.
+      let isBusy = true;
+      const write = async (group: RaftGroup): Promise<void> => {
+        while (isBusy) await group.propose(bytes("x"));
+      };
+      for (const id of [1, 2, 3]) {
+        const init = { group: 1 + id, founders: { voters: [id] } };
+        const own = await world.open(id, new JournalMachine(), init);
+        slowSyncs(480, [id]);
+        write(own).catch(() => undefined);
+      }
+      await world.run(1_000 + 110 * seed);
+      await failOver();
+      await world.run(2_000);
+      isBusy = false;
+      expect((await world.leader()).term).toBe(term + 1);
+    },
+  );
 
   test("is quick again as soon as disks that all stalled have recovered", async () => {
     world = new HostWorld({ host: { tickMs: 50 } });

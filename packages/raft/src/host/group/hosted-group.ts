@@ -51,6 +51,7 @@ import { Quiescence } from "./quiescence.js";
 import { ReadProbes } from "./read-probes.js";
 import { Reads } from "./reads.js";
 import type { StateCapture } from "./state-capture.js";
+import { VoteAllowance } from "./vote-allowance.js";
 
 /** The components that `openGroup` builds from a group's log and state machine. */
 export interface GroupParts extends Omit<GroupState, "host"> {
@@ -96,6 +97,7 @@ export class HostedGroup implements GroupState {
   readonly #deferred: DeferredAppends | undefined;
   readonly #handOver: HandOver;
   readonly #stepDown: StepDown;
+  readonly #voteAllowance = new VoteAllowance();
   /** Whether the next pass may send the heartbeats of a tick. */
   #hasTicked = false;
 
@@ -191,7 +193,7 @@ export class HostedGroup implements GroupState {
     if (this.quiescence.isAsleep) return;
     this.#guard(() => {
       const { core } = this;
-      core.tick();
+      if (!this.#voteAllowance.takesTick(this)) core.tick();
       this.identity.tick();
       this.appends.tick();
       this.#hasTicked = core.hasReady;
