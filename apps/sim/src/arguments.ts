@@ -26,6 +26,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --healing                 the same for nodes, hosts and zones that stay down
   --bulk                    the same for putMany under leader changes and splits
   --aging                   the same for growth with age, under a constant load
+  --progress                the same for nodes and links that keep a fault for good
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -61,6 +62,7 @@ const OPTIONS = {
   healing: SWITCH,
   bulk: SWITCH,
   aging: SWITCH,
+  progress: SWITCH,
   planted: SWITCH,
   "round-trips": SWITCH,
   record: SWITCH,

@@ -3,6 +3,7 @@
  * `product.ts`.
  */
 export * as backups from "@titan/client/backup";
+export { diagnose, judgedForRestart } from "@titan/client/doctor";
 export { openCollection } from "@titan/collections";
 export { openQueue } from "@titan/collections/queue";
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";

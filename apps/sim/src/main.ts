@@ -12,6 +12,7 @@ import type { Job, Report } from "./worker.js";
 const PROGRESS_MS = 20_000;
 
 class Totals {
+  /** The sums over all seeds, or the maximum if the name begins with "longest". */
   readonly counts = new Map<string, number>();
   seeds = 0;
   failures = 0;
@@ -26,7 +27,8 @@ class Totals {
     this.#simulatedMs += simulatedMs;
     this.#trace = (this.#trace + Number.parseInt(trace, 16)) >>> 0;
     for (const [name, count] of Object.entries(counts)) {
-      this.counts.set(name, (this.counts.get(name) ?? 0) + count);
+      const before = this.counts.get(name) ?? 0;
+      this.counts.set(name, name.startsWith("longest ") ? Math.max(before, count) : before + count);
     }
   }
 
@@ -85,7 +87,7 @@ async function runSeeds(args: Arguments, bundle: string): Promise<boolean> {
   }
   for (const runner of runners) runner.close();
   for (const name of [...totals.counts.keys()].sort()) {
-    if (!args.coverage && !name.startsWith("checked: ")) continue;
+    if (!args.coverage && !/^(checked:|longest) /.test(name)) continue;
     console.log(`${String(totals.counts.get(name)).padStart(12)}  ${name}`);
   }
   console.log(totals.summary());

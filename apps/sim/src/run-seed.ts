@@ -10,6 +10,7 @@ import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
 import { createCollections } from "./collections/application.js";
 import type { PlannedFault } from "./fault-schedule.js";
 import { describeGroups, unsettled } from "./placement-check.js";
+import { runProgress } from "./progress/phases.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
@@ -36,6 +37,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (!scenario.startsEarly) await settle(cluster);
     if (scenario.rollback) await runRollback(cluster, scenario.rollback);
     if (scenario.aging) await runAging(cluster, scenario.aging);
+    if (scenario.progress) await runProgress(cluster, scenario.progress);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (scenario.collections) await createCollections(cluster, scenario.collections);
     if (transactions) await prepareTransactions(cluster);

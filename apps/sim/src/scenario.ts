@@ -16,6 +16,7 @@ import { burstsOf, type PlannedFault, scheduleOf } from "./fault-schedule.js";
 import { FAULTS } from "./faults.js";
 import { HEALING_FAULTS } from "./healing/faults.js";
 import { withOutage } from "./healing/plan.js";
+import { progressPlanOf } from "./progress/plan.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { RECOVERY_FAULTS, STANDBY_SITE_FAULTS } from "./recovery/faults.js";
@@ -50,6 +51,7 @@ export const MODES = [
   "healing",
   "bulk",
   "aging",
+  "progress",
 ] as const;
 export type Mode = (typeof MODES)[number];
 
@@ -146,6 +148,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   if (mode === "forks") return forkScenario(seed, random);
   if (mode === "aging")
     return { ...agingPlanOf(seed, random, LONG_SETTINGS), ticks: LONG_TICKS, ...NO_SCHEDULE };
+  if (mode === "progress") return { ...progressPlanOf(seed, random), ...NO_SCHEDULE };
   const makers = {
     raft: raftScenario,
     quorum: quorumScenario,

@@ -1,6 +1,7 @@
 import type { NodeOptions } from "@titan/node";
 import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
 import type { AgingPlan } from "../aging/workload.js";
+import type { ProgressPlan } from "../progress/lasting-fault.js";
 import type { RecoveryPlan } from "../recovery/plan.js";
 
 export interface NodeLocation {
@@ -64,6 +65,8 @@ export interface ClusterPlan {
   };
   /** Set if the run measures what grows with age. */
   readonly aging?: AgingPlan;
+  /** Set if faults last, and the work has to go on beside them. */
+  readonly progress?: ProgressPlan;
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;

@@ -41,8 +41,8 @@ export class SimClient {
     this.options = options;
     this.process = new Machine(cluster.world, name).spawn();
     // Collections run in browsers too, and have no ports for the clock and for randomness.
-    const { collections, aging } = cluster.scenario;
-    this.process.hasGlobalClock = collections !== undefined || aging !== undefined;
+    const { collections, aging, progress } = cluster.scenario;
+    this.process.hasGlobalClock = (collections ?? aging ?? progress) !== undefined;
     this.process.hasGlobalRandom = this.process.hasGlobalClock;
     this.random = this.process.machine.random.fork();
   }

@@ -202,10 +202,11 @@ export class SimCluster {
   }
 
   onLeft(node: SimNode): void {
-    const { faults, settings } = this.scenario;
+    const { faults, progress, settings } = this.scenario;
     const awayMs = faults.reduce((sum, { forMs }) => sum + forMs + RECOVERY_MS, 0);
     const maxSilentMs = Math.min(awayMs, this.world.nowMs - this.beganMs - (faults[0]?.atMs ?? 0));
-    if (!node.isLeaving && maxSilentMs < Number(settings.replaceAfter)) {
+    // A progress run has no schedule of faults, and checks its removals itself.
+    if (!progress && !node.isLeaving && maxSilentMs < Number(settings.replaceAfter)) {
       this.world.fail("placement", `${node.id} was removed before --replace-after`);
     }
     this.count("nodes that left");

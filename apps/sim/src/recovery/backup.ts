@@ -40,14 +40,17 @@ export class Backup {
     );
   }
 
+  /** Whether a moment after `wallMs` can be restored. */
+  covers(wallMs: number): boolean {
+    return this.#progress?.isRestorable === true && this.#progress.throughMs > wallMs;
+  }
+
   /** Once the cluster has healed, the present moment must become restorable. */
   async awaitFollower(): Promise<void> {
     const { cluster, follower } = this;
     if (follower.client.isStranded) await follower.restart(async () => {});
     const healedMs = follower.client.process.machine.wallMs();
-    const isCurrent = (): boolean =>
-      this.#progress?.isRestorable === true && this.#progress.throughMs > healedMs;
-    if (!(await cluster.until(isCurrent, CATCH_UP_WITHIN_MS))) {
+    if (!(await cluster.until(() => this.covers(healedMs), CATCH_UP_WITHIN_MS))) {
       const progress = JSON.stringify(this.#progress);
       cluster.world.fail("heals", `the follower has not caught up after the faults: ${progress}`);
     }

@@ -16,6 +16,8 @@ class Mount extends MemoryFileSystem {
 export class Disk {
   /** The longest time that a sync takes. */
   syncMs = 2;
+  /** A fixed time that each sync takes in addition. */
+  extraSyncMs = 0;
   /** Called before each operation of a process. */
   onOperation: ((operation: Operation) => void) | undefined;
   readonly #random: TestRandom;
@@ -34,8 +36,9 @@ export class Disk {
   /** The file system for a new process. The page cache stays as the last one left it. */
   mount(after: (delayMs: number, run: () => void) => void): MemoryFileSystem {
     const defer = ({ kind }: Operation): Promise<void> => {
-      const maxMs = kind === "sync" || kind === "sync-directory" ? this.syncMs : 0.2;
-      return new Promise((resolve) => after(this.#random.between(0.02, maxMs), resolve));
+      const isSync = kind === "sync" || kind === "sync-directory";
+      const usualMs = this.#random.between(0.02, isSync ? this.syncMs : 0.2);
+      return new Promise((resolve) => after(usualMs + (isSync ? this.extraSyncMs : 0), resolve));
     };
     const { capacityBytes } = this.#files;
     this.#mounted = this.#files.snapshot();

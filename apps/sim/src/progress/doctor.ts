@@ -1,0 +1,42 @@
+/** Runs `titan doctor` in the simulated world. */
+import type { GroupedDiagnosis, StatusAnswer } from "@titan/client/doctor";
+import type { SimClient } from "../cluster/sim-client.js";
+import type { SimNode } from "../cluster/sim-node.js";
+
+/** Asks every endpoint through a client of its own, as the command does. */
+export function runDoctor(operator: SimClient): Promise<GroupedDiagnosis> {
+  const { nodes, releases, world } = operator.cluster;
+  return new Promise((resolve) => {
+    operator.run(async () => {
+      const answers = await Promise.all(nodes.map(({ address }) => ask(operator, address)));
+      const diagnosis = releases.checkout.diagnose(answers);
+      world.note(operator.name, `doctor: ${complaintsOf(diagnosis).join(" | ") || "no problems"}`);
+      world.after(0, () => resolve(diagnosis));
+    });
+  });
+}
+
+async function ask({ cluster, process }: SimClient, endpoint: string): Promise<StatusAnswer> {
+  const { TitanClient, isClientError } = cluster.releases.checkout;
+  const { clock, random } = process.ports;
+  const sdk = new TitanClient({ endpoints: [endpoint] }, { clock, random });
+  try {
+    return { kind: "status", status: await sdk.status(endpoint) };
+  } catch (error) {
+    if (!isClientError(error)) throw error;
+    return { kind: "no-status", endpoint, failure: { message: error.message } };
+  } finally {
+    await sdk.close();
+  }
+}
+
+export function complaintsOf({ findings }: GroupedDiagnosis): string[] {
+  return findings.filter(({ severity }) => severity !== "ok").map(({ meaning }) => meaning);
+}
+
+/** Whether a problem or a warning mentions the node or its address. */
+export function names(diagnosis: GroupedDiagnosis, { id, address }: SimNode): boolean {
+  return complaintsOf(diagnosis).some(
+    (meaning) => meaning.split(/\W/).includes(id) || meaning.includes(address),
+  );
+}

@@ -1,0 +1,116 @@
+/** Repeats each kind of work in *rounds*, and measures how long each step of a round has to wait. */
+import type { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { seconds } from "../notes.js";
+
+/** The longest that a step may take, with all its attempts, beside a healthy majority. */
+export const MAX_PAUSE_MS = 10_000;
+const RETRY_MS = 100;
+const REST_MS = 2_000;
+
+/** The state of the cluster that a pause counts for. */
+export interface Situation {
+  readonly name: string;
+  readonly limitMs: number;
+  /** The check that a longer pause fails. */
+  readonly checker: "work goes on" | "safe restarts";
+}
+
+interface Step {
+  readonly name: string;
+  readonly beganMs: number;
+  situation: Situation;
+}
+
+export class Pauses {
+  readonly #cluster: SimCluster;
+  readonly #steps = new Set<Step>();
+  /** For each kind of work, when its latest complete round began. */
+  readonly #roundsMs = new Map<string, number>();
+  #situation: Situation = { name: "no fault", limitMs: MAX_PAUSE_MS, checker: "work goes on" };
+  /** The kinds of work that are still being repeated. */
+  #running = 0;
+  #isStopped = false;
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** A step that is in progress keeps its situation if that has the higher limit. */
+  enter(situation: Situation): void {
+    this.#situation = situation;
+    for (const step of this.#steps) {
+      if (situation.limitMs >= step.situation.limitMs) step.situation = situation;
+    }
+  }
+
+  repeat(client: SimClient, kind: string, round: () => Promise<unknown>): void {
+    this.#roundsMs.set(kind, -Infinity);
+    this.#running += 1;
+    client.run(async () => {
+      while (!this.#isStopped) {
+        const beganMs = client.nowMs;
+        await round();
+        this.#roundsMs.set(kind, beganMs);
+        this.#cluster.count(`progress: rounds of ${kind}`);
+        await client.sleep(client.random.between(0, REST_MS));
+      }
+      this.#running -= 1;
+    });
+  }
+
+  /** Waits for the rounds in progress. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#cluster.until(() => this.#running === 0);
+  }
+
+  /** Waits until each kind of work has begun and completed a further round. */
+  async awaitRounds(): Promise<void> {
+    const { nowMs } = this.#cluster.world;
+    await this.#cluster.until(() => Math.min(...this.#roundsMs.values()) >= nowMs);
+  }
+
+  /** Repeats `attempt` until the SDK reports no error. The run fails if that takes too long. */
+  async step<Result>(
+    client: SimClient,
+    name: string,
+    attempt: () => Promise<Result>,
+  ): Promise<Result> {
+    const { world, releases } = this.#cluster;
+    const step = { name, beganMs: world.nowMs, situation: this.#situation };
+    this.#steps.add(step);
+    world.after(MAX_PAUSE_MS, () => this.#check(step));
+    for (;;) {
+      try {
+        const result = await attempt();
+        this.#steps.delete(step);
+        this.#record(step);
+        return result;
+      } catch (error) {
+        if (!releases.checkout.isClientError(error)) throw error;
+        world.note(client.name, `${name} fails`, error);
+        await client.sleep(RETRY_MS);
+      }
+    }
+  }
+
+  #check(step: Step): void {
+    if (!this.#steps.has(step)) return;
+    const { world } = this.#cluster;
+    const { name, limitMs, checker } = step.situation;
+    const leftMs = step.beganMs + limitMs - world.nowMs;
+    if (leftMs >= 1) return world.after(leftMs, () => this.#check(step));
+    this.#record(step);
+    world.fail(checker, `"${step.name}" has waited for ${seconds(limitMs)} (${name})`);
+  }
+
+  #record({ name, beganMs, situation }: Step): void {
+    const { counts, world } = this.#cluster;
+    const pauseMs = Math.round(world.nowMs - beganMs);
+    const gauge = `longest pause in ms: ${situation.name}`;
+    if (pauseMs <= (counts[gauge] ?? 0)) return;
+    counts[gauge] = pauseMs;
+    world.note("gauge", `"${name}" has taken ${pauseMs} ms (${situation.name})`);
+  }
+}
