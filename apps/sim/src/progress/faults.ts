@@ -6,10 +6,12 @@ import type { LastingFaultName } from "./lasting-fault.js";
 
 export interface LastingContext extends FaultContext {
   readonly isOver: () => boolean;
-  /** Declares that the node works, but takes this long for each step. */
-  readonly slowsBy: (stepMs: number) => void;
+  /** Declares that the node still writes, however slowly, so `doctor --wait` need not wait for it. */
+  readonly stillWrites: () => void;
 }
 
+/** According to the manual, a node cannot write if a write takes this long. */
+const BLOCKED_MS = 5_000;
 const FOREVER_MS = 1e9;
 /** A starved process runs for this long between its pauses. */
 const CPU_SLICE_MS = 10;
@@ -42,7 +44,7 @@ export const LASTING: Record<LastingFaultName, (context: LastingContext) => Prom
   "slow syncs"(context) {
     const syncMs = context.random.pick([600, 1_000, 2_500, 7_000]);
     context.report(`${context.node.id}, ${syncMs} ms`);
-    context.slowsBy(syncMs);
+    if (syncMs < BLOCKED_MS) context.stillWrites();
     return delaySyncs(context, syncMs);
   },
 
@@ -64,7 +66,7 @@ export const LASTING: Record<LastingFaultName, (context: LastingContext) => Prom
   },
 
   async delay(context) {
-    const { cluster, random, node, last, report, slowsBy } = context;
+    const { cluster, random, node, last, report, stillWrites } = context;
     const { network } = cluster.world;
     const delayMs = random.pick([300, 600, 2_000]);
     const far = farEnds(context);
@@ -73,16 +75,16 @@ export const LASTING: Record<LastingFaultName, (context: LastingContext) => Prom
       network.link(other, node.machine),
     ]);
     report(`${node.id} and ${far.map(({ name }) => name).join(" ")}, up to ${delayMs} ms each way`);
-    slowsBy(delayMs);
+    stillWrites();
     for (const link of links) link.delayMs += delayMs;
     await last();
     for (const link of links) link.delayMs -= delayMs;
   },
 
-  async "starved CPU"({ cluster: { world }, random, node, report, isOver, slowsBy }) {
+  async "starved CPU"({ cluster: { world }, random, node, report, isOver, stillWrites }) {
     const pauseMs = random.pick([300, 700, 2_000]);
     report(`${node.id} runs for ${CPU_SLICE_MS} ms after each pause of ${pauseMs} ms`);
-    slowsBy(pauseMs);
+    stillWrites();
     while (!isOver()) {
       const { process } = node.machine;
       process?.freeze();
@@ -92,10 +94,10 @@ export const LASTING: Record<LastingFaultName, (context: LastingContext) => Prom
     }
   },
 
-  async "crash loop"({ cluster: { world }, random, node, report, isOver, slowsBy }) {
+  async "crash loop"({ cluster: { world }, random, node, report, isOver, stillWrites }) {
     const lifeMs = random.pick([30, 500, 3_000]);
     report(`${node.id} crashes up to ${lifeMs} ms after each start`);
-    slowsBy(SUPERVISOR_MS);
+    stillWrites();
     while (!isOver()) {
       await node.restart("kill", () => world.sleep(SUPERVISOR_MS));
       await world.sleep(random.between(lifeMs / 2, lifeMs));

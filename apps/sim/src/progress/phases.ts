@@ -16,8 +16,8 @@ const WATCH_MS = 8_000;
 /** As in `titan doctor --wait`. */
 const DOCTOR_POLL_MS = 500;
 const MAX_RESTARTS = 2;
-/** While a slow node is needed for a majority, a step may wait for this many of its delays more. */
-const SLOW_STEPS = 20;
+/** How long a node is down in an ordinary restart. */
+const DOWNTIME_MS = 3_000;
 const DISK_FAULTS: readonly LastingFaultName[] = ["hung syncs", "slow syncs", "full disk"];
 
 export async function runProgress(cluster: SimCluster, plan: ProgressPlan): Promise<void> {
@@ -39,8 +39,8 @@ class ProgressRun {
   readonly #workEnding = new AbortController();
   readonly #faultsEnding = new AbortController();
   readonly #situation: Situation;
-  /** The longest delay of a faulty node that still works. */
-  #slowStepMs = 0;
+  /** The faulty nodes that still write, however slowly. */
+  readonly #slow = new Set<SimNode>();
 
   constructor(cluster: SimCluster, plan: ProgressPlan) {
     this.#cluster = cluster;
@@ -145,21 +145,29 @@ class ProgressRun {
       },
       last: () => ended,
       isOver: () => signal.aborted,
-      slowsBy: (stepMs) => (this.#slowStepMs = Math.max(this.#slowStepMs, stepMs)),
+      stillWrites: () => this.#slow.add(node),
     });
   }
 
-  /** The node stays down until each kind of work has made a round without it. */
+  /**
+   * The node stays down until each kind of work has made a round without it. But `--wait` does not
+   * wait for a node that is merely slow, and a majority that needs such a node can miss any deadline.
+   * Beside one, the node returns after the usual time, and the pause may be that much longer.
+   */
   async #restartHealthyNode(): Promise<void> {
     const cluster = this.#cluster;
+    const { world } = cluster;
     const pauses = this.#pauses;
-    const node = cluster.world.random.pick(this.#healthyNodes());
-    cluster.world.note("FAULT +", `doctor --wait calls a restart safe, so ${node.id} stops`);
+    const node = world.random.pick(this.#healthyNodes());
+    const isBrief = this.#slow.size === this.#faulty.size;
+    world.note("FAULT +", `doctor --wait calls a restart safe, so ${node.id} stops`);
     cluster.count("checked: restarts that doctor called safe");
-    const limitMs = MAX_PAUSE_MS + SLOW_STEPS * this.#slowStepMs;
-    const name = `${this.#situation.name}, during a restart`;
-    pauses.enter({ name, limitMs, checker: "safe restarts" });
-    await node.restart("stop", () => pauses.awaitRounds());
+    pauses.enter({
+      name: `${this.#situation.name}, during a restart`,
+      limitMs: MAX_PAUSE_MS + (isBrief ? DOWNTIME_MS : 0),
+      checker: "safe restarts",
+    });
+    await node.restart("stop", () => (isBrief ? world.sleep(DOWNTIME_MS) : pauses.awaitRounds()));
     await pauses.awaitRounds();
     pauses.enter(this.#situation);
   }

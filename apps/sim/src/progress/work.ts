@@ -2,6 +2,7 @@
  * The kinds of work in a progress run. All clients know all endpoints, and have default options.
  * Where a kind has keys, a round uses one on every shard.
  */
+import type { Lock } from "@titan/client";
 import { sample } from "@titan/testkit/transactions";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -132,15 +133,26 @@ const transactions: Work = (context) => () => {
 
 /** Takes a lock, and hands it to a caller that waits for it. */
 const locks: Work = ({ client, step }) => {
-  const lock = (key: string) => client.sdk.lock(key, { ttlMs: LOCK_TTL_MS });
+  const take = async () => {
+    const key = `lock/${client.unique()}`;
+    return { key, lock: await client.sdk.lock(key, { ttlMs: LOCK_TTL_MS }) };
+  };
+  const handOver = async (key: string, lock: Lock): Promise<Lock> => {
+    const waiting = new AbortController();
+    const options = { ttlMs: LOCK_TTL_MS, timeoutMs: LOCK_TTL_MS, signal: waiting.signal };
+    const released = client.sleep(POLL_MS).then(() => lock.release());
+    const both = Promise.all([client.sdk.lock(key, options), released]);
+    const [next] = await both.finally(() => waiting.abort());
+    return next;
+  };
   return async () => {
-    let key = "";
-    const first = await step("a lock", () => lock((key = `lock/${client.unique()}`)));
-    const waiter = step("a lock that is released", () => lock(key));
-    await client.sleep(POLL_MS);
-    await step("a release", () => first.release());
-    const second = await waiter;
-    await step("a release", () => second.release());
+    const taken = [await step("a lock", take)];
+    // A lock whose release has failed stays until it expires, so each attempt needs another.
+    const next = await step("the handover of a lock", async () => {
+      const { key, lock } = taken.pop() ?? (await take());
+      return handOver(key, lock);
+    });
+    await client.call("release", () => next.release());
   };
 };
 
