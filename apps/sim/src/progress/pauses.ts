@@ -6,7 +6,8 @@ import { seconds } from "../notes.js";
 /** The longest that a step may take, with all its attempts, beside a healthy majority. */
 export const MAX_PAUSE_MS = 10_000;
 const RETRY_MS = 100;
-const REST_MS = 2_000;
+/** The longest rest between two rounds. Rounds take most of the CPU time of a run. */
+const REST_MS = 8_000;
 
 /** The state of the cluster that a pause counts for. */
 export interface Situation {
@@ -30,6 +31,8 @@ export class Pauses {
   #situation: Situation = { name: "no fault", limitMs: MAX_PAUSE_MS, checker: "work goes on" };
   /** The kinds of work that are still being repeated. */
   #running = 0;
+  readonly #resting = new Set<() => void>();
+  #wokenMs = 0;
   #isStopped = false;
 
   constructor(cluster: SimCluster) {
@@ -53,21 +56,30 @@ export class Pauses {
         await round();
         this.#roundsMs.set(kind, beganMs);
         this.#cluster.count(`progress: rounds of ${kind}`);
-        await client.sleep(client.random.between(0, REST_MS));
+        if (beganMs >= this.#wokenMs) await this.#rest(client);
       }
       this.#running -= 1;
     });
   }
 
-  /** Waits for the rounds in progress. */
+  /** Makes each kind of work begin a round now, or as soon as it has completed the current one. */
+  wake(): void {
+    this.#wokenMs = this.#cluster.world.nowMs;
+    for (const endRest of this.#resting) endRest();
+  }
+
+  /** Ends the work after one more round of each kind. */
   async stop(): Promise<void> {
+    await this.awaitRounds();
     this.#isStopped = true;
+    this.wake();
     await this.#cluster.until(() => this.#running === 0);
   }
 
   /** Waits until each kind of work has begun and completed a further round. */
   async awaitRounds(): Promise<void> {
     const { nowMs } = this.#cluster.world;
+    this.wake();
     await this.#cluster.until(() => Math.min(...this.#roundsMs.values()) >= nowMs);
   }
 
@@ -93,6 +105,18 @@ export class Pauses {
         await client.sleep(RETRY_MS);
       }
     }
+  }
+
+  #rest({ process, random }: SimClient): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        this.#resting.delete(end);
+        cancel();
+        process.post(resolve);
+      };
+      const cancel = process.schedule(random.between(0, REST_MS), end);
+      this.#resting.add(end);
+    });
   }
 
   #check(step: Step): void {

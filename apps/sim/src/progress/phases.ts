@@ -12,10 +12,9 @@ import { MAX_PAUSE_MS, Pauses, type Situation } from "./pauses.js";
 import { WORK } from "./work.js";
 
 /** How long the operator watches the cluster, from `MAX_PAUSE_MS` after the faults began. */
-const WATCH_MS = 8_000;
+const WATCH_MS = 5_000;
 /** As in `titan doctor --wait`. */
 const DOCTOR_POLL_MS = 500;
-const MAX_RESTARTS = 2;
 /** How long a node is down in an ordinary restart. */
 const DOWNTIME_MS = 3_000;
 const DISK_FAULTS: readonly LastingFaultName[] = ["hung syncs", "slow syncs", "full disk"];
@@ -85,7 +84,11 @@ class ProgressRun {
       for (const { machine } of nodes) machine.disk.extraSyncMs = sharedSyncMs;
       await world.sleep(3_000);
     }
+    // Calls are in flight when the faults begin, and all pauses are measured from then on.
+    this.#pauses.wake();
+    await world.sleep(world.random.between(0, 20));
     for (const fault of faults) this.#faults.push(this.#inject(fault));
+    this.#pauses.wake();
   }
 
   /** Runs `doctor` again and again, and restarts a healthy node whenever `--wait` would allow it. */
@@ -95,7 +98,7 @@ class ProgressRun {
     const operator = new SimClient(cluster, "operator");
     const unnamed = new Map(this.#faulty);
     const endMs = world.nowMs + WATCH_MS;
-    let restarts = 0;
+    let hasRestarted = false;
     while (world.nowMs < endMs) {
       const diagnosis = await runDoctor(operator);
       for (const [node, fault] of unnamed) {
@@ -104,11 +107,12 @@ class ProgressRun {
         else if (fault !== "crash loop") this.#failUnnamed(node, complaintsOf(diagnosis));
       }
       const isSafe = releases.checkout.judgedForRestart(diagnosis).counts.problem === 0;
-      if (isSafe && restarts++ < MAX_RESTARTS) await this.#restartHealthyNode();
+      if (isSafe) await this.#restartHealthyNode();
+      hasRestarted ||= isSafe;
       await world.sleep(DOCTOR_POLL_MS);
     }
     // That takes a run of `doctor` while the node is down, and a restart may have left no time for one.
-    if (restarts === 0) for (const node of unnamed.keys()) this.#failUnnamed(node, []);
+    if (!hasRestarted) for (const node of unnamed.keys()) this.#failUnnamed(node, []);
   }
 
   /** Lets all work finish beside the faults, and only then ends them. */
@@ -167,6 +171,7 @@ class ProgressRun {
       limitMs: MAX_PAUSE_MS + (isBrief ? DOWNTIME_MS : 0),
       checker: "safe restarts",
     });
+    pauses.wake();
     await node.restart("stop", () => (isBrief ? world.sleep(DOWNTIME_MS) : pauses.awaitRounds()));
     await pauses.awaitRounds();
     pauses.enter(this.#situation);
