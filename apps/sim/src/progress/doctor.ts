@@ -1,7 +1,10 @@
 /** Runs `titan doctor` in the simulated world. */
-import type { GroupedDiagnosis, StatusAnswer } from "@titan/client/doctor";
+import type { Check, GroupedDiagnosis, StatusAnswer } from "@titan/client/doctor";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimNode } from "../cluster/sim-node.js";
+
+/** These findings mention nodes, but none of them points to a fault of this mode. */
+const UNRELATED: readonly Check[] = ["access", "clocks", "even-leaders", "machines"];
 
 /** Asks every endpoint through a client of its own, as the command does. */
 export function runDoctor(operator: SimClient): Promise<GroupedDiagnosis> {
@@ -31,7 +34,9 @@ async function ask({ cluster, process }: SimClient, endpoint: string): Promise<S
 }
 
 export function complaintsOf({ findings }: GroupedDiagnosis): string[] {
-  return findings.filter(({ severity }) => severity !== "ok").map(({ meaning }) => meaning);
+  return findings
+    .filter(({ severity, check }) => severity !== "ok" && !UNRELATED.includes(check))
+    .map(({ meaning }) => meaning);
 }
 
 /** Whether a problem or a warning mentions the node or its address. */

@@ -32,6 +32,7 @@ class ProgressRun {
   readonly #cluster: SimCluster;
   readonly #plan: ProgressPlan;
   readonly #pauses: Pauses;
+  readonly #operator: SimClient;
   readonly #nodes: readonly SimNode[];
   readonly #faulty = new Map<SimNode, LastingFaultName>();
   readonly #faults: Promise<void>[] = [];
@@ -46,6 +47,7 @@ class ProgressRun {
     this.#plan = plan;
     this.#nodes = cluster.nodes;
     this.#pauses = new Pauses(cluster);
+    this.#operator = new SimClient(cluster, "operator");
     const [first, second] = plan.faults;
     const shared = plan.sharedSyncMs > 0 ? "slow disks and a " : "";
     const name = second === undefined ? `${shared}${first?.name}` : "two faulty nodes";
@@ -73,6 +75,10 @@ class ProgressRun {
     });
     await cluster.until(() => isStarted);
     await pauses.awaitRounds();
+    // Otherwise a faulty node could count as named by a finding that has nothing to do with its fault.
+    const diagnosis = await runDoctor(this.#operator);
+    if (this.#nodes.some((node) => names(diagnosis, node)))
+      cluster.world.fail("no false alarm", complaintsOf(diagnosis).join(" "));
   }
 
   async beginFaults(): Promise<void> {
@@ -95,12 +101,11 @@ class ProgressRun {
   async operate(): Promise<void> {
     const cluster = this.#cluster;
     const { world, releases } = cluster;
-    const operator = new SimClient(cluster, "operator");
     const unnamed = new Map(this.#faulty);
     const endMs = world.nowMs + WATCH_MS;
     let hasRestarted = false;
     while (world.nowMs < endMs) {
-      const diagnosis = await runDoctor(operator);
+      const diagnosis = await runDoctor(this.#operator);
       for (const [node, fault] of unnamed) {
         if (names(diagnosis, node) || cluster.entryOf(node)?.state === "left") unnamed.delete(node);
         // A node that keeps crashing looks healthy between its crashes.
