@@ -53,7 +53,7 @@ export interface AttemptPlan {
   readonly onlyShard?: number | undefined;
   /** The timeout of each step that does not freeze writes. */
   readonly stepMs: number;
-  /** The time limit of the freeze. It is raised if the probes show high latency to the shards. */
+  /** The time limit of the freeze. It is raised if the probes or the trial marks are slow. */
   readonly freezeMs: number;
   readonly maxFreezeMs: number;
   /**
@@ -76,6 +76,8 @@ interface Leader extends Probed {
  * round of replication, and the release needs another message.
  */
 const FREEZE_PER_PROBE = 4;
+/** A probe writes nothing, so only trial marks show how long the syncs of slow disks take. */
+const FREEZE_PER_TRIAL = 3;
 
 export class CutAttempt {
   /** The time from the first mark to the last release, or undefined if no shard was frozen. */
@@ -120,9 +122,11 @@ export class CutAttempt {
       const { revision, nowMs, atMs } = await this.#mark(only, 0, stepMs);
       return { id, atMs, shards: [{ shard: only.shard, revision, nowMs, committed: [] }] };
     }
-    const neededMs = FREEZE_PER_PROBE * (clock.monotonicMs() - startedMs);
+    const probedMs = clock.monotonicMs();
     const tried = leaders.filter(({ shard }) => suspects.has(shard));
     await Promise.all(tried.map((leader) => this.#mark(leader, 0, stepMs)));
+    const neededMs =
+      FREEZE_PER_PROBE * (probedMs - startedMs) + FREEZE_PER_TRIAL * (clock.monotonicMs() - probedMs);
     return this.#cut(
       leaders,
       Math.ceil(Math.min(maxFreezeMs, Math.max(this.#plan.freezeMs, neededMs))),

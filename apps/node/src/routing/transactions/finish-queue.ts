@@ -49,6 +49,11 @@ export class FinishQueue {
     return batch.delivered;
   }
 
+  /** The delivery of a part's verdict, if that is waiting or running. */
+  delivered(ticket: number): Promise<boolean> | undefined {
+    return this.#byTicket.get(ticket)?.delivered;
+  }
+
   #begin(isMerged: boolean): Batch {
     let settle: Batch["settle"] = () => undefined;
     const delivered = new Promise<boolean>((resolve) => {

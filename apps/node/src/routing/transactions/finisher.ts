@@ -131,6 +131,11 @@ export class Finisher {
     this.#track(this.resolve(home, parts, BACKGROUND).finally(() => (this.#resolving -= 1)));
   }
 
+  /** Resolves when none of these parts has a verdict waiting or on its way. */
+  async delivered(parts: readonly PartName[]): Promise<void> {
+    for (const { shard, ticket } of parts) await this.#queues.get(shard)?.delivered(ticket);
+  }
+
   /** Resolves when no background work is left. */
   async idle(): Promise<void> {
     while (this.#running.size > 0) await Promise.allSettled(this.#running);

@@ -41,6 +41,7 @@ import { toRevision } from "../../model/kv/requests.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { layoutAt, type ShardLayout } from "../../model/map/shard-layout.js";
 import type { Deadline } from "../../model/request-scope.js";
+import { waitFor } from "../../model/waiting.js";
 import type { AnswerTo } from "../../shard/commands/command-codec.js";
 import type { WriteId } from "../../shard/commands/definition.js";
 import type { Decide, DecideResult, Participant, Prepare } from "../../shard/transaction-types.js";
@@ -119,6 +120,10 @@ export class TwoPhaseCommit {
   /** Whether prepares run one by one in token order, which lets them wait without deadlock. */
   #isOrdered: boolean;
   #patienceMs: number;
+  /** How long the quickest prepare that has voted took, which is what a further one costs at least. */
+  #prepareMs: number | undefined;
+  /** The parts that the latest attempt has prepared. */
+  #latestParts: readonly Participant[] = [];
   #hasTriedCredits = false;
   /**
    * The written keys, which are logged for backups after a lost majority. It is undefined below
@@ -147,11 +152,33 @@ export class TwoPhaseCommit {
       if (typeof end !== "string") return end;
       if (end === "locked" || end === "aborted") stats.lockRetries += 1;
       if (end === "aborted") this.#extendPatience(leftMs - deadline.leftMs);
-      if ((end === "locked" || end === "large") && !this.#isOrdered) this.#isOrdered = true;
-      else if (!(await deadline.pause(equalJitterMs(random, round + 1, BACKOFF)))) {
+      const needsOrder = end === "large" || (end === "locked" && this.#hasTimeForOrder());
+      if (needsOrder && !this.#isOrdered) {
+        this.#isOrdered = true;
+        continue;
+      }
+      if (!this.#isOrdered) await this.#awaitAborts();
+      if (!(await deadline.pause(equalJitterMs(random, round + 1, BACKOFF)))) {
         throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
       }
     }
+  }
+
+  /**
+   * Whether the prepares, the decision and the finish can run one by one before the deadline. An
+   * attempt that runs out of time leaves locks behind, which the caller's next transaction would meet.
+   */
+  #hasTimeForOrder(): boolean {
+    const rounds = this.#plan.others.length + 2;
+    return rounds * (this.#prepareMs ?? 0) < this.#call.deadline.leftMs;
+  }
+
+  /** Parallel prepares do not wait, so they would be refused by the locks of the last attempt. */
+  #awaitAborts(): Promise<void> {
+    const { clock, finisher } = this.#deps;
+    const { timeoutMs, signal } = this.#call.deadline.scope();
+    const aborted = finisher.delivered(this.#latestParts);
+    return waitFor(clock, timeoutMs, signal, (wake) => void aborted.then(wake));
   }
 
   /**
@@ -209,6 +236,7 @@ export class TwoPhaseCommit {
     if (others.length > 0 && !this.#hasLeader(home.shard)) await this.#waitForHome();
     const id = randomBytes(this.#deps.random, ID_BYTES);
     const attempt: Attempt = { id, votes: [], refusal: undefined, failure: undefined };
+    this.#latestParts = attempt.votes;
     if (this.#isOrdered) {
       for (const part of others) if (!this.#isOver(attempt)) await this.#prepare(attempt, part);
     } else {
@@ -266,9 +294,12 @@ export class TwoPhaseCommit {
       tracking: this.#tracking,
       ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };
+    const { leftMs } = this.#call.deadline;
     const result = await requests
       .write(shard, body, undefined, this.#call.deadline.scope(), part.generation)
       .catch((error: unknown) => ({ status: "failed" as const, error }));
+    if (result.status === "voted")
+      this.#prepareMs = Math.min(this.#prepareMs ?? Infinity, leftMs - this.#call.deadline.leftMs);
     const aborted = this.#isOver(attempt) ? attempt.votes.length : 0;
     if (result.status === "voted") this.#count(attempt, result, body);
     else if (result.status === "failed") attempt.failure ??= result;
