@@ -218,3 +218,20 @@ test("an idle client probes rarely, holds no timer, and stops probing an unreach
   await server.advance(20_000);
   expect(world.probes).toBeGreaterThan(5);
 });
+
+test("a client that has only watched for minutes still leaves a cut-off node within seconds", async () => {
+  const { server, client, world } = await start();
+  const watching = (async () => {
+    for await (const { type } of client.watch({ key: "k" })) if (type === "put") return;
+  })();
+  await server.advance(200_000);
+  world.probes = 0;
+  await server.advance(20_000);
+  expect(world.probes).toBeGreaterThanOrEqual(9);
+  world.cutOff.add("n1");
+  await server.advance(3_000);
+  expect(world.sent.at(-1)).toMatch(/^watch n[23]$/);
+  await server.client().put("k", "w");
+  await server.advance(1_000);
+  await watching;
+});

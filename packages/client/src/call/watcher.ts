@@ -267,6 +267,7 @@ class WatchAttempt {
   readonly #bounds: WatchBounds;
   readonly #scope: CallScope;
   readonly #attempts: Attempts;
+  readonly #routes: Caller["context"]["routes"];
   readonly #timeoutMs: number;
   #open: { readonly route: Route; readonly frames: AsyncIterator<WatchResponse> } | undefined;
   #hasTurn = false;
@@ -274,6 +275,7 @@ class WatchAttempt {
 
   constructor(caller: Caller, { turns }: StartQueue, bounds: WatchBounds) {
     this.#turns = turns;
+    this.#routes = caller.context.routes;
     this.#timeoutMs = caller.options.timeoutMs;
     this.#bounds = bounds;
     this.#scope = caller.openScope({ timeoutMs: bounds.silenceMs, signal: bounds.signal });
@@ -318,7 +320,10 @@ class WatchAttempt {
   heard(): void {
     // The reader's time does not count as silence of the server.
     this.#scope.disarm();
-    this.#opened.route.link.heard();
+    const { link } = this.#opened.route;
+    link.heard();
+    // A node that is cut off still sends progress, so only the polls of an active client notice it.
+    if (!link.isBalanced) this.#routes.touch();
     this.#endTurn();
   }
 

@@ -9,7 +9,7 @@
  */
 
 import type { Random } from "@titan/platform";
-import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup } from "@titan/raft";
+import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup, RaftHost } from "@titan/raft";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { applyMapCommand } from "../../model/map/apply-map-command.js";
@@ -19,7 +19,7 @@ import { type MapCommand, mapResultSchema } from "../../model/map/map-command.js
 import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
 import { forkedMap } from "../../model/map/map-source.js";
 import type { RequestScope } from "../../model/request-scope.js";
-import { sharedController, sleep } from "../../model/waiting.js";
+import { sharedController, sleep, waitFor } from "../../model/waiting.js";
 import { BYTES, peerCall } from "../../peer/peer-call.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import type { WorkerDeps } from "./worker-deps.js";
@@ -28,6 +28,7 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
   readonly group: RaftGroup;
   readonly machine: Pick<MetaMachine, "map">;
   readonly random: Random;
+  readonly host?: Pick<RaftHost, "isFit">;
 }
 
 /** Forwards a command to the leader. The command and its result are encoded as in the log. */
@@ -39,6 +40,8 @@ const RETRY_MS = { least: 25, spread: 75 };
  * must work without the meta group.
  */
 const CATCH_UP = { timeoutMs: 250 };
+/** How long `refresh` waits at a follower with a bad disk. */
+const STUCK_MS = 1_000;
 /** With these codes another node, or a later attempt, may succeed. */
 const TRANSIENT_CODES: ReadonlySet<KvErrorCode> = new Set([
   "NOT_LEADER",
@@ -102,10 +105,29 @@ export class MetaGroup {
     if (this.#deps.map.isForked === true) throw forkedMap();
     try {
       // A caller may have used up its time, and Raft refuses a timeout of 0 as a programming error.
-      await this.#deps.group.readIndex({ timeoutMs: Math.max(1, scope.timeoutMs) });
+      const read = this.#deps.group.readIndex({ timeoutMs: Math.max(1, scope.timeoutMs) });
+      await this.#unlessStuck(read);
     } catch (error) {
       throw asMapError(toShardError(error, this.leader));
     }
+  }
+
+  /**
+   * Waits for a read, but not for long at a follower with a bad disk. That may never apply the
+   * entries which the read waits for, and the caller should have time left to ask another node.
+   */
+  async #unlessStuck(read: Promise<unknown>): Promise<void> {
+    const { clock, host } = this.#deps;
+    let isSettled = false;
+    const settled = Promise.allSettled([read]).then(() => (isSettled = true));
+    const isWaiting = (): boolean => !isSettled;
+    while (host !== undefined && isWaiting()) {
+      await waitFor(clock, STUCK_MS, undefined, (wake) => void settled.then(wake));
+      if (isWaiting() && !host.isFit && !this.isLeader) {
+        throw new KvError({ code: "NO_LEADER", message: "this node's disk holds its copy back" });
+      }
+    }
+    await read;
   }
 
   /** See `MapSource.catchUp`. */

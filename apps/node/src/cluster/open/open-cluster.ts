@@ -58,7 +58,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
       options: { compaction: { everyEntries: 10_000, keepEntries: 1_000 } },
     });
     const { random } = setup.data.ports;
-    meta = new MetaGroup({ self, map, calls, clock, group, machine, random });
+    meta = new MetaGroup({ self, map, calls, clock, group, machine, random, host });
     map.catchUp = meta.catchUp.bind(meta);
     campaignEarly(group, () => group.status().config.voters, { self, calls, clock });
     work = startWorkers(setup, parts, { meta, group, machine });

@@ -126,7 +126,8 @@ export class CutAttempt {
     const tried = leaders.filter(({ shard }) => suspects.has(shard));
     await Promise.all(tried.map((leader) => this.#mark(leader, 0, stepMs)));
     const neededMs =
-      FREEZE_PER_PROBE * (probedMs - startedMs) + FREEZE_PER_TRIAL * (clock.monotonicMs() - probedMs);
+      FREEZE_PER_PROBE * (probedMs - startedMs) +
+      FREEZE_PER_TRIAL * (clock.monotonicMs() - probedMs);
     return this.#cut(
       leaders,
       Math.ceil(Math.min(maxFreezeMs, Math.max(this.#plan.freezeMs, neededMs))),
