@@ -75,7 +75,7 @@ export class SimClient {
       const first = this.random.nextInt(addresses.length);
       const endpoints = [...addresses.slice(first), ...addresses.slice(0, first)];
       this.#endpoints = endpoints;
-      this.#sdks.push(this.#connect({ endpoints, ...this.options }));
+      this.#sdks.push(this.connect({ endpoints, ...this.options }));
     }
     return this.#sdks.at(-1) as TitanClient;
   }
@@ -218,13 +218,17 @@ export class SimClient {
     this.cluster.world.fail(checker, `${this.name}: ${message}`);
   }
 
-  async close(): Promise<void> {
-    for (const sdk of [...this.#sdks, ...this.#sdksByAddress.values()]) await sdk.close();
+  /** Creates a further SDK client in this process. The caller closes it. */
+  connect(options: SimClient["options"]): TitanClient {
+    const { scenario, releases } = this.cluster;
+    const { clock, random } = this.process.ports;
+    // With idle timers, the SDK polls the cluster's health. Other runs save that CPU time.
+    const idle = scenario.progress && { scheduleIdle: this.process.schedule.bind(this.process) };
+    return new releases.checkout.TitanClient(options, { clock: { ...clock, ...idle }, random });
   }
 
-  #connect(options: SimClient["options"]): TitanClient {
-    const { clock, random } = this.process.ports;
-    return new this.cluster.releases.checkout.TitanClient(options, { clock, random });
+  async close(): Promise<void> {
+    for (const sdk of [...this.#sdks, ...this.#sdksByAddress.values()]) await sdk.close();
   }
 
   #sdkForCall(): TitanClient {
@@ -232,7 +236,7 @@ export class SimClient {
     if (address === undefined) return this.sdk;
     const sdk =
       this.#sdksByAddress.get(address) ??
-      this.#connect({ ...this.options, endpoints: [address], discovery: false });
+      this.connect({ ...this.options, endpoints: [address], discovery: false });
     this.#sdksByAddress.set(address, sdk);
     return sdk;
   }

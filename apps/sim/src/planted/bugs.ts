@@ -6,6 +6,7 @@ import { COLLECTION_BUGS } from "./collection-bugs.js";
 import { FORK_BUGS } from "./fork-bugs.js";
 import { HEALING_BUGS } from "./healing-bugs.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
+import { PROGRESS_BUGS } from "./progress-bugs.js";
 import { QUORUM_BUGS } from "./quorum-bugs.js";
 import { RECOVERY_BUGS } from "./recovery-bugs.js";
 import { SPLIT_BUGS } from "./split-bugs.js";
@@ -391,4 +392,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...HEALING_BUGS,
   ...BULK_BUGS,
   ...AGING_BUGS,
+  ...PROGRESS_BUGS,
 ];

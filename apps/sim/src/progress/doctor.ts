@@ -19,10 +19,9 @@ export function runDoctor(operator: SimClient): Promise<GroupedDiagnosis> {
   });
 }
 
-async function ask({ cluster, process }: SimClient, endpoint: string): Promise<StatusAnswer> {
-  const { TitanClient, isClientError } = cluster.releases.checkout;
-  const { clock, random } = process.ports;
-  const sdk = new TitanClient({ endpoints: [endpoint] }, { clock, random });
+async function ask(operator: SimClient, endpoint: string): Promise<StatusAnswer> {
+  const { isClientError } = operator.cluster.releases.checkout;
+  const sdk = operator.connect({ endpoints: [endpoint] });
   try {
     return { kind: "status", status: await sdk.status(endpoint) };
   } catch (error) {

@@ -70,7 +70,8 @@ class ProgressRun {
     let isStarted = false;
     client.run(async () => {
       cluster.shardTags = await findShardTags(client.sdk, cluster.scenario.settings.shards);
-      for (const [kind, work] of Object.entries(WORK)) pauses.repeat(client, kind, await work(context));
+      for (const [kind, work] of Object.entries(WORK))
+        pauses.repeat(client, kind, await work(context));
       isStarted = true;
     });
     await cluster.until(() => isStarted);

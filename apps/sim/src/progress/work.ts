@@ -98,7 +98,8 @@ const gets: Work = (context) => async () => {
   const prefix = `get/${client.unique()}`;
   await onEachShard(context, prefix, (key) => client.sdk.put(key, "written"));
   await onEachShard(context, prefix, async (key) => {
-    if ((await client.sdk.get(key)) !== "written") client.fail("stays current", `get misses ${key}`);
+    if ((await client.sdk.get(key)) !== "written")
+      client.fail("stays current", `get misses ${key}`);
   });
 };
 
@@ -236,7 +237,8 @@ const quorumKeys: Work = async (context) => {
     const prefix = `quorum/${client.unique()}`;
     await onEachShard(context, prefix, (key) => keyspace.put(key, "written"));
     await onEachShard(context, prefix, async (key) => {
-      if ((await keyspace.get(key)) !== "written") client.fail("stays current", `get misses ${key}`);
+      if ((await keyspace.get(key)) !== "written")
+        client.fail("stays current", `get misses ${key}`);
     });
   };
 };
@@ -254,11 +256,10 @@ const backups: Work = (context) => {
 /** Each round starts a new program, which has yet to learn which nodes to avoid. */
 const newClients: Work = (context) => async () => {
   const { client, cluster } = context;
-  const { clock, random } = client.process.ports;
   const endpoints = sample(client.random, cluster.nodes, cluster.nodes.length).map(
     ({ address }) => address,
   );
-  const sdk = new cluster.releases.checkout.TitanClient({ endpoints }, { clock, random });
+  const sdk = client.connect({ endpoints });
   await onEachShard(context, "new client/", (key) => sdk.put(key, ""));
   await sdk.close();
 };
