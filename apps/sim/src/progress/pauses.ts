@@ -19,7 +19,7 @@ export interface Situation {
 
 interface Step {
   readonly name: string;
-  readonly beganMs: number;
+  beganMs: number;
   situation: Situation;
 }
 
@@ -45,6 +45,12 @@ export class Pauses {
     for (const step of this.#steps) {
       if (situation.limitMs >= step.situation.limitMs) step.situation = situation;
     }
+  }
+
+  /** Notes that the faults begin now. The time for the steps in progress counts from here. */
+  beginFaults(): void {
+    for (const step of this.#steps) step.beganMs = this.#cluster.world.nowMs;
+    this.wake();
   }
 
   repeat(client: SimClient, kind: string, round: () => Promise<unknown>): void {

@@ -91,11 +91,11 @@ class ProgressRun {
       for (const { machine } of nodes) machine.disk.extraSyncMs = sharedSyncMs;
       await world.sleep(3_000);
     }
-    // Calls are in flight when the faults begin, and all pauses are measured from then on.
+    // Calls are in flight when the faults begin.
     this.#pauses.wake();
     await world.sleep(world.random.between(0, 20));
     for (const fault of faults) this.#faults.push(this.#inject(fault));
-    this.#pauses.wake();
+    this.#pauses.beginFaults();
   }
 
   /** Runs `doctor` again and again, and restarts a healthy node whenever `--wait` would allow it. */
