@@ -121,9 +121,9 @@ export class MetaGroup {
     let isSettled = false;
     const settled = Promise.allSettled([read]).then(() => (isSettled = true));
     const isWaiting = (): boolean => !isSettled;
-    while (host !== undefined && isWaiting()) {
+    while (isWaiting()) {
       await waitFor(clock, STUCK_MS, undefined, (wake) => void settled.then(wake));
-      if (isWaiting() && !host.isFit && !this.isLeader) {
+      if (isWaiting() && host?.isFit === false && !this.isLeader) {
         throw new KvError({ code: "NO_LEADER", message: "this node's disk holds its copy back" });
       }
     }
