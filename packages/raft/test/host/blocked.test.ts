@@ -96,9 +96,9 @@ describe("a failover", () => {
       await world.startGroup(3, () => new JournalMachine(), { successors: () => [1, 2, 3] });
       const { term } = (await world.leader()).status();
       // Each host also has a group of its own, which keeps its log writing.
-      let isBusy = true;
+      const load = new AbortController();
       const write = async (group: RaftGroup): Promise<void> => {
-        while (isBusy) await group.propose(bytes("x"));
+        while (!load.signal.aborted) await group.propose(bytes("x"));
       };
       for (const id of [1, 2, 3]) {
         const init = { group: 1 + id, founders: { voters: [id] } };
@@ -109,7 +109,7 @@ describe("a failover", () => {
       await world.run(1_000 + 110 * seed);
       await failOver();
       await world.run(2_000);
-      isBusy = false;
+      load.abort();
       expect((await world.leader()).term).toBe(term + 1);
     },
   );
