@@ -32,8 +32,8 @@ const require = createRequire(import.meta.url);
 
 function library(name: string): unknown {
   if (name !== "@grpc/grpc-js") return PURE_LIBRARIES.test(name) ? load(name) : undefined;
-  const { Metadata, ServerInterceptingCall } = load(name) as Record<string, unknown>;
-  return { Metadata, ServerInterceptingCall };
+  const { Metadata, Server, ServerInterceptingCall } = load(name) as Record<string, unknown>;
+  return { Metadata, Server, ServerInterceptingCall };
 }
 
 function load(name: string): unknown {
