@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { TestAuthority } from "@titan/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { HTTP2_WINDOW_BYTES } from "../src/frontends/http2-window.js";
+import { HTTP2_WINDOW_BYTES } from "../src/model/http2-window.js";
 import { withDirectory, withNode } from "./support/test-node.js";
 
 const [SETTINGS, PING, WINDOW_UPDATE] = [4, 6, 8];

@@ -7,6 +7,7 @@ import type { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
+import { HTTP2_WINDOW_BYTES } from "../model/http2-window.js";
 import { started } from "../model/kv/kv-error.js";
 import type { Self } from "../model/map/genesis.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
@@ -18,7 +19,6 @@ import { type GrpcServer, listenGrpc } from "./grpc/grpc-server.js";
 import { HealthState } from "./grpc/health-service.js";
 import { SERVED_NAMES } from "./grpc/reflection-service.js";
 import type { ApiPort } from "./http/api-port.js";
-import { HTTP2_WINDOW_BYTES } from "./http2-window.js";
 import type { NodeExtension } from "./node-extension.js";
 
 export interface FrontendSetup extends Omit<HandlerSetup, "hello"> {

@@ -14,8 +14,8 @@ import {
 import { BaseServerInterceptingCall } from "@grpc/grpc-js/build/src/server-interceptors.js";
 import { allowPingsWhileDraining } from "@titan/platform";
 import type { Server as NiceServer } from "nice-grpc";
+import { HTTP2_WINDOW_BYTES } from "../../model/http2-window.js";
 import { NodeError } from "../../model/node-error.js";
-import { HTTP2_WINDOW_BYTES } from "../http2-window.js";
 
 export type BaseCall = ServerInterceptingCallInterface;
 export type SentStatus = Parameters<BaseCall["sendStatus"]>[0];

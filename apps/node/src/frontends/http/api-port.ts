@@ -13,6 +13,7 @@ import type { Clock, ReceiveWindows } from "@titan/platform";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
 import { HttpError, type HttpFailure } from "../../http-server/http-failure.js";
 import { closeInStages, HttpListener } from "../../http-server/listener.js";
+import { HTTP2_WINDOW_BYTES } from "../../model/http2-window.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
@@ -20,7 +21,6 @@ import { answerHalfClosed } from "../../model/node-internals.js";
 import { callPlanOf, memoryPlanOf } from "../../model/settings/memory-settings.js";
 import type { ConnectionVerdict } from "../../security/tls/connections.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
-import { HTTP2_WINDOW_BYTES } from "../http2-window.js";
 import {
   type ApiConnection,
   CHECK_MS,
