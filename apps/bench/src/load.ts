@@ -99,18 +99,6 @@ export async function measure(
 }
 
 /**
- * Warms up a store, mostly with few callers. That produces many small batches, which V8 needs to
- * optimise code that runs once per batch.
- */
-export async function warmUp(store: Store, durationMs: number): Promise<void> {
-  const { put, get } = worksOf(store);
-  for (const call of [put, get]) {
-    await measure(call, 256, durationMs / 8);
-    await measure(call, 8, (3 * durationMs) / 8);
-  }
-}
-
-/**
  * Open loop: calls begin on a schedule, and their latency counts from when they were due. A stall
  * thus shows in every call that was due meanwhile (G. Tene's "coordinated omission").
  * @throws Error when the store cannot keep up

@@ -33,6 +33,9 @@ export type Figures = Readonly<Record<string, number>>;
 /** Measures one subject, and returns its Markdown table. */
 export type Part = (stage: Stage) => Promise<string>;
 
+/** V8 needs some thousand calls to optimize their code. Slow workloads stop at the time limit. */
+const WARM_UP = { calls: 5_000, maxMs: 8_000 };
+
 export class Stage {
   readonly settings: Settings;
   readonly samples = new Map<string, Figures[]>();
@@ -56,6 +59,21 @@ export class Stage {
   async sample(label: string, run: () => Promise<Figures>): Promise<void> {
     const figures = await this.settings.sampler(label, run);
     this.samples.set(label, [...(this.samples.get(label) ?? []), figures]);
+  }
+
+  /**
+   * Runs each cell without keeping its figures. Every cell needs its own workload for this, because
+   * many callers share messages and log entries, and so skip most of the code of a single call.
+   */
+  async warmUp(cells: readonly Cell[]): Promise<void> {
+    for (const [, run] of cells) {
+      const endMs = performance.now() + WARM_UP.maxMs;
+      let calls = 0;
+      while (calls < WARM_UP.calls && performance.now() < endMs) {
+        // A cell that counts no calls runs once.
+        calls += (await run())["calls"] ?? Infinity;
+      }
+    }
   }
 
   /** Samples all cells round by round, so that noise affects them equally. */

@@ -1,13 +1,12 @@
 /** The SDK, pipelined and not, compared with etcd from Node and from Go, and Redis. */
 import { fixed, table } from "../../figures.js";
-import { loadsOf, measure, type Store, warmUp, worksOf } from "../../load.js";
+import { loadsOf, measure, type Store, worksOf } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3, startRedis } from "../servers/npm-clients.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part } from "../stage.js";
 
 const LOADS = loadsOf(["put", "get", "mix"], [1, 64, 1024]);
-const WARM_UP_MS = 12_000;
 
 export const client: Part = async (stage) => {
   const titan = await Titan.start(stage);
@@ -26,7 +25,6 @@ export const client: Part = async (stage) => {
     const redis = await startRedis(stage);
     if (redis !== undefined) stores.set("Redis", redis);
   }
-  for (const store of stores.values()) await warmUp(store, WARM_UP_MS);
   const { ms } = stage.settings;
   const cells = LOADS.flatMap(({ work, callers, name }) => {
     const row = [...stores].map(
@@ -38,6 +36,7 @@ export const client: Part = async (stage) => {
     if (etcd === undefined || work === "mix") return row;
     return [[`${name}, etcd, Go`, () => etcd.measure(work, callers, ms)] as const, ...row];
   });
+  await stage.warmUp(cells);
   await stage.interleave(cells);
 
   const columns = [...stores.keys(), "etcd, Go"];

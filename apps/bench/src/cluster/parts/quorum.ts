@@ -10,7 +10,6 @@ import type { Cell, Figures, Part, Stage } from "../stage.js";
 
 const CALLERS = [1, 64, 256];
 /** The first 15,000 quorum puts cost two to three times as much, until V8 has optimised them. */
-const WARM_UP_CALLS = 30_000;
 const FAULT_CALLERS = 4;
 const FAULT_MS = 1_500;
 /** A slow node alternates between being stopped and running. */
@@ -76,15 +75,14 @@ function putWithContext(keyspace: QuorumKeyspace<Uint8Array>): Call {
 
 async function measureRates(stage: Stage, works: Works): Promise<string> {
   const { ms, rounds } = stage.settings;
-  for (const call of Object.values(works)) {
-    await repeat(call, 256, WARM_UP_CALLS);
-    await measure(call, 16, ms);
-  }
+  // This writes every key before it is read.
+  for (const call of Object.values(works)) await repeat(call, 256, KEYS.length);
   const cells = CALLERS.flatMap((callers) =>
     Object.entries(works).map(
       ([name, call]): Cell => [`${name}, ${callers}`, () => measure(call, callers, ms)],
     ),
   );
+  await stage.warmUp(cells);
   await stage.interleave(cells, rounds);
   // The rates of Raft keyspaces have a table of their own, so they appear here only in the ratios.
   const rows = Object.keys(works)

@@ -6,7 +6,6 @@ import type { Cell, Part } from "../stage.js";
 
 const RECORDS = 5_000;
 const GROUPS = 50;
-const WARM_UP_MS = 6_000;
 const LOADS = [0, 200].flatMap((puts) => [1, 16].map((callers) => ({ puts, callers })));
 
 export const readOnly: Part = async (stage) => {
@@ -31,7 +30,6 @@ export const readOnly: Part = async (stage) => {
         },
         { readOnly: isReadOnly },
       );
-  for (const isReadOnly of [false, true]) await measure(query(isReadOnly), 8, WARM_UP_MS);
   const ms = 4 * stage.settings.ms;
   const cells = LOADS.flatMap(({ puts, callers }) =>
     [false, true].map((isReadOnly): Cell => {
@@ -42,6 +40,7 @@ export const readOnly: Part = async (stage) => {
       return [`${puts} ${callers}, ${isReadOnly ? "readOnly" : "ordinary"}`, run];
     }),
   );
+  await stage.warmUp(cells);
   await stage.interleave(cells);
   const rows = LOADS.map(({ puts, callers }) => {
     const [ours, other] = [`${puts} ${callers}, readOnly`, `${puts} ${callers}, ordinary`];

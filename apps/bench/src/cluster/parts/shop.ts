@@ -1,4 +1,4 @@
-/** An application on collections, with and without a hash tag, beside MongoDB and PostgreSQL. */
+/** An application on collections, on three layouts of Titan, beside MongoDB and PostgreSQL. */
 import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fixed, table } from "../../figures.js";
@@ -15,6 +15,8 @@ const LOADS_PER_SECOND = 64;
 /** Lets the replicas of one store catch up before the next store is measured. */
 const REST_MS = 50;
 const [TAGGED, UNTAGGED] = ["Titan", "Titan, no tag"];
+/** No tag, on a cluster with `--shards auto`, as the production checklist recommends. */
+const AUTOMATIC = "Titan, auto";
 const PEERS = [
   { name: "MongoDB", program: "mongod", start: startMongoShop },
   { name: "PostgreSQL", program: "postgres", start: startPostgresShop },
@@ -69,37 +71,37 @@ async function compare(stage: Stage, works: readonly (typeof WORKS)[number][]): 
   const { checkout, ms } = stage.settings;
   const peers = await startPeers(stage);
   const titan = await Titan.start(stage);
-  await titan.leaders();
+  const automatic = await Titan.start(stage, ["--shards", "auto"]);
+  await Promise.all([titan.leaders(), automatic.leaders()]);
   const shops = [
     new Shop(TAGGED, await openTitanShop(checkout, await titan.connect(), "{shop}")),
     new Shop(UNTAGGED, await openTitanShop(checkout, await titan.connect(), "")),
+    new Shop(AUTOMATIC, await openTitanShop(checkout, await automatic.connect(), "")),
     ...peers.shops,
   ];
   for (const one of shops) await one.fill();
-  // The mix alone needs about as long to warm up as all workloads together.
-  const warmUpMs = works.length === 1 ? 3 * ms : ms;
-  for (const one of shops)
-    for (const [, work] of works) await run(one, work, MOST_CALLERS, warmUpMs);
   const loads = works.flatMap(([title, work]) =>
     [1, MOST_CALLERS].map((callers) => {
       const labelOf = (store: string): string => `${title}, ${callers}, ${store}`;
       return { title, work, callers, labelOf };
     }),
   );
-  await stage.interleave(
-    loads.flatMap(({ work, callers, labelOf }) =>
-      shops.map((one): Cell => [labelOf(one.name), () => run(one, work, callers, ms)]),
-    ),
+  const cells = loads.flatMap(({ work, callers, labelOf }) =>
+    shops.map((one): Cell => [labelOf(one.name), () => run(one, work, callers, ms)]),
   );
+  await stage.warmUp(cells);
+  await stage.interleave(cells);
   for (const one of shops) await one.checkTotals();
   const others = PEERS.map(({ name }) => name);
-  const stores = [TAGGED, UNTAGGED, ...others];
+  const stores = [TAGGED, UNTAGGED, AUTOMATIC, ...others];
   const rows = loads.map(({ title, callers, labelOf }) => [
     title,
     callers,
     ...stores.map((store) => fixed(stage.median(labelOf(store)))),
     ...others.map((peer) => stage.ratio(labelOf(TAGGED), labelOf(peer))),
+    stage.ratio(labelOf(AUTOMATIC), labelOf("MongoDB")),
   ]);
-  const head = ["Workload", "Callers", ...stores, ...others.map((peer) => `Titan ÷ ${peer}`)];
+  const ratios = [...others.map((peer) => `Titan ÷ ${peer}`), `${AUTOMATIC} ÷ MongoDB`];
+  const head = ["Workload", "Callers", ...stores, ...ratios];
   return `${table(head, rows)}\n\nPeers: ${peers.versions.join(", ") || "none"}.`;
 }

@@ -9,7 +9,6 @@ import type { Cell, Part } from "../stage.js";
 
 const CALLERS = { low: [1, 16, 64, 256], high: [16, 64] } as const;
 const CONTENTIONS = ["low", "high"] as const;
-const WARM_UP_MS = { low: 15_000, high: 2_000 } as const;
 
 interface Subject {
   readonly name: string;
@@ -40,7 +39,6 @@ export const transactions: Part = async (stage) => {
       const call = () => bank.run(transfer);
       const check = async (at: number) => bank.check(at, await store.get(pick(keys, at)));
       await repeat((at) => store.put(pick(keys, at), OPENING_BALANCE), 256, keys.length);
-      await measure(call, 32, WARM_UP_MS[contention]);
       for (const callers of CALLERS[contention]) {
         const run = () => measure(call, callers, stage.settings.ms);
         cells.push([`${contention} ${callers}, ${name}`, run]);
@@ -48,6 +46,7 @@ export const transactions: Part = async (stage) => {
       checks.push(() => repeat(check, 256, keys.length));
     }
   }
+  await stage.warmUp(cells);
   await stage.interleave(cells);
   for (const check of checks) await check();
 
