@@ -12,6 +12,9 @@ import {
 } from "../../model/settings/settings.js";
 import { TLS_SETTINGS, usesTls } from "../../model/settings/tls-settings.js";
 
+/** An upper bound for the key of a job, in a queue with the longest name. */
+const MAX_JOB_KEY_BYTES = 512;
+
 type Rule = readonly [name: SettingName, applies: boolean, reason: string];
 
 /** A setting that has its default value is never reported. */
@@ -63,7 +66,16 @@ export function ineffectiveSettings(settings: Settings): string[] {
       (name) =>
         `${flagOf(name)} ${settings[name]} is a wildcard address, which other machines cannot connect to`,
     );
-  return [...ineffective, ...unreachable, ...memoryWarnings(settings)];
+  return [...ineffective, ...unreachable, ...batchWarnings(settings), ...memoryWarnings(settings)];
+}
+
+/** A queue claims a job in one request that has the job and three keys. */
+function batchWarnings({ maxBatchBytes, maxValueBytes, maxKeyBytes }: Settings): string[] {
+  const neededBytes = maxValueBytes + 3 * Math.min(maxKeyBytes, MAX_JOB_KEY_BYTES);
+  if (maxBatchBytes >= neededBytes) return [];
+  return [
+    `${flagOf("maxBatchBytes")} is too small for a queue to claim a job of nearly ${flagOf("maxValueBytes")}; raise it to ${neededBytes}`,
+  ];
 }
 
 /** The given settings that apply only when a cluster is created, and differ from the cluster's. */
