@@ -19,6 +19,8 @@ class Rig {
   readonly hung = new Set<number>();
   /** How many replicas fill each node's disk. Like a quota, it does not show in the free space. */
   readonly fullAt = new Map<number, number>();
+  /** The nodes that have no room for the file of a snapshot. */
+  readonly tight = new Set<number>();
   readonly earlierRelease = new Set<number>();
   readonly #clock = new ManualClock();
   readonly #blockedSinceMs = new Map<number, number>();
@@ -83,7 +85,8 @@ class Rig {
     this.#disks.set(node, disk);
     if (isFull) disk.noteLackOfSpace();
     const isOutgrown = disk.isOutgrown(blockedMs, () => ({ replicas, capacityBytes }));
-    return { ...base, blockedMs, isDiskLow: isFull, isOutgrown };
+    const room = this.tight.has(node) ? { diskBytes: -1 } : undefined;
+    return { ...base, blockedMs, isDiskLow: isFull, isOutgrown, room };
   }
 }
 
@@ -134,14 +137,38 @@ test.each(["stall", "fill"])(
   },
 );
 
-test("adding a node relieves a cluster whose disks are all full", async () => {
+test.each([1, 4, 6])(
+  "adding nodes relieves a cluster whose disks are all full (%i added)",
+  async (count) => {
+    const rig = await Rig.balanced(3);
+    for (const node of [1, 2, 3]) rig.fullAt.set(node, SHARDS);
+    await rig.run(2 * REPLACE_AFTER_MS);
+    for (let node = 4; node < 4 + count; node += 1) rig.cluster.addNode(toyNode(node));
+    await rig.run(REPLACE_AFTER_MS / 2);
+    for (const node of [1, 2, 3]) expect(rig.heldBy(node)).toBeLessThan(SHARDS);
+    expect(rig.activity).toBe("everything is in its place");
+  },
+);
+
+test("adding a node relieves one that has long been full, although the others have little room", async () => {
   const rig = await Rig.balanced(3);
-  for (const node of [1, 2, 3]) rig.fullAt.set(node, SHARDS);
+  rig.fullAt.set(3, SHARDS);
+  for (const node of [1, 2, 3]) rig.tight.add(node);
   await rig.run(2 * REPLACE_AFTER_MS);
   rig.cluster.addNode(toyNode(4));
   await rig.run(REPLACE_AFTER_MS / 2);
   for (const node of [1, 2, 3]) expect(rig.heldBy(node)).toBeLessThan(SHARDS);
-  expect(rig.activity).toBe("everything is in its place");
+});
+
+test("without a new node, a full node's replicas wait for room to send them", async () => {
+  const rig = await Rig.balanced(3);
+  rig.cluster.addNode(toyNode(4));
+  await rig.run(REPLACE_AFTER_MS);
+  const { moves } = rig.cluster;
+  rig.fullAt.set(4, 1);
+  for (const node of [1, 2, 3]) rig.tight.add(node);
+  await rig.run(2 * REPLACE_AFTER_MS);
+  expect(rig.cluster.moves).toBe(moves);
 });
 
 test("a full node does not lose and regain replicas in a loop, and regains them on a larger disk", async () => {

@@ -48,3 +48,8 @@ export class BlockedNodes {
 export function isBlocked({ reports }: Pick<ClusterFacts, "reports">, node: number): boolean {
   return (reports?.get(node)?.blockedMs ?? 0) > 0;
 }
+
+/** Whether a node is blocked by a full disk, so that the loss of a replica would help it. */
+export function isFull(facts: Pick<ClusterFacts, "reports">, node: number): boolean {
+  return isBlocked(facts, node) && facts.reports?.get(node)?.isDiskLow === true;
+}

@@ -4,6 +4,7 @@
  * nodes each time, so a new balancer continues where the last one stopped.
  */
 import { type MapShard, nodeOf, type ShardMove } from "../../model/map/cluster-map.js";
+import { isFull } from "./blocked-nodes.js";
 import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
 import { pendingCopy } from "./quorum-gates.js";
 
@@ -75,13 +76,17 @@ function handOverStep(
 
 /**
  * Whether a majority of the shard's voters would be reachable after the move. The balancer never
- * takes a step that breaks this.
+ * takes a step that breaks this. Replacing a full node by one that can write only helps, and may be
+ * the only way to relieve a shard whose nodes are all full.
  */
 export function keepsMajority(
   { add, remove }: ShardMove,
   { voters }: ShardFacts,
-  { reachable }: Pick<ClusterFacts, "reachable">,
+  facts: Pick<ClusterFacts, "reachable" | "reports">,
 ): boolean {
+  const { reachable } = facts;
+  const isFromFull = remove !== undefined && !reachable.has(remove) && isFull(facts, remove);
+  if (isFromFull && add !== undefined && reachable.has(add)) return true;
   const after = new Set(voters);
   if (remove !== undefined) after.delete(remove);
   if (add !== undefined) after.add(add);

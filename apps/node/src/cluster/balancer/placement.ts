@@ -3,6 +3,7 @@ import { planReplicaMoves } from "@titan/ring";
 import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
 import { placeReplicas } from "../../model/map/genesis.js";
 import { hostOfNode, separatesHosts, zoneOf } from "../../model/map/zones.js";
+import { isFull } from "./blocked-nodes.js";
 import { lackOfRoom, lackOfRoomToSend } from "./copy-room.js";
 import type { ClusterFacts, Move } from "./facts.js";
 import { respondingNodes } from "./lost-nodes.js";
@@ -40,7 +41,8 @@ export function placementOf(facts: ClusterFacts, lost: readonly number[]): Place
     // Only a rebuild needs free disk space on the sender. Other moves may be meant to free that
     // disk.
     const isRebuild = move.add !== undefined && lost.some((node) => node === move.remove);
-    const lack = isRebuild ? lackOfRoomToSend(facts, move.shard) : undefined;
+    const needsRoom = isRebuild && !relievesFullNode(facts, move);
+    const lack = needsRoom ? lackOfRoomToSend(facts, move.shard) : undefined;
     if (lack === undefined && (isFine || canReceive(facts, move))) moves.push(move);
     else blocked.push({ ...move, lack: lackOfRoom(facts, move) ?? lack });
   }
@@ -54,6 +56,17 @@ export function placementOf(facts: ClusterFacts, lost: readonly number[]): Place
     else if (wanted !== undefined) blocked.push({ ...wanted, lack: lackOfRoom(facts, wanted) });
   }
   return { target, staying, moves, blocked };
+}
+
+/** Whether a move off a full node also evens out the load, as it does after a node has been added. */
+function relievesFullNode(facts: ClusterFacts, { add, remove }: Move): boolean {
+  if (add === undefined || remove === undefined || !isFull(facts, remove)) return false;
+  const { map } = facts;
+  const loadOf = (node: number, change: number): number => {
+    const held = map.shards.filter(({ replicas }) => replicas.includes(node)).length;
+    return (held + change) / (nodeOf(map, node)?.weight ?? 1);
+  };
+  return loadOf(add, 1) < loadOf(remove, -1);
 }
 
 function canReceive(facts: ClusterFacts, move: Move): boolean {
