@@ -130,6 +130,19 @@ test.each([
   },
 );
 
+test("a lost node that cannot write loses its vote, and does not regain it by catching up", () => {
+  const map = mapOf(...Array<NodeState>(5).fill("active"));
+  const members = { caughtUp: new Set([1, 2, 3, 4, 5]), outage: { overdue: [5], lost: [5] } };
+  const changeOf = (group: Group) => {
+    const config = { ...group, votersOutgoing: [] } as unknown as ConfigState;
+    return nextMetaChange(map, { ...members, config });
+  };
+  expect(changeOf({ voters: [1, 2, 3], learners: [4, 5] })).toBeUndefined();
+  expect(changeOf({ voters: [1, 2, 3, 4, 5], learners: [] })).toEqual(
+    [4, 5].map((node) => ({ operation: "add-learner", node })),
+  );
+});
+
 test.each([
   ["aaabbbccc", "", 9, [1, 2, 3, 4, 5]],
   ["aaabbbccc", "", 10, [1, 2, 4, 5, 7]],

@@ -73,12 +73,8 @@ export class MetaReconciler {
       return true;
     }
     const { outage } = this.#deps.balancer;
-    // A node that cannot write still answers heartbeats, so an overdue one must have the whole log.
-    const maxLagOf = (node: number): number => (outage.overdue.includes(node) ? 0 : MAX_LAG);
     const caughtUp = status.members
-      .filter(
-        ({ id, match, recentActive }) => recentActive && match + maxLagOf(id) >= status.lastIndex,
-      )
+      .filter((member) => member.recentActive && member.match + MAX_LAG >= status.lastIndex)
       .map(({ id }) => id);
     const { config } = status;
     const changes = nextMetaChange(machine.map, { config, caughtUp: new Set(caughtUp), outage });
@@ -131,9 +127,11 @@ interface MetaMembers {
  */
 export function nextMetaChange(
   map: ClusterMap,
-  { config, caughtUp, outage = NO_OUTAGE }: MetaMembers,
+  { config, caughtUp: current, outage = NO_OUTAGE }: MetaMembers,
 ): readonly MemberChange[] | undefined {
   if (config.votersOutgoing.length > 0) return undefined;
+  // A node that can hardly write still answers heartbeats, and catches up whenever the log rests.
+  const caughtUp = new Set([...current].filter((number) => !outage.overdue.includes(number)));
   const voters = new Set<number>(config.voters);
   const learners = new Set<number>(config.learners);
   const present = presentNodes(map).map(({ number }) => number);
