@@ -30,6 +30,19 @@ test("whatever is given in place of a token's ID is not logged, but an ID is", S
   expect(ids).toEqual([...SECRETS.map(() => "(a token)"), "0123456789ab"]);
 });
 
+test("a token in place of a keyspace is not logged in the reason of a denial", SLOW, async () => {
+  const { client, run, logs } = await startNode();
+  await client.access.createUser("reader", { roles: ["read-only"] });
+  const { token } = await client.access.createToken("reader");
+  for (const keyspace of [token, "shop"])
+    await run(["put", "k", "v", "--keyspace", keyspace], { TITAN_TOKEN: token });
+  for (const lines of [logs.json, logs.pretty]) {
+    expect(lines.join("")).toContain("may not call put in keyspace (a token):");
+    expect(lines.join("")).toContain("may not call put in keyspace shop:");
+    expect(lines.filter((line) => line.includes(token))).toEqual([]);
+  }
+});
+
 /** Lines that read the file of a command's own option. */
 const KEY_FILE_LINES: Record<string, string> = {
   backup: "backup verify file",

@@ -89,8 +89,12 @@ export class AuditLog {
   denied(entry: AuditEntry, reason: string, isEnforced: boolean): void {
     this.#cancel ??= this.#clock.schedule(1_000, () => this.flush());
     if (!this.#denials.admit(entry.user, entry.address)) return;
+    // The reason names the request's keyspace, and someone may have passed a token in its place.
+    const shown = reason.replaceAll(/[\w-]+/g, (word) =>
+      this.#isToken(word) ? HIDDEN_TOKEN : word,
+    );
     this.#logger.warn(
-      { audit: isEnforced ? "denied" : "would-deny", ...entry, reason },
+      { audit: isEnforced ? "denied" : "would-deny", ...entry, reason: shown },
       isEnforced ? "a call was denied" : "a call would be denied with access control on",
     );
   }
