@@ -49,7 +49,9 @@ export async function copyQuorumChanges(
   const limits = isLast ? options : { ...options, timeoutMs: ROUND.timeoutMs };
   const endMs =
     clock.monotonicMs() + (isLast ? options.timeoutMs : Math.max(ROUND.workMs, intervalMs));
-  const wanted = { keyspaces: [...(selection.keyspaces ?? [])], prefix: fromHex(selection.prefix) };
+  // An `undefined` among the given names is saved as `null`, which no request can carry.
+  const keyspaces = (selection.keyspaces ?? []).filter((name) => name !== null);
+  const wanted = { keyspaces, prefix: fromHex(selection.prefix) };
   const behindSinceMs = before?.behindSinceMs ?? throughMs;
   let state: QuorumState | undefined = before && { ...before, behindSinceMs };
   let problem: string | undefined;
