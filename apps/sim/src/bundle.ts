@@ -66,9 +66,16 @@ const LATE_LIVE_PAGES = {
     ids = result.rows`,
 };
 
-/** Shrinks the pages and files of continuous backups, so that even a few changes span several. */
+/**
+ * Shrinks the pages and files of continuous backups, so that even a few changes span several. Progress
+ * runs keep the size of pages, since they measure pauses and each page costs a round trip.
+ */
 const SMALL_DELTAS = [
-  ["apps/node/src/recovery/feed/change-pages.ts", "PAGE_BYTES = 1024 * 1024;", "PAGE_BYTES = 300;"],
+  [
+    "apps/node/src/recovery/feed/change-pages.ts",
+    "PAGE_BYTES = 1024 * 1024;",
+    "PAGE_BYTES = SIM_MODE === 'progress' ? 1024 * 1024 : 300;",
+  ],
   [
     "apps/node/src/recovery/feed/change-pages.ts",
     "BATCH_BYTES = 768 * 1024;",
@@ -83,7 +90,7 @@ const SMALL_DELTAS = [
 
 /**
  * Shrinks tables of a fixed size, which an aging run would be too short to fill. `loadRelease`
- * replaces `IS_AGING`.
+ * replaces `SIM_MODE`.
  */
 const SMALL_TABLES = [
   ["apps/node/src/shard/state/removal-journal.ts", "const SLOTS =", 4],
@@ -93,7 +100,7 @@ const SMALL_TABLES = [
   name: "small tables",
   file: `${file}`,
   before: `${before}`,
-  after: `${before} IS_AGING ? ${size} :`,
+  after: `${before} SIM_MODE === "aging" ? ${size} :`,
 }));
 
 async function bundle(name: string, options: BuildOptions): Promise<string> {

@@ -23,16 +23,15 @@ export interface Report {
   readonly history: readonly string[];
 }
 
-/** This checkout, by whether it is loaded for aging runs. */
-const checkouts = new Map<boolean, Release>();
+/** This checkout, by the mode that it is loaded for. */
+const checkouts = new Map<Job["mode"], Release>();
 let first: Release | undefined;
 
 /** @param firstPath the bundle of the first release, if the job needs it */
 async function run(job: Job, firstPath: string): Promise<Report> {
   const scenario = scenarioOf(job.seed, job);
-  const isAging = job.mode === "aging";
-  const checkout = checkouts.get(isAging) ?? loadRelease(process.argv[2] ?? "", isAging);
-  checkouts.set(isAging, checkout);
+  const checkout = checkouts.get(job.mode) ?? loadRelease(process.argv[2] ?? "", job.mode);
+  checkouts.set(job.mode, checkout);
   if (firstPath !== "") first ??= loadRelease(firstPath);
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
   const script = isLeaderRun(job.seed) && job.mode === undefined ? runLeaders : runScenario;

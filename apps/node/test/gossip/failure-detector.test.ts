@@ -53,7 +53,8 @@ function clusterAt(featureLevel: number) {
       markSilent: (node) => void silent.add(node),
     };
     const deps = { self, map, calls, clock, random: new SeededRandom(SEED, self) };
-    const detector = new FailureDetector({ ...deps, logger: silentLogger }, OPTIONS);
+    const lateness = { lateMs: 500, onAvoidance: () => expect.unreachable("no peer is late") };
+    const detector = new FailureDetector({ ...deps, ...lateness, logger: silentLogger }, OPTIONS);
     detector.start();
     return { detector, map, silent };
   };

@@ -40,9 +40,9 @@ function load(name: string): unknown {
   return require(require.resolve(name, { paths: USERS.map((folder) => join(ROOT, folder)) }));
 }
 
-/** @param isAging whether the patches for aging runs in `bundle.ts` take effect */
-export function loadRelease(path: string, isAging = false): Release {
-  const source = readFileSync(path, "utf8").replaceAll(/\bIS_AGING\b/g, String(isAging));
+/** @param mode the mode of the runs, on which some patches in `bundle.ts` depend */
+export function loadRelease(path: string, mode = ""): Release {
+  const source = readFileSync(path, "utf8").replaceAll(/\bSIM_MODE\b/g, JSON.stringify(mode));
   const release = loadProgram(source, path, library) as Release;
   shrinkFiles(release);
   watchIndexes(release);

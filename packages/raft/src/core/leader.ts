@@ -160,7 +160,7 @@ export function handleSnapshotStatus(node: NodeState, id: NodeId, delivered: boo
 /**
  * Hands leadership over (Raft thesis §3.10): bring `transferee` up to date, then let it campaign.
  */
-export function transferLeadership(node: NodeState, transferee: NodeId): void {
+export function transferLeadership(node: NodeState, transferee: NodeId, isUrgent = false): void {
   const progress = node.progressOf(transferee);
   if (progress === undefined || progress.isLearner) return;
   if (node.transferee === transferee) return;
@@ -172,6 +172,7 @@ export function transferLeadership(node: NodeState, transferee: NodeId): void {
   node.transferElapsed = 0;
   node.transferee = transferee;
   if (progress.match === node.log.lastIndex()) sendTimeoutNow(node, transferee);
+  else if (isUrgent && progress.state === "replicate") sendTimeoutNow(node, transferee);
   else maybeSendAppend(node, transferee, progress, true);
 }
 

@@ -205,13 +205,15 @@ export class RaftCore {
   /**
    * Hands leadership to `id`, or asks the leader to. Proposals are refused meanwhile, for at most
    * one election timeout. Learners and non-members are ignored.
+   * @param isUrgent whether a leader lets `id` campaign before it has acknowledged the latest entries.
+   *   That saves a round trip, but entries that are not committed may be lost.
    * @throws RaftError `RAFT_NO_LEADER`
    */
-  transferLeadership(id: number): void {
+  transferLeadership(id: number, isUrgent = false): void {
     const transferee = toNodeId(id);
     const { id: self, term, role } = this.#node;
     if (role === "leader") {
-      transferLeadership(this.#node, transferee);
+      transferLeadership(this.#node, transferee, isUrgent);
       return;
     }
     const message = { type: "transfer-request", from: self, to: self, term, transferee } as const;

@@ -1,7 +1,7 @@
 /**
  * Decides whether this host is fit to lead, from its disk's write latency and the free space on the
  * disk and in the log's index. An unfit host transfers its leaderships, and leads only groups that
- * no fit host can.
+ * no fit host can. So does a host that is remote.
  */
 
 import { warnOfFailure } from "@titan/platform";
@@ -28,9 +28,12 @@ const BLOCKED_MEMORY_MS = 2 * BLOCKED_MS;
 export class DiskHealth {
   /**
    * How many ticks beyond the election timeout this host waits before it campaigns. It is 0 if the
-   * host is fit to lead.
+   * host is fit to lead and not remote.
    */
   reluctanceTicks = 0;
+  isFit = true;
+  /** See `RaftHost.setRemote`. */
+  isRemote = false;
   readonly #host: HostEngine;
   /** The writes of state machines that are in progress, oldest first. */
   readonly #watchedWrites = new Set<{ readonly sinceMs: number }>();
@@ -49,10 +52,6 @@ export class DiskHealth {
 
   constructor(host: HostEngine) {
     this.#host = host;
-  }
-
-  get isFit(): boolean {
-    return this.reluctanceTicks === 0;
   }
 
   /** No command can be accepted, not even one that frees space. */
@@ -182,9 +181,10 @@ export class DiskHealth {
       this.#isStalled = isStalled;
       observer.onDiskStall?.(isStalled);
     }
+    this.isFit = !this.#isResigning && !this.#hasBadDisk();
     const ticks = this.#reluctance();
     if (ticks === this.reluctanceTicks) return;
-    const hasFitnessChanged = this.isFit || ticks === 0;
+    const hasFitnessChanged = this.reluctanceTicks === 0 || ticks === 0;
     this.reluctanceTicks = ticks;
     for (const group of groups.values()) {
       group.setReluctance(ticks);
@@ -200,10 +200,13 @@ export class DiskHealth {
 
   #reluctance(): number {
     if (this.#isResigning) return Number.POSITIVE_INFINITY;
-    const { writer, options } = this.#host;
-    const isShort = this.isShortOfSpace || writer.descriptorShortage !== undefined;
-    const isUnfit = this.#isStalled || this.#isSlow() || isShort || this.blockedMs > 0;
-    return isUnfit ? RELUCTANT_TIMEOUTS * options.electionTicks : 0;
+    const isReluctant = !this.isFit || this.isRemote;
+    return isReluctant ? RELUCTANT_TIMEOUTS * this.#host.options.electionTicks : 0;
+  }
+
+  #hasBadDisk(): boolean {
+    const isShort = this.isShortOfSpace || this.#host.writer.descriptorShortage !== undefined;
+    return this.#isStalled || this.#isSlow() || isShort || this.blockedMs > 0;
   }
 
   /**

@@ -239,6 +239,16 @@ export class RaftHost {
     this.#engine.health.watchWrite(write);
   }
 
+  /**
+   * Declares whether the round trip to most peers exceeds the election timeout. Such a host transfers
+   * its leaderships, and leads only groups that no other host can.
+   */
+  setRemote(isRemote: boolean): void {
+    requireType("isRemote", isRemote, "boolean");
+    this.#engine.health.isRemote = isRemote;
+    this.#engine.health.update();
+  }
+
   status(): HostStatus {
     const { groups, inboxBytes, writer, health, failure } = this.#engine;
     const { isFit, isShortOfSpace, isIndexFull } = health;

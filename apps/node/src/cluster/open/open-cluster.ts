@@ -28,6 +28,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   const network = await openNetwork(setup, {
     groups: () => host?.groups() ?? [],
     hasLeader: () => meta?.leader !== undefined,
+    setRemote: (isRemote) => host?.setRemote(isRemote),
   });
   const storage = openStorage(setup, network, {
     host: () => host,

@@ -34,11 +34,12 @@ interface RaftState {
   readonly groups: RaftHost["groups"];
   /** Whether the meta group has a leader. */
   readonly hasLeader: () => boolean;
+  readonly setRemote: RaftHost["setRemote"];
 }
 
 export async function openNetwork(
   setup: ClusterSetup,
-  { groups, hasLeader }: RaftState,
+  { groups, hasLeader, setRemote }: RaftState,
 ): Promise<Network> {
   const clusterClock = await openClock(setup);
   const { settings, data, logger, dialer } = setup;
@@ -71,7 +72,10 @@ export async function openNetwork(
   });
   const wallClocks = new WallClocks(logger);
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
-  const detector = new FailureDetector(probing, probeTimingOf(settings));
+  const detector = new FailureDetector(
+    { ...probing, lateMs: settings.electionTimeout, onAvoidance: setRemote },
+    probeTimingOf(settings),
+  );
   const placement = settings.leaderPlacement;
   const forks = new Forks(data.directory, map, loggerOf(logger, "integrity"));
   const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };

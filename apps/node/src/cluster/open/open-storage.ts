@@ -3,7 +3,6 @@
 import { totalmem } from "node:os";
 import type { RaftHost } from "@titan/raft";
 import { started } from "../../model/kv/kv-error.js";
-import type { MapView } from "../../model/map/map-source.js";
 import { askTimeoutOf } from "../../model/settings/timing-settings.js";
 import { type OpenQuorum, openQuorum } from "../../quorum/open-quorum.js";
 import type { QuorumRepair } from "../../quorum/repair/quorum-repair.js";
@@ -96,7 +95,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     keys: data.keys,
     askMs,
     findings: () => ({
-      ...findingsOf(deps, shared.map, replicas, keyMemory),
+      ...findingsOf(deps, shared, replicas, keyMemory),
       memory: { maxBytes: data.memory.maxBytes, machineBytes: totalmem() },
       quorum: quorumReportOf(quorum, opened.repair),
       transactions: transactions.report(),
@@ -114,7 +113,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
 /** The problems and balancer activity in this node's status report. */
 function findingsOf(
   deps: StorageDeps,
-  map: MapView,
+  { map, detector }: Network,
   replicas: ReplicaReconciler,
   keyMemory: KeyMemory,
 ) {
@@ -122,12 +121,13 @@ function findingsOf(
   const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
   const shardTroubles = shardTroublesOf(replicas);
   const isBlocked = (deps.host()?.blockedMs ?? 0) > 0;
+  const mayLead = replicas.canAllLead && !detector.remoteness.avoidsLeading;
   return {
     balancer,
     shardTroubles: shardTroubles.length > 0 ? shardTroubles : undefined,
     troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked, isBlocked),
     keptReplicas: kept.join(", ") || undefined,
-    isFit: (deps.host()?.status().isFit ?? true) && replicas.canAllLead,
+    isFit: (deps.host()?.status().isFit ?? true) && mayLead,
     divergent,
     fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
       replicas.replicas().some((replica) => replica.isLeader && mayHaveKeyspace(replica, keyspace)),

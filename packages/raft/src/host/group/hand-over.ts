@@ -61,9 +61,9 @@ function handOver(core: RaftCore): boolean {
 /**
  * Restarts the transfer, since a successor refuses while it has a configuration change to apply.
  */
-function ask(core: RaftCore, successor: NodeId): void {
+function ask(core: RaftCore, successor: NodeId, isUrgent = false): void {
   core.transferLeadership(core.id);
-  core.transferLeadership(successor);
+  core.transferLeadership(successor, isUrgent);
 }
 
 /** After finding no successor, a leader waits this many election timeouts before it asks again. */
@@ -77,15 +77,18 @@ const REST_TIMEOUTS = 60;
 export class StepDown {
   readonly #core: RaftCore;
   readonly #electionTicks: number;
+  /** Whether acknowledgements take longer than the time that each successor gets. */
+  readonly #isRemote: () => boolean;
   /** The value last passed to `RaftCore.setReluctance`. */
   #reluctanceTicks = 0;
   readonly #asked = new Set<NodeId>();
   #successor: NodeId | undefined;
   #ticksLeft = 0;
 
-  constructor(core: RaftCore, electionTicks: number) {
+  constructor(core: RaftCore, electionTicks: number, isRemote: () => boolean) {
     this.#core = core;
     this.#electionTicks = electionTicks;
+    this.#isRemote = isRemote;
   }
 
   /** Whether the host is unfit to lead. */
@@ -116,14 +119,14 @@ export class StepDown {
     }
     if (this.#ticksLeft > 0) {
       this.#ticksLeft -= 1;
-      if (this.#successor !== undefined) ask(core, this.#successor);
+      if (this.#successor !== undefined) ask(core, this.#successor, this.#isRemote());
       return;
     }
     this.#successor = bestSuccessor(core, this.#asked);
     this.#ticksLeft = this.#electionTicks;
     if (this.#successor !== undefined) {
       this.#asked.add(this.#successor);
-      ask(core, this.#successor);
+      ask(core, this.#successor, this.#isRemote());
       return;
     }
     this.#asked.clear();

@@ -138,7 +138,7 @@ export class HostedGroup implements GroupState {
       this.#deferred = new DeferredAppends(this, limits.maxAppendBytes);
     }
     this.#handOver = new HandOver(core, host.options.electionTicks);
-    this.#stepDown = new StepDown(core, host.options.electionTicks);
+    this.#stepDown = new StepDown(core, host.options.electionTicks, () => host.health.isRemote);
   }
 
   /** Whether a pass would do anything. */

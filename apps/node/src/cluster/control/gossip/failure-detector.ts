@@ -9,9 +9,10 @@ import { EMPTY_BODY, json, peerCall } from "../../../peer/peer-call.js";
 import type { PeerNetwork } from "../../../peer/peer-network.js";
 import { NODE_STATUS } from "../report-calls.js";
 import { type Message, messageSchema, refutationOf } from "./messages.js";
+import { Remoteness, type RemotenessDeps } from "./remoteness.js";
 import { type Health, Swim, type SwimOptions } from "./swim.js";
 
-interface FailureDetectorDeps {
+interface FailureDetectorDeps extends Pick<RemotenessDeps, "lateMs" | "onAvoidance"> {
   readonly self: number;
   readonly map: MapView;
   readonly calls: Pick<PeerNetwork, "serve" | "call" | "lastHeardMs" | "markSilent">;
@@ -27,6 +28,7 @@ interface MemberStatus {
   readonly lastSeenAgoMs: number | undefined;
 }
 
+const REMOTE = "most peers answer later than --election-timeout: this node gives up leadership";
 const MESSAGE = json<Message>(messageSchema, "malformed gossip message");
 const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MESSAGE, {
   encode: (response) => (response === undefined ? EMPTY_BODY.encode() : MESSAGE.encode(response)),
@@ -34,6 +36,7 @@ const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MES
 });
 
 export class FailureDetector {
+  readonly remoteness: Remoteness;
   readonly #deps: FailureDetectorDeps;
   readonly #swim: Swim;
   /**
@@ -49,6 +52,16 @@ export class FailureDetector {
     this.#deps = deps;
     this.#swim = new Swim(deps.self, deps.random, options);
     this.#callTimeoutMs = options.suspicionTimeoutMs;
+    this.remoteness = new Remoteness({
+      ...deps,
+      pingAll: () => [...this.#swim.peers.keys()].map((peer) => this.#ping(peer)),
+      lastHeardMs: (peer) => deps.calls.lastHeardMs(peer),
+      onAvoidance: (avoidsLeading) => {
+        if (avoidsLeading) deps.logger.warn({ lateMs: deps.lateMs }, REMOTE);
+        else deps.logger.info({}, "most peers answer in time again");
+        deps.onAvoidance(avoidsLeading);
+      },
+    });
     this.#onMap(deps.map.current);
     deps.map.onChange((map) => this.#onMap(map));
     deps.calls.serve(GOSSIP, (message, _scope, from) => {
@@ -70,6 +83,7 @@ export class FailureDetector {
       for (const node of this.#swim.peers.keys()) this.#noteTraffic(node);
       this.#swim.tick(clock.monotonicMs());
       this.#runEffects();
+      this.remoteness.tick();
     });
   }
 
@@ -138,9 +152,20 @@ export class FailureDetector {
   }
 
   async #send(to: number, message: Message): Promise<void> {
+    const endTiming = this.remoteness.time(to);
     // A failed call is a lost message, which the protocol's timeouts handle.
     const response = await this.#exchange(to, message).catch(() => undefined);
+    endTiming();
     if (response !== undefined) this.#receive(to, response);
+  }
+
+  /** Makes a cheap call that all releases serve. @returns whether the peer has answered */
+  #ping(to: number): Promise<boolean> {
+    const scope = { timeoutMs: this.#callTimeoutMs };
+    return this.#deps.calls.call(to, NODE_STATUS, { kind: "clock" }, scope).then(
+      () => true,
+      () => false,
+    );
   }
 
   async #exchange(to: number, message: Message): Promise<Message | undefined> {

@@ -1,0 +1,92 @@
+/**
+ * Tells whether this node is *remote*: most of the running nodes take longer than an election timeout
+ * to answer it. Raft lets such a node keep leading, since its heartbeats arrive steadily, although
+ * every call then waits for several round trips.
+ *
+ * One late answer may be a pause or the end of an outage. So it only starts a *survey*, in which all
+ * peers are pinged at once. A peer that is merely silent starts none.
+ */
+import { within } from "@titan/platform";
+import type { Timers } from "../../../model/waiting.js";
+
+export interface RemotenessDeps {
+  readonly clock: Timers;
+  /** The longest round trip that is not late. */
+  readonly lateMs: number;
+  /** Pings all peers. Each promise tells whether its peer has answered, and never rejects. */
+  readonly pingAll: () => readonly Promise<boolean>[];
+  readonly lastHeardMs: (peer: number) => number;
+  /** Called when {@link Remoteness.avoidsLeading} changes. */
+  readonly onAvoidance: (avoidsLeading: boolean) => void;
+}
+
+/** How long a node avoids leading after it was remote, so that leaders do not move back and forth. */
+const MEMORY_MS = 30_000;
+
+export class Remoteness {
+  /** The result of the latest survey. */
+  isRemote = false;
+  avoidsLeading = false;
+  readonly #deps: RemotenessDeps;
+  /** The exchanges in progress that have not started a survey. Their timeout bounds the set. */
+  readonly #exchanges = new Set<{ readonly peer: number; readonly dueMs: number }>();
+  #remoteAtMs = -Infinity;
+  #isSurveying = false;
+
+  constructor(deps: RemotenessDeps) {
+    this.#deps = deps;
+  }
+
+  /** Begins to time an exchange. @returns a function to call when it has ended */
+  time(peer: number): () => void {
+    const exchange = { peer, dueMs: this.#deps.clock.monotonicMs() + this.#deps.lateMs };
+    this.#exchanges.add(exchange);
+    return () => {
+      this.#checkExchanges();
+      this.#exchanges.delete(exchange);
+    };
+  }
+
+  tick(): void {
+    if (this.isRemote) void this.#survey();
+    else if (this.#deps.clock.monotonicMs() - this.#remoteAtMs >= MEMORY_MS) this.#avoid(false);
+    this.#checkExchanges();
+  }
+
+  #checkExchanges(): void {
+    for (const exchange of this.#exchanges) {
+      if (this.#deps.lastHeardMs(exchange.peer) <= exchange.dueMs) continue;
+      this.#exchanges.delete(exchange);
+      void this.#survey();
+    }
+  }
+
+  async #survey(): Promise<void> {
+    if (this.#isSurveying) return;
+    this.#isSurveying = true;
+    const { clock, lateMs, pingAll } = this.#deps;
+    const pings = pingAll();
+    // This node counts as timely, and a peer that is down as neither.
+    let timely = 1;
+    let late = pings.length;
+    const count = async (ping: Promise<boolean>): Promise<void> => {
+      if (await ping) timely += 1;
+      late -= 1;
+    };
+    const ended = Promise.all(pings.map(count));
+    // The second timer lets a process that was stalled read its sockets.
+    await within(clock, lateMs / 2, ended);
+    await within(clock, lateMs / 2, ended);
+    this.#isSurveying = false;
+    this.isRemote = late > timely;
+    if (!this.isRemote) return;
+    this.#remoteAtMs = clock.monotonicMs();
+    this.#avoid(true);
+  }
+
+  #avoid(avoidsLeading: boolean): void {
+    if (avoidsLeading === this.avoidsLeading) return;
+    this.avoidsLeading = avoidsLeading;
+    this.#deps.onAvoidance(avoidsLeading);
+  }
+}

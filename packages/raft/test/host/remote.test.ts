@@ -1,0 +1,60 @@
+/** Hosts whose round trip to their peers exceeds the election timeout. */
+
+import { afterEach, expect, test } from "vitest";
+import type { RaftGroup } from "../../src/host/raft-group.js";
+import { HostWorld } from "./support/host-world.js";
+import { bytes, JournalMachine } from "./support/journal-machine.js";
+
+const ONE_WAY_MS = 2_000;
+let world = new HostWorld();
+
+afterEach(() => world.close());
+
+async function startGroup(): Promise<RaftGroup> {
+  world = new HostWorld({ host: { tickMs: 50 } });
+  await world.startGroup(3, () => new JournalMachine());
+  const leader = await world.leader();
+  await world.settled(leader.propose(bytes("first")));
+  return leader;
+}
+
+/** Delays the frames from and to a host. The delay grows slowly, so that no heartbeat is missed. */
+async function moveAway(id: number): Promise<void> {
+  let delayMs = 0;
+  for (const from of world.machines.keys()) {
+    const end = world.network.end(from)!;
+    const send = end.send.bind(end);
+    end.send = (to, frame) => {
+      if (from !== id && to !== id) return send(to, frame);
+      const copy = Uint8Array.from(frame);
+      world.clock.schedule(delayMs, () => send(to, copy));
+      return true;
+    };
+  }
+  for (; delayMs < ONE_WAY_MS; delayMs += 50) await world.run(200);
+}
+
+test("a remote leader is replaced after one trip, although its entries are unacknowledged", async () => {
+  const leader = await startGroup();
+  const { id, term } = leader.status();
+  await moveAway(id);
+  const written = leader.propose(bytes("x"), { timeoutMs: 60_000 });
+  await world.run(100);
+  expect(leader.status()).toMatchObject({ role: "leader", term });
+  world.host(id).setRemote(true);
+  await world.run(ONE_WAY_MS + 200);
+  const others = [1, 2, 3].filter((other) => other !== id);
+  const groups = others.flatMap((other) => world.host(other).groups());
+  expect(groups.map(({ role }) => role).toSorted()).toEqual(["follower", "leader"]);
+  await world.settled(written);
+  expect(world.host(id).isFit).toBe(true);
+});
+
+test("if all hosts are remote, the leader stays and takes writes", async () => {
+  const leader = await startGroup();
+  const { term } = leader.status();
+  for (const id of [1, 2, 3]) world.host(id).setRemote(true);
+  await world.run(3_000);
+  await world.settled(leader.propose(bytes("x")));
+  expect(leader.status()).toMatchObject({ role: "leader", term });
+});
