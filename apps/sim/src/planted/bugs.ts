@@ -163,8 +163,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     {
       name: "log-is-cut-before-the-store-is-synced",
       file: "apps/node/src/shard/shard-machine.ts",
-      before: "await db.sync();",
-      after: "",
+      before: "const syncing = db.sync();",
+      after: "const syncing = Promise.resolve();",
       needs: ["power cut", "crash in a write", "all stop"],
       appliesTo: ({ compaction }) => (compaction.everyEntries ?? Infinity) <= 20,
     },

@@ -24,8 +24,8 @@ export const PROGRESS_BUGS: readonly PlantedBug[] = inPart("progress", [
   {
     name: "restart-is-safe-beside-a-hung-disk",
     file: "packages/client/src/doctor/node-checks.ts",
-    before: "{ cause: diskCause(nodeId), delaysRestart: true }",
-    after: "{ cause: diskCause(nodeId) }",
+    before: "{ ...rootOf(diskCause(nodeId)), delaysRestart: true }",
+    after: "rootOf(diskCause(nodeId))",
     appliesTo: hasHungDisk,
     wasReal: true,
   },
