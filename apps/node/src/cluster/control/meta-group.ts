@@ -28,7 +28,7 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
   readonly group: RaftGroup;
   readonly machine: Pick<MetaMachine, "map">;
   readonly random: Random;
-  readonly host?: Pick<RaftHost, "isFit">;
+  readonly host?: Pick<RaftHost, "isFit" | "blockedMs">;
 }
 
 /** Forwards a command to the leader. The command and its result are encoded as in the log. */
@@ -117,17 +117,24 @@ export class MetaGroup {
    * entries which the read waits for, and the caller should have time left to ask another node.
    */
   async #unlessStuck(read: Promise<unknown>): Promise<void> {
-    const { clock, host } = this.#deps;
+    const { clock } = this.#deps;
     let isSettled = false;
     const settled = Promise.allSettled([read]).then(() => (isSettled = true));
     const isWaiting = (): boolean => !isSettled;
     while (isWaiting()) {
       await waitFor(clock, STUCK_MS, undefined, (wake) => void settled.then(wake));
-      if (isWaiting() && host?.isFit === false && !this.isLeader) {
+      if (isWaiting() && this.#isHeldBack) {
         throw new KvError({ code: "NO_LEADER", message: "this node's disk holds its copy back" });
       }
     }
     await read;
+  }
+
+  /** During an election, a read waits on every node, so a disk that still writes is not the cause. */
+  get #isHeldBack(): boolean {
+    const { host, group } = this.#deps;
+    if (host === undefined || host.isFit || this.isLeader) return false;
+    return group.leader !== undefined || host.blockedMs > 0;
   }
 
   /** See `MapSource.catchUp`. */

@@ -4,10 +4,10 @@ import { sleep } from "../../model/waiting.js";
 import { MetaGroup, type MetaGroupDeps } from "./meta-group.js";
 
 /** Refreshes the map at a member whose read takes four seconds. @returns the outcome and its time */
-async function refresh(role: string, isFit: boolean) {
+async function refresh(role: string, isFit: boolean, { hasLeader = true, blockedMs = 0 } = {}) {
   const clock = new ManualClock();
-  const group = { role, leader: 2, readIndex: () => sleep(clock, 4_000) };
-  const deps = { map: {}, clock, group, host: { isFit } };
+  const group = { role, leader: hasLeader ? 2 : undefined, readIndex: () => sleep(clock, 4_000) };
+  const deps = { map: {}, clock, group, host: { isFit, blockedMs } };
   const startedMs = clock.monotonicMs();
   const outcome = new MetaGroup(deps as unknown as MetaGroupDeps)
     .refresh({ timeoutMs: 5_000 })
@@ -22,6 +22,12 @@ async function refresh(role: string, isFit: boolean) {
 
 test("a follower with a bad disk gives up a refresh of the map in time for another node", async () => {
   expect(await refresh("follower", false)).toEqual(["NO_LEADER, not-applied", 1_000]);
+});
+
+test("without a leader, only a follower that cannot write gives up", async () => {
+  expect(await refresh("follower", false, { hasLeader: false })).toEqual(["ok", 4_000]);
+  const blocked = await refresh("follower", false, { hasLeader: false, blockedMs: 5_000 });
+  expect(blocked).toEqual(["NO_LEADER, not-applied", 1_000]);
 });
 
 test("the leader and a follower with a good disk keep waiting", async () => {
