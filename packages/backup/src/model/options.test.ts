@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { toSelection } from "./options.js";
+import { selectKeyspaces, toSelection } from "./options.js";
 
 const unset = undefined as unknown as string;
 
@@ -13,4 +13,10 @@ test("an undefined keyspace beside a name causes a warning", () => {
   onTestFinished(() => warn.mockRestore());
   expect(toSelection({ keyspaces: ["shop", unset] }).keyspaces).toContain("shop");
   expect(warn).toHaveBeenCalledWith(expect.stringContaining("undefined"), "TitanOptionWarning");
+});
+
+test("a saved selection with an undefined keyspace still selects the others", () => {
+  const all = [{ name: "default" }, { name: "shop" }] as never;
+  const saved = JSON.parse(JSON.stringify({ keyspaces: ["shop", unset], prefix: "" }));
+  expect(selectKeyspaces(all, saved, "cluster")).toEqual([{ name: "shop" }]);
 });

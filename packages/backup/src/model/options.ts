@@ -231,7 +231,8 @@ export function selectKeyspaces(
   owner: "cluster" | "backup",
 ): BackupKeyspace[] {
   const names = all.map(({ name }) => name);
-  const unknown = keyspaces?.find((name) => !names.includes(name));
+  // A saved selection has `null` in place of an `undefined` item.
+  const unknown = keyspaces?.find((name) => typeof name === "string" && !names.includes(name));
   if (unknown !== undefined) {
     throw mismatch(`the ${owner} has no keyspace "${unknown}": choose from ${names.join(", ")}`);
   }
