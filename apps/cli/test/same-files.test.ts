@@ -60,3 +60,8 @@ test.each([
 test("the options of a file are refused with pairs", async () => {
   expect(await pairsAfter(["batch", "a", "1", "--whole-record"], "")).toMatchObject({ code: 2 });
 });
+
+test("in a batch, the last of several members with one name counts", async () => {
+  const stdin = '{"type":"delete","type":"put","key":"a","value":{"hex":"61","hex":"62"}}';
+  expect(await pairsAfter(["batch"], stdin)).toEqual({ code: 0, stderr: "", pairs: ["a=b"] });
+});

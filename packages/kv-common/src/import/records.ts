@@ -165,7 +165,8 @@ export class RecordDecoder {
       for (let index = 0; index < parts.length; index += 2) {
         fields.push([unquote(parts[index] ?? ""), parts[index + 1] ?? ""]);
       }
-      return this.fromFields(fields, at);
+      // In a batch, as in `JSON.parse`, the last of several members with one name counts.
+      return this.fromFields(this.options.isBatch ? [...new Map(fields)] : fields, at);
     }
     const parts = json[0] === "[" ? partsOf(json, 3) : [];
     if (parts.length !== 2 || at.item === undefined || this.selectsFields || this.origin) {
@@ -278,7 +279,7 @@ export class RecordDecoder {
       throw new InputError(`${name} is missing; ${FIELD_ADVICE}${this.formatAdvice}`, at);
     }
     if (json[0] !== "{") return this.#bytes(json, role, at);
-    const [name, text, more] = partsOf(json, 3);
+    const [name, text, more] = partsOf(this.options.isBatch ? withOneTag(json) : json, 3);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
     if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
     const wrapped = role === "key" ? extendedJsonKey(json) : undefined;
@@ -309,6 +310,12 @@ export class RecordDecoder {
       : "";
     throw new InputError(`the ${role} ${excerpt(text)} ${fault}${why}`, at);
   }
+}
+
+/** Keeps the last member of an object whose first name is repeated, as in `{"hex":…,"hex":…}`. */
+function withOneTag(json: string): string {
+  const [first, , second] = partsOf(json, 3);
+  return first === second ? JSON.stringify(JSON.parse(json)) : json;
 }
 
 /** Checks a record of a batch that has a `type`. */
