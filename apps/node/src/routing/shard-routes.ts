@@ -10,6 +10,8 @@ export interface ClusterView {
   readonly nodeNumber: number;
   /** The election timeout, which indicates the latency between nodes. @default 0 */
   readonly electionMs?: number;
+  /** How long the latest sync of this node's log took. @default 0 */
+  syncMs?(): number;
   /** How many requests the node admits at once. @default no limit */
   readonly concurrentRequests?: number;
   readonly map: ClusterMap;

@@ -115,6 +115,7 @@ export class ClientSide {
     const view = {
       nodeNumber: parts.self,
       electionMs: settings.electionTimeout,
+      syncMs: () => parts.latestSync.ms,
       concurrentRequests: settings.maxConcurrentRequests,
       get map() {
         return parts.map.current;

@@ -35,7 +35,7 @@ function clusterAt(featureLevel: number) {
   const clock = new ManualClock();
   const handlers = new Map<number, PeerHandler>();
   const methods = new Set<string>();
-  const link = { isBroken: true, hasOtherTraffic: false };
+  const link = { isBroken: true, hasOtherTraffic: false, leadsAllShards: false };
   const start = (self: number) => {
     const map = new MapSource(mapAt(featureLevel));
     const silent = new Set<number>();
@@ -53,7 +53,8 @@ function clusterAt(featureLevel: number) {
       markSilent: (node) => void silent.add(node),
     };
     const deps = { self, map, calls, clock, random: new SeededRandom(SEED, self) };
-    const lateness = { lateMs: 500, onAvoidance: () => expect.unreachable("no peer is late") };
+    const leadsAllShards = () => link.leadsAllShards;
+    const lateness = { lateMs: 500, leadsAllShards, onAvoidance: () => undefined };
     const detector = new FailureDetector({ ...deps, ...lateness, logger: silentLogger }, OPTIONS);
     detector.start();
     return { detector, map, silent };
@@ -64,8 +65,8 @@ function clusterAt(featureLevel: number) {
       await settle();
     }
   };
-  for (const node of [2, 3]) start(node);
-  return { ...start(1), handlers, methods, link, run };
+  const [second] = [2, 3].map(start);
+  return { ...start(1), second, handlers, methods, link, run };
 }
 
 test("below feature level 5, failures and returns are detected without a new call", async () => {
@@ -88,6 +89,28 @@ test("after an upgrade, a peer behind a broken link is alive, and routing avoids
   await run(5);
   expect(detector.statusOf(2)).toMatchObject({ health: "alive", incarnation: 1 });
   expect([...silent]).toEqual([2]);
+});
+
+test("a node with a broken link avoids leading, unless it leads all shards", async () => {
+  const { detector, link, run } = clusterAt(5);
+  link.leadsAllShards = true;
+  await run(10);
+  expect(detector.remoteness.avoidsLeading).toBe(false);
+  link.leadsAllShards = false;
+  await run(1);
+  expect(detector.remoteness).toMatchObject({ avoidsLeading: true, isRemote: false });
+  link.isBroken = false;
+  await run(35);
+  expect(detector.remoteness.avoidsLeading).toBe(false);
+});
+
+test("a peer that is down is no broken link", async () => {
+  const { detector, second, handlers, run } = clusterAt(5);
+  second?.detector.stop();
+  handlers.delete(2);
+  await run(10);
+  expect(detector.statusOf(2)?.health).toBe("dead");
+  expect(detector.remoteness.avoidsLeading).toBe(false);
 });
 
 test("any traffic from a peer counts as an acknowledgement of its probes", async () => {

@@ -9,7 +9,11 @@ import { TwoPhaseCommit } from "../../src/routing/transactions/two-phase-commit.
 import type { Decide, Prepare } from "../../src/shard/transaction-types.js";
 
 /** Commits a transaction whose attempts take these times. @returns the patience of each */
-async function patiencesOf(attemptsMs: readonly number[], isAborted: (round: number) => boolean) {
+async function patiencesOf(
+  attemptsMs: readonly number[],
+  isAborted: (round: number) => boolean,
+  { syncMs = 0, timeoutMs = 120_000 } = {},
+) {
   const clock = new ManualClock();
   const patiences: number[] = [];
   const none = { bytes: 0, results: [] };
@@ -29,18 +33,28 @@ async function patiencesOf(attemptsMs: readonly number[], isAborted: (round: num
     clock,
     random: { nextInt: () => 0 },
     stats: new TransactionStats(),
-    view: { map: {}, replica: () => ({ isLeader: true }) },
+    view: { map: {}, syncMs: () => syncMs, replica: () => ({ isLeader: true }) },
     requests: { write },
     finisher: { abort: () => undefined, release: () => undefined },
   };
   const part = (shard: number) =>
     emptyPart({ shard, generation: 0, keyspace: 1, responseBytes: 100 });
   const plan = { home: part(1), others: [part(0)] };
-  const call = { deadline: new Deadline(clock, { timeoutMs: 120_000 }), needs: "decision" };
+  const call = { deadline: new Deadline(clock, { timeoutMs }), needs: "decision" };
   const done = new TwoPhaseCommit(deps as never, plan as never, call as never).run();
   await Promise.all([done, clock.advanceAsync(150_000)]);
   return patiences;
 }
+
+test("on slow disks, the first attempt already has enough patience", async () => {
+  expect(await patiencesOf([1_600], () => false, { syncMs: 400 })).toEqual([2_000]);
+});
+
+test("a part gets no patience beyond the deadline of its call", async () => {
+  const patiences = await patiencesOf([3_000, 10], () => false, { timeoutMs: 5_000 });
+  expect(patiences).toHaveLength(2);
+  expect(patiences[1]).toBeLessThanOrEqual(2_000);
+});
 
 test("a transaction commits although each attempt takes over eight seconds", async () => {
   expect(await patiencesOf([10_000], () => false)).toEqual([1_000, 8_000, 16_000]);

@@ -240,8 +240,8 @@ export class RaftHost {
   }
 
   /**
-   * Declares whether the round trip to most peers exceeds the election timeout. Such a host transfers
-   * its leaderships, and leads only groups that no other host can.
+   * Declares whether this host's links to its peers are too slow or broken for it to lead well. Such a
+   * host transfers its leaderships, and leads only groups that no other host can.
    */
   setRemote(isRemote: boolean): void {
     requireType("isRemote", isRemote, "boolean");

@@ -2,6 +2,7 @@
 
 import type { RaftHost } from "@titan/raft";
 import { loggerOf, loggingAs } from "../../model/logger.js";
+import { META_GROUP } from "../../model/map/cluster-map.js";
 import { MapSource } from "../../model/map/map-source.js";
 import type { Settings } from "../../model/settings/settings.js";
 import { askTimeoutOf, probeTimingOf } from "../../model/settings/timing-settings.js";
@@ -27,6 +28,8 @@ export interface Network
   readonly forks: Forks;
   readonly finder: PeerFinder;
   readonly starvation: Starvation;
+  /** How long the latest sync of the Raft log took. */
+  readonly latestSync: { ms: number };
   readonly placement: Settings["leaderPlacement"];
 }
 
@@ -72,14 +75,17 @@ export async function openNetwork(
   });
   const wallClocks = new WallClocks(logger);
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
+  const leadsAllShards = (): boolean =>
+    groups().filter(({ id, role }) => id !== META_GROUP && role === "leader").length >=
+    map.current.shards.length;
   const detector = new FailureDetector(
-    { ...probing, lateMs: settings.electionTimeout, onAvoidance: setRemote },
+    { ...probing, lateMs: settings.electionTimeout, leadsAllShards, onAvoidance: setRemote },
     probeTimingOf(settings),
   );
   const placement = settings.leaderPlacement;
   const forks = new Forks(data.directory, map, loggerOf(logger, "integrity"));
   const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };
-  return { ...shared, addresses, finder, starvation: new Starvation(clock) };
+  return { ...shared, addresses, finder, starvation: new Starvation(clock), latestSync: { ms: 0 } };
 }
 
 async function openClock({ settings, data, logger }: ClusterSetup): Promise<ClusterClock> {

@@ -66,4 +66,7 @@ export interface ClusterSetup {
 
 /** The components that exist before the Raft host starts. */
 export type PeerServices = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "clock"> &
-  OpenQuorum & { readonly forks: Pick<Forks, "has"> };
+  OpenQuorum & {
+    readonly forks: Pick<Forks, "has">;
+    readonly latestSync: { readonly ms: number };
+  };

@@ -1,6 +1,6 @@
 /** Starts the Raft host, and reacts to its failures. */
 
-import { type HostObserver, nodeHostPorts, RaftHost } from "@titan/raft";
+import { type HostObserver, type LogWrite, nodeHostPorts, RaftHost } from "@titan/raft";
 import { started } from "../../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import { META_GROUP, shardOfGroup } from "../../model/map/cluster-map.js";
@@ -18,7 +18,7 @@ const LATE_MS = 1_000;
 
 export async function startHost(
   { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
-  { calls: { transport }, replicas, forks, map, starvation }: Network & Storage,
+  { calls: { transport }, replicas, forks, map, starvation, latestSync }: Network & Storage,
   onFreeBytes: (bytes: number) => void,
 ): Promise<RaftHost> {
   const { directory } = data;
@@ -40,6 +40,9 @@ export async function startHost(
   };
   const handlers = {
     onStall: (lateMs: number) => starvation.notePause(lateMs),
+    onWrite: ({ isSynced, ms }: LogWrite) => {
+      if (isSynced) latestSync.ms = ms;
+    },
     onLogFailed: (error: unknown) => failure.fail(error),
     onGroupFailed: (group: number, error: unknown) => {
       const isNewFork = forks.noteFailure(group, error);
@@ -80,7 +83,7 @@ export async function startHost(
 /** Logs the events of Raft. */
 function hostObserver(
   logger: Logger,
-  handlers: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed" | "onStall">>,
+  handlers: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed" | "onStall" | "onWrite">>,
   metrics: HostObserver = {},
 ): HostObserver {
   return {
@@ -88,6 +91,10 @@ function hostObserver(
     onGroupEvent: (group, event) => {
       metrics.onGroupEvent?.(group, event);
       logger.debug({ ...nameOf(group), event }, "Raft event");
+    },
+    onWrite: (write) => {
+      metrics.onWrite?.(write);
+      handlers.onWrite(write);
     },
     onCompacted: (group, index) => logger.debug({ ...nameOf(group), index }, "log compacted"),
     onLogFailed: (error) => handlers.onLogFailed(error),

@@ -110,6 +110,8 @@ interface Attempt {
 const ID_BYTES = 12;
 const FIRST_PATIENCE_MS = 1_000;
 const USUAL_MAX_PATIENCE_MS = 8_000;
+/** A command waits for the sync in progress and then for its own. The rest is a margin. */
+const SYNCS_PER_COMMAND = 2.5;
 const BACKOFF = { baseMs: 5, maxMs: 100 };
 const QUOTA_RETRY = { rounds: 10, baseMs: 20, maxMs: 500 };
 
@@ -136,7 +138,7 @@ export class TwoPhaseCommit {
     this.#plan = plan;
     this.#call = call;
     this.#isOrdered = plan.others.length <= 1;
-    this.#patienceMs = Math.max(FIRST_PATIENCE_MS, deps.view.electionMs ?? 0);
+    this.#patienceMs = this.#leastPatienceMs;
     const isTracked =
       plan.others.length > 0 && featureLevelOf(deps.view.map) >= FEATURE_LEVELS.transactionRecords;
     this.#tracking = isTracked ? { keys: encodeWrittenKeys(plan) } : undefined;
@@ -170,7 +172,27 @@ export class TwoPhaseCommit {
    */
   #hasTimeForOrder(): boolean {
     const rounds = this.#plan.others.length + 2;
-    return rounds * (this.#prepareMs ?? 0) < this.#call.deadline.leftMs;
+    return rounds * (this.#prepareMs ?? this.#commandMs) < this.#call.deadline.leftMs;
+  }
+
+  /** The time that a command needs if the other disks are as slow as this node's. */
+  get #commandMs(): number {
+    return SYNCS_PER_COMMAND * (this.#deps.view.syncMs?.() ?? 0);
+  }
+
+  get #leastPatienceMs(): number {
+    return Math.max(FIRST_PATIENCE_MS, this.#deps.view.electionMs ?? 0);
+  }
+
+  /**
+   * How long recovery should leave a part alone that is prepared now. That covers the commands up to
+   * the decision, but not the time after the deadline, when its locks would only delay the next call.
+   */
+  #patienceOfPart(): number {
+    const commands = this.#isOrdered ? this.#plan.others.length + 1 : 2;
+    const neededMs = Math.min(USUAL_MAX_PATIENCE_MS, commands * this.#commandMs);
+    const usefulMs = Math.max(this.#leastPatienceMs, this.#call.deadline.leftMs);
+    return Math.min(usefulMs, Math.max(this.#patienceMs, neededMs));
   }
 
   /** Parallel prepares do not wait, so they would be refused by the locks of the last attempt. */
@@ -290,7 +312,7 @@ export class TwoPhaseCommit {
       home: this.#plan.home.shard,
       mayWait: this.#isOrdered,
       skipIfFalse: this.#plan.skipIfFalse,
-      patienceMs: this.#patienceMs,
+      patienceMs: this.#patienceOfPart(),
       tracking: this.#tracking,
       ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };

@@ -12,7 +12,8 @@ import { type Message, messageSchema, refutationOf } from "./messages.js";
 import { Remoteness, type RemotenessDeps } from "./remoteness.js";
 import { type Health, Swim, type SwimOptions } from "./swim.js";
 
-interface FailureDetectorDeps extends Pick<RemotenessDeps, "lateMs" | "onAvoidance"> {
+interface FailureDetectorDeps
+  extends Pick<RemotenessDeps, "lateMs" | "leadsAllShards" | "onAvoidance"> {
   readonly self: number;
   readonly map: MapView;
   readonly calls: Pick<PeerNetwork, "serve" | "call" | "lastHeardMs" | "markSilent">;
@@ -28,7 +29,7 @@ interface MemberStatus {
   readonly lastSeenAgoMs: number | undefined;
 }
 
-const REMOTE = "most peers answer later than --election-timeout: this node gives up leadership";
+const AVOIDS_LEADING = "links to peers are slow or broken: this node gives up leadership";
 const MESSAGE = json<Message>(messageSchema, "malformed gossip message");
 const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MESSAGE, {
   encode: (response) => (response === undefined ? EMPTY_BODY.encode() : MESSAGE.encode(response)),
@@ -56,9 +57,13 @@ export class FailureDetector {
       ...deps,
       pingAll: () => [...this.#swim.peers.keys()].map((peer) => this.#ping(peer)),
       lastHeardMs: (peer) => deps.calls.lastHeardMs(peer),
+      hasBrokenLink: () =>
+        [...this.#swim.peers.values()].some(
+          ({ health, silentSinceMs }) => health === "alive" && silentSinceMs !== undefined,
+        ),
       onAvoidance: (avoidsLeading) => {
-        if (avoidsLeading) deps.logger.warn({ lateMs: deps.lateMs }, REMOTE);
-        else deps.logger.info({}, "most peers answer in time again");
+        if (avoidsLeading) deps.logger.warn({}, AVOIDS_LEADING);
+        else deps.logger.info({}, "the links to the peers work again");
         deps.onAvoidance(avoidsLeading);
       },
     });

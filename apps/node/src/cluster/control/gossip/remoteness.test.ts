@@ -27,6 +27,8 @@ function nodeWith(peers: Peer[]) {
       return peers.map((_, peer) => ping(peer));
     },
     lastHeardMs: (peer) => heardMs[peer] ?? -Infinity,
+    hasBrokenLink: () => false,
+    leadsAllShards: () => false,
     onAvoidance: (avoidsLeading) => changes.push(avoidsLeading),
   });
   const run = async (seconds: number): Promise<void> => {

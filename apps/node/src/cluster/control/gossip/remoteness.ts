@@ -5,6 +5,9 @@
  *
  * One late answer may be a pause or the end of an outage. So it only starts a *survey*, in which all
  * peers are pinged at once. A peer that is merely silent starts none.
+ *
+ * A remote node avoids leading. So does one with a broken link, unless it leads all shards, because
+ * snapshots and transactions need the leaders of different shards to reach each other.
  */
 import { within } from "@titan/platform";
 import type { Timers } from "../../../model/waiting.js";
@@ -16,12 +19,17 @@ export interface RemotenessDeps {
   /** Pings all peers. Each promise tells whether its peer has answered, and never rejects. */
   readonly pingAll: () => readonly Promise<boolean>[];
   readonly lastHeardMs: (peer: number) => number;
+  /** Whether a peer answers only through other nodes. */
+  readonly hasBrokenLink: () => boolean;
+  readonly leadsAllShards: () => boolean;
   /** Called when {@link Remoteness.avoidsLeading} changes. */
   readonly onAvoidance: (avoidsLeading: boolean) => void;
 }
 
-/** How long a node avoids leading after it was remote, so that leaders do not move back and forth. */
+/** How long a node avoids leading after the cause has gone, so that leaders do not move back and forth. */
 const MEMORY_MS = 30_000;
+/** A link is broken after this many ticks. A peer that has just started may reach others first. */
+const BROKEN_TICKS = 3;
 
 export class Remoteness {
   /** The result of the latest survey. */
@@ -30,7 +38,8 @@ export class Remoteness {
   readonly #deps: RemotenessDeps;
   /** The exchanges in progress that have not started a survey. Their timeout bounds the set. */
   readonly #exchanges = new Set<{ readonly peer: number; readonly dueMs: number }>();
-  #remoteAtMs = -Infinity;
+  #avoidUntilMs = -Infinity;
+  #brokenTicks = 0;
   #isSurveying = false;
 
   constructor(deps: RemotenessDeps) {
@@ -48,8 +57,11 @@ export class Remoteness {
   }
 
   tick(): void {
+    const { clock, hasBrokenLink, leadsAllShards } = this.#deps;
+    this.#brokenTicks = hasBrokenLink() ? this.#brokenTicks + 1 : 0;
+    if (this.#brokenTicks >= BROKEN_TICKS && !leadsAllShards()) this.#avoid(true);
     if (this.isRemote) void this.#survey();
-    else if (this.#deps.clock.monotonicMs() - this.#remoteAtMs >= MEMORY_MS) this.#avoid(false);
+    else if (clock.monotonicMs() >= this.#avoidUntilMs) this.#avoid(false);
     this.#checkExchanges();
   }
 
@@ -79,12 +91,11 @@ export class Remoteness {
     await within(clock, lateMs / 2, ended);
     this.#isSurveying = false;
     this.isRemote = late > timely;
-    if (!this.isRemote) return;
-    this.#remoteAtMs = clock.monotonicMs();
-    this.#avoid(true);
+    if (this.isRemote) this.#avoid(true);
   }
 
   #avoid(avoidsLeading: boolean): void {
+    if (avoidsLeading) this.#avoidUntilMs = this.#deps.clock.monotonicMs() + MEMORY_MS;
     if (avoidsLeading === this.avoidsLeading) return;
     this.avoidsLeading = avoidsLeading;
     this.#deps.onAvoidance(avoidsLeading);
