@@ -86,3 +86,17 @@ test("the call after a refusal does not go to the same node while others connect
   await client.put("k", "v");
   expect(transport.sent).toEqual(["n3:7420", "n1:7420"]);
 });
+
+test("a new client leaves a node that answers probes, but lets its first put time out", async () => {
+  const { clock, transport, client } = start({ endpoints: ["n3", "n1"] }, 0);
+  const { map } = transport;
+  transport.map = (...request) => ({ ...map(...request), health: { failed: [], cutOff: false } });
+  transport.reply = (address) => (address === "n3:7420" ? "silence" : FINE);
+  const first = client.put("k", "v").catch((error: unknown) => error);
+  await clock.advanceAsync(5_100);
+  expect(await first).toMatchObject({ code: "CLIENT_TIMEOUT" });
+  const second = client.put("k", "v");
+  await clock.advanceAsync(600);
+  expect(transport.sent).toEqual(["n3:7420", "n1:7420"]);
+  await second;
+});

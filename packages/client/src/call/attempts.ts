@@ -173,6 +173,8 @@ export class Attempts {
         const problem = "no response before the deadline of a call";
         if (!this.#dropUnlessBusy(route, problem)) this.#dropConnection(route, problem);
       }
+      if (scope.end.kind === "timeout" && this.#destination.target === undefined)
+        context.routes.timedOut(route);
       throw this.ended("sent", endpoint);
     }
     if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
