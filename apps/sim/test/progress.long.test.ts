@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { sim } from "./sim-command.js";
 
 test("all work goes on beside lasting faults", async () => {
-  const { code, output } = await sim("--progress --seeds 7,11,15,21,23,27 --jobs 1");
+  const { code, output } = await sim("--progress --seeds 7,11,15,21,23,27,312 --jobs 1");
   expect(code, output).toBe(0);
   for (const fault of ["crash loop", "full disk", "starved CPU", "cut link", "delay", "hung syncs"])
     expect(output).toContain(`longest pause in ms: ${fault}\n`);

@@ -113,7 +113,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
 /** The problems and balancer activity in this node's status report. */
 function findingsOf(
   deps: StorageDeps,
-  { map, detector }: Network,
+  { map, detector, starvation }: Network,
   replicas: ReplicaReconciler,
   keyMemory: KeyMemory,
 ) {
@@ -121,7 +121,8 @@ function findingsOf(
   const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
   const shardTroubles = shardTroublesOf(replicas);
   const isBlocked = (deps.host()?.blockedMs ?? 0) > 0;
-  const mayLead = replicas.canAllLead && !detector.remoteness.avoidsLeading;
+  const mayLead =
+    replicas.canAllLead && !detector.remoteness.avoidsLeading && !starvation.isStarved;
   return {
     balancer,
     shardTroubles: shardTroubles.length > 0 ? shardTroubles : undefined,
