@@ -9,7 +9,6 @@ import { Titan, type TitanNode } from "../servers/titan.js";
 import type { Cell, Figures, Part, Stage } from "../stage.js";
 
 const CALLERS = [1, 64, 256];
-/** The first 15,000 quorum puts cost two to three times as much, until V8 has optimised them. */
 const FAULT_CALLERS = 4;
 const FAULT_MS = 1_500;
 /** A slow node alternates between being stopped and running. */
