@@ -84,6 +84,8 @@ export class PeerStats {
   callsServed = 0;
   /** Incoming calls that were refused because the peer had too many calls or bytes in progress. */
   callsRefused = 0;
+  /** Bytes that were queued for sending, or received. */
+  movedBytes = 0;
   streamsOpened = 0;
   /** Streams that were ended because they contained malformed data. */
   malformedStreams = 0;

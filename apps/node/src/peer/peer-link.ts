@@ -139,6 +139,7 @@ export class PeerLink {
       for await (const chunk of chunks) {
         if (this.#incoming !== incoming) throw new Error("replaced by a newer stream");
         this.#onHeard();
+        stats.movedBytes += chunk.length;
         reader.push(chunk);
       }
     } catch (error) {

@@ -69,7 +69,9 @@ export class SendQueue {
       return;
     }
     this.#queue.push(record);
-    this.#queuedBytes += recordBytes(record);
+    const bytes = recordBytes(record);
+    this.#queuedBytes += bytes;
+    this.#deps.stats.movedBytes += bytes;
     if (this.#isPumping) return;
     this.#isPumping = true;
     process.nextTick(() => void this.#pump());

@@ -7,7 +7,7 @@ import { silentLogger } from "../../src/model/logger.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { MapSource } from "../../src/model/map/map-source.js";
 import { probeTimingOf, timingConflict } from "../../src/model/settings/timing-settings.js";
-import type { PeerHandler } from "../../src/peer/peer-calls.js";
+import { type PeerHandler, PeerStats } from "../../src/peer/peer-calls.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { OPTIONS, SEED } from "./swim-network.js";
 
@@ -50,6 +50,7 @@ function clusterAt(featureLevel: number) {
         },
       }),
       lastHeardMs: () => (link.hasOtherTraffic ? clock.monotonicMs() : -Infinity),
+      stats: new PeerStats(),
       markSilent: (node) => void silent.add(node),
     };
     const deps = { self, map, calls, clock, random: new SeededRandom(SEED, self) };

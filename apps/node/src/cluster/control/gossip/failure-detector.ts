@@ -16,7 +16,7 @@ interface FailureDetectorDeps
   extends Pick<RemotenessDeps, "lateMs" | "leadsAllShards" | "onAvoidance"> {
   readonly self: number;
   readonly map: MapView;
-  readonly calls: Pick<PeerNetwork, "serve" | "call" | "lastHeardMs" | "markSilent">;
+  readonly calls: Pick<PeerNetwork, "serve" | "call" | "lastHeardMs" | "markSilent" | "stats">;
   readonly clock: Timers;
   readonly random: Pick<Random, "nextInt">;
   readonly logger: Pick<Logger, "info" | "warn">;
@@ -57,6 +57,7 @@ export class FailureDetector {
       ...deps,
       pingAll: () => [...this.#swim.peers.keys()].map((peer) => this.#ping(peer)),
       lastHeardMs: (peer) => deps.calls.lastHeardMs(peer),
+      movedBytes: () => deps.calls.stats.movedBytes,
       hasBrokenLink: () =>
         [...this.#swim.peers.values()].some(
           ({ health, silentSinceMs }) => health === "alive" && silentSinceMs !== undefined,

@@ -27,6 +27,7 @@ function nodeWith(peers: Peer[]) {
       return peers.map((_, peer) => ping(peer));
     },
     lastHeardMs: (peer) => heardMs[peer] ?? -Infinity,
+    movedBytes: () => 0,
     hasBrokenLink: () => false,
     leadsAllShards: () => false,
     onAvoidance: (avoidsLeading) => changes.push(avoidsLeading),

@@ -4,7 +4,8 @@
  * every call then waits for several round trips.
  *
  * One late answer may be a pause or the end of an outage. So it only starts a *survey*, in which all
- * peers are pinged at once. A peer that is merely silent starts none.
+ * peers are pinged at once. A peer that is merely silent starts none. Pings queue behind other calls,
+ * so a node that moves much data is never remote.
  *
  * A remote node avoids leading. So does one with a broken link, unless it leads all shards, because
  * snapshots and transactions need the leaders of different shards to reach each other.
@@ -19,6 +20,8 @@ export interface RemotenessDeps {
   /** Pings all peers. Each promise tells whether its peer has answered, and never rejects. */
   readonly pingAll: () => readonly Promise<boolean>[];
   readonly lastHeardMs: (peer: number) => number;
+  /** The bytes of all calls and answers so far, in both directions. */
+  readonly movedBytes: () => number;
   /** Whether a peer answers only through other nodes. */
   readonly hasBrokenLink: () => boolean;
   readonly leadsAllShards: () => boolean;
@@ -30,6 +33,8 @@ export interface RemotenessDeps {
 const MEMORY_MS = 30_000;
 /** A link is broken after this many ticks. A peer that has just started may reach others first. */
 const BROKEN_TICKS = 3;
+/** This many bytes within this many ticks can explain late answers. */
+const BULK = { bytes: 1024 * 1024, ticks: 10 };
 
 export class Remoteness {
   /** The result of the latest survey. */
@@ -38,6 +43,8 @@ export class Remoteness {
   readonly #deps: RemotenessDeps;
   /** The exchanges in progress that have not started a survey. Their timeout bounds the set. */
   readonly #exchanges = new Set<{ readonly peer: number; readonly dueMs: number }>();
+  /** The value of `movedBytes` at each of the latest ticks, oldest first. */
+  readonly #movedBytes: number[] = [];
   #avoidUntilMs = -Infinity;
   #brokenTicks = 0;
   #isSurveying = false;
@@ -57,8 +64,11 @@ export class Remoteness {
   }
 
   tick(): void {
-    const { clock, hasBrokenLink, leadsAllShards } = this.#deps;
+    const { clock, hasBrokenLink, leadsAllShards, movedBytes, pingAll } = this.#deps;
+    if (this.#movedBytes.push(movedBytes()) > BULK.ticks) this.#movedBytes.shift();
     this.#brokenTicks = hasBrokenLink() ? this.#brokenTicks + 1 : 0;
+    // One probe may have been lost, and in a large cluster the next is many seconds away.
+    if (this.#brokenTicks === 1) void Promise.all(pingAll());
     if (this.#brokenTicks >= BROKEN_TICKS && !leadsAllShards()) this.#avoid(true);
     if (this.isRemote) void this.#survey();
     else if (clock.monotonicMs() >= this.#avoidUntilMs) this.#avoid(false);
@@ -76,7 +86,7 @@ export class Remoteness {
   async #survey(): Promise<void> {
     if (this.#isSurveying) return;
     this.#isSurveying = true;
-    const { clock, lateMs, pingAll } = this.#deps;
+    const { clock, lateMs, movedBytes, pingAll } = this.#deps;
     const pings = pingAll();
     // This node counts as timely, and a peer that is down as neither.
     let timely = 1;
@@ -90,7 +100,8 @@ export class Remoteness {
     await within(clock, lateMs / 2, ended);
     await within(clock, lateMs / 2, ended);
     this.#isSurveying = false;
-    this.isRemote = late > timely;
+    const isBusy = movedBytes() - (this.#movedBytes[0] ?? 0) >= BULK.bytes;
+    this.isRemote = late > timely && !isBusy;
     if (this.isRemote) this.#avoid(true);
   }
 
