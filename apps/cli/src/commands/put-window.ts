@@ -42,7 +42,6 @@ export class PutWindow {
   #writtenBytes = 0;
   /** The delay that is expected of the next put. */
   #leadMs = 0;
-  #appliedAtMs = -Infinity;
   #wake: () => void = () => {};
   readonly #client: ByteClient;
   readonly #call: CommandContext["call"] & QuorumOptions;
@@ -125,12 +124,12 @@ export class PutWindow {
    */
   async #pastRateLimit<Result>(write: () => Promise<Result>): Promise<Result> {
     for (;;) {
-      const startMs = this.#clock.monotonicMs();
+      const appliedBefore = this.applied;
       try {
         return await write();
       } catch (error) {
         const isLimited = isClientError(error) && error.reason === "RATE_LIMITED";
-        if (!isLimited || this.hasFailed || this.#appliedAtMs <= startMs) throw error;
+        if (!isLimited || this.hasFailed || this.applied === appliedBefore) throw error;
       }
     }
   }
@@ -151,7 +150,6 @@ export class PutWindow {
         if (!isAdded) ({ revision } = await this.#client.put(key, value, options));
       };
       const isInTime = await this.#pastRateLimit(() => this.#write(put, leadMs, send));
-      this.#appliedAtMs = this.#clock.monotonicMs();
       if (!isInTime && (isAdded || !(await this.#correct(put, revision)))) this.late += 1;
       this.applied += 1;
     } catch (error) {
