@@ -25,12 +25,13 @@ import { FlushTimer, Outbox } from "./outbox.js";
 import { PeerRanking } from "./peer-ranking.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import type { RaftHostDeps } from "./raft-host.js";
+import { SharedProbes } from "./shared-probes.js";
 import type { SnapshotFiles } from "./snapshot/snapshot-files.js";
 import { SnapshotReceiver } from "./snapshot-receiver.js";
 import { SnapshotSender } from "./snapshot-sender.js";
 import { Ticker } from "./ticker.js";
 import { decodeFrame } from "./wire/frame-codec.js";
-import { isResumeMessage, type WireMessage } from "./wire/host-message.js";
+import { isResumeMessage, isTermsMessage, type WireMessage } from "./wire/host-message.js";
 
 /** Messages that only a member of the group may send. */
 const MEMBERS_ONLY: ReadonlySet<WireMessage["type"]> = new Set([
@@ -57,6 +58,7 @@ export class HostEngine implements GroupHost {
   readonly outbox: Outbox;
   readonly noticeTimer: FlushTimer;
   readonly probeTimer: FlushTimer;
+  readonly sharedProbes: SharedProbes = new SharedProbes(this);
   readonly minority: MinorityPacer;
   readonly writer: LogWriter;
   readonly health = new DiskHealth(this);
@@ -164,6 +166,7 @@ export class HostEngine implements GroupHost {
     }
     this.upPeers.delete(peer);
     this.ranking.forget(peer);
+    this.sharedProbes.forget(peer);
     this.minority.ranking.forget(peer);
     this.minority.flush();
     for (const group of this.groups.values()) {
@@ -177,6 +180,7 @@ export class HostEngine implements GroupHost {
   /** Ends the passes, and resolves when the last write has ended. */
   async stop(): Promise<void> {
     this.#isRunning = false;
+    this.sharedProbes.stop();
     this.noticeTimer.flush();
     this.probeTimer.flush();
     this.minority.flush();
@@ -215,6 +219,7 @@ export class HostEngine implements GroupHost {
     this.inboxBytes = 0;
     for (const { from, frame } of received) this.#receive(from, frame);
     const nowMs = this.ports.clock.monotonicMs();
+    this.sharedProbes.send(nowMs);
     // A group that gets more work during this loop is visited again at its end.
     for (const group of this.#dirty) {
       this.#dirty.delete(group);
@@ -236,6 +241,10 @@ export class HostEngine implements GroupHost {
       return;
     }
     for (const { group: id, message, history } of decoded.messages) {
+      if (isTermsMessage(message)) {
+        this.sharedProbes.hear(message);
+        continue;
+      }
       if (isResumeMessage(message)) {
         if (message.type === "resume-request") this.receiver.onResumeRequest(id, message);
         else this.sender.onResumeResponse(id, message);
@@ -265,6 +274,7 @@ export class HostEngine implements GroupHost {
       group.tick(nowMs);
       if (group.hasWork) this.#dirty.add(group);
     }
+    this.sharedProbes.tick(nowMs);
     this.#runPass();
   }
 

@@ -139,7 +139,8 @@ export interface GroupOptions {
   /**
    * Above 0, a leader confirms a read with only as many members as a majority needs, those that
    * have been quickest. It asks the others if these have not answered within so many milliseconds,
-   * which is the most that a read can lose. This halves the messages of reads. @default 0
+   * which is the most that a read can lose. This halves the messages of reads. Groups of three
+   * voters also share one message for all their reads. @default 0
    */
   readonly readProbeDelayMs?: number;
 }

@@ -10,13 +10,23 @@ import type { Transport } from "../transport/transport.js";
 import type { Clock } from "../wal/ports.js";
 import type { HostMeter } from "./observer.js";
 import { FrameBuilder } from "./wire/frame-codec.js";
-import type { StatedHistory, WireMessage } from "./wire/host-message.js";
+import type { StatedHistory, TermsMessage, WireMessage } from "./wire/host-message.js";
 
 interface SendingGroup {
   readonly id: number;
-  readonly identity: { readonly own: History; stateFor(message: WireMessage): StatedHistory };
+  readonly identity: {
+    readonly own: History | undefined;
+    stateFor(message: WireMessage): StatedHistory | undefined;
+  };
   reportUnreachable(peer: NodeId): void;
 }
+
+/** The sender of messages that belong to no group. Earlier releases refuse a frame with group 0. */
+const HOST: SendingGroup = {
+  id: 1,
+  identity: { own: undefined, stateFor: () => undefined },
+  reportUnreachable: () => undefined,
+};
 
 interface OpenFrame {
   builder: FrameBuilder;
@@ -61,6 +71,11 @@ export class Outbox {
     }
     groups.add(group);
     if (builder.length >= this.#maxFrameBytes) this.#close(to, frame);
+  }
+
+  /** Like `add`, for a message that belongs to no single group. */
+  addForHost(message: TermsMessage): void {
+    this.add(HOST, message);
   }
 
   flush(): void {

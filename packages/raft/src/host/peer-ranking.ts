@@ -19,6 +19,19 @@ export class PeerRanking {
     this.#stamps.delete(peer);
   }
 
+  /** The one of `peers` that was promoted last, if any was. */
+  fastestOf(peers: readonly NodeId[]): NodeId | undefined {
+    let fastest: NodeId | undefined;
+    let latest = 0;
+    for (const peer of peers) {
+      const stamp = this.#stamps.get(peer) ?? 0;
+      if (stamp <= latest) continue;
+      fastest = peer;
+      latest = stamp;
+    }
+    return fastest;
+  }
+
   /**
    * Whether the addressee of a leader's message belongs to the fastest majority. Peers that have
    * never been promoted rank last. In a joint configuration, every peer is needed.

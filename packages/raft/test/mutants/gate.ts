@@ -39,6 +39,7 @@ const RIG_NAMES: Readonly<Record<Rig, string>> = {
   host: "hosts",
   "host-lease": "hosts, with leases",
   "host-sleep": "hosts, mostly asleep",
+  "deposed-leader": "hosts, a deposed leader",
   "sick-disk": "hosts, a disk that hangs",
   standstill: "hosts, all standing still",
   foundings: "hosts, founded separately",

@@ -39,6 +39,7 @@ export type Rig =
   | "host"
   | "host-lease"
   | "host-sleep"
+  | "deposed-leader"
   | "sick-disk"
   | "standstill"
   | "foundings"
@@ -52,6 +53,7 @@ export const RIGS: readonly Rig[] = [
   "host",
   "host-lease",
   "host-sleep",
+  "deposed-leader",
   "sick-disk",
   "standstill",
   "foundings",

@@ -14,6 +14,7 @@ const A_FEW: ReadonlySet<string> = new Set([
   "vote-sent-before-stored",
   "heartbeat-commit-unbounded",
   "read-at-applied-index",
+  "shared-probe-ignores-terms",
   "leader-counts-itself-early",
   "host-acknowledges-before-sync",
   "history-same-for-all-foundings",

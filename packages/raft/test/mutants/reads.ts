@@ -40,4 +40,13 @@ export const READS: readonly Mutant[] = [
     after: "  node.reads.add({ from, context, index: node.log.applied });",
     bug: "A read waits for what the leader has applied, not for what is committed.",
   },
+  {
+    id: "shared-probe-ignores-terms",
+    pitfall: 6,
+    rig: "deposed-leader",
+    file: "host/shared-probes.ts",
+    before: " && group.core.term === term && group.core.leader === from;",
+    after: ";",
+    bug: "A follower confirms a shared probe although it follows a newer leader.",
+  },
 ];

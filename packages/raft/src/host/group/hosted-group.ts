@@ -76,6 +76,7 @@ export class HostedGroup implements GroupState {
   readonly lease: TimedLease | undefined;
   readonly proposals: Proposals;
   readonly reads: Reads;
+  readonly readProbeDelayMs: number;
   readonly leadership: Leadership;
   readonly identity: GroupIdentity;
   readonly appends: AppendTasks;
@@ -98,8 +99,8 @@ export class HostedGroup implements GroupState {
   readonly #handOver: HandOver;
   readonly #stepDown: StepDown;
   readonly #voteAllowance = new VoteAllowance();
-  /** Whether the next pass may send the heartbeats of a tick. */
-  #hasTicked = false;
+  /** Whether the next pass sends its heartbeats to all members, as after a tick. */
+  #isBroadcastDue = false;
 
   constructor(host: GroupHost, parts: GroupParts) {
     const { id, core, snapshot, limits } = parts;
@@ -115,6 +116,7 @@ export class HostedGroup implements GroupState {
     this.applied = { index, term };
     this.proposals = new Proposals(this, limits);
     this.reads = new Reads(this);
+    this.readProbeDelayMs = readProbeDelayMs;
     this.leadership = new Leadership(this);
     const stored = parts.storage.initialState().hardState;
     this.identity = new GroupIdentity(this, stored.history);
@@ -196,7 +198,7 @@ export class HostedGroup implements GroupState {
       if (!this.#voteAllowance.takesTick(this)) core.tick();
       this.identity.tick();
       this.appends.tick();
-      this.#hasTicked = core.hasReady;
+      this.#isBroadcastDue = core.hasReady;
       this.leadership.update();
       this.#notices?.tick();
       this.proposals.expire(nowMs);
@@ -227,6 +229,13 @@ export class HostedGroup implements GroupState {
     this.#guard(() => {
       if (this.#stepDown.setReluctance(ticks)) this.quiescence.wake();
     });
+  }
+
+  /** Asks all members to confirm a round of reads that a shared probe has not confirmed. */
+  confirmWithAll(context: number): void {
+    this.#guard(() => this.reads.ask(context));
+    this.#isBroadcastDue = true;
+    this.host.markDirty(this);
   }
 
   reportUnreachable(peer: NodeId): void {
@@ -295,7 +304,7 @@ export class HostedGroup implements GroupState {
         this.reads.submit(nowMs);
       }
       while (core.hasReady && this.state === "running") this.#collect();
-      this.#hasTicked = false;
+      this.#isBroadcastDue = false;
       this.#handOver.checkRole();
       this.leadership.update();
       if (!this.isSnapshotWanted) return;
@@ -368,7 +377,7 @@ export class HostedGroup implements GroupState {
 
   #route(message: PeerMessage): void {
     if (this.quiescence.suppresses(message)) return;
-    const isProbe = message.type === "heartbeat-request" && !this.#hasTicked;
+    const isProbe = message.type === "heartbeat-request" && !this.#isBroadcastDue;
     if (isProbe && this.#probes?.defers(message) === true) return;
     if (message.type === "snapshot-request") this.host.sender.send(this, message);
     else if (this.#notices === undefined) this.replicate(message, false);

@@ -1,7 +1,7 @@
 /**
  * Implements the linearizable reads of one group with ReadIndex (Raft thesis §6.4). A *round* is one
- * ReadIndex request to the Raft core. Its reads may be served once this member has applied the index
- * that the core returns.
+ * ReadIndex request, to the Raft core or in a shared probe (see `shared-probes.ts`). Its reads may be
+ * served once this member has applied the resulting index.
  *
  * All reads that arrive between two *passes* (the host's batches of work) share a round. Each request,
  * including a retry, gets a new number, its `context`. The numbers start at a random value, so that a
@@ -13,6 +13,7 @@
 import { ChurnMap } from "@titan/platform";
 import { isRaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
+import type { Random } from "../../wal/ports.js";
 import { RaftHostError } from "../errors.js";
 import { ignore } from "../log-writer.js";
 import type { HostedGroup } from "./hosted-group.js";
@@ -38,6 +39,11 @@ interface Confirmed extends Round {
   readonly index: LogIndex;
 }
 
+/** Draws the start of a counter. It is below 2^51, which leaves ample room in the safe integers. */
+export function firstContext(random: Random): number {
+  return random.nextInt(2 ** 31) * 2 ** 20 + random.nextInt(2 ** 20);
+}
+
 export class Reads {
   readonly #group: HostedGroup;
   #gathering: Waiter[] = [];
@@ -48,9 +54,7 @@ export class Reads {
 
   constructor(group: HostedGroup) {
     this.#group = group;
-    // The counter starts below 2^51, which leaves ample room within the safe integers.
-    const { random } = group.host.ports;
-    this.#nextContext = random.nextInt(2 ** 31) * 2 ** 20 + random.nextInt(2 ** 20);
+    this.#nextContext = firstContext(group.host.ports.random);
   }
 
   get count(): number {
@@ -79,13 +83,32 @@ export class Reads {
 
   /** Starts a round for the reads that have come since the last pass. */
   submit(nowMs: number): void {
-    if (this.#gathering.length === 0) return;
-    const waiters = this.#gathering;
-    this.#gathering = [];
-    this.#ask(waiters, nowMs);
+    if (this.#gathering.length > 0) this.ask(this.beginRound(nowMs));
   }
 
-  /** Records the read index that the core returned for a round. */
+  /** Like `submit`, but leaves it to the caller to confirm the round. @returns its context */
+  beginRound(nowMs: number): number {
+    const waiters = this.#gathering;
+    this.#gathering = [];
+    return this.#addRound(waiters, nowMs);
+  }
+
+  /** Passes a round to the core, unless it has ended. */
+  ask(context: number): void {
+    const waiters = this.#rounds.get(context)?.waiters;
+    if (waiters === undefined) return;
+    try {
+      this.#group.core.readIndex(context);
+    } catch (error) {
+      if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
+      this.#rounds.delete(context);
+      this.#count -= countOf(waiters);
+      const refusal = explained(this.#group, error);
+      for (const { reject } of waiters) reject(refusal);
+    }
+  }
+
+  /** Records the read index of a round. */
   confirm(context: number, index: LogIndex, applied: LogIndex): void {
     const round = this.#rounds.get(context);
     // The round has been retried under another number, or has already been answered.
@@ -128,7 +151,7 @@ export class Reads {
       this.#rounds.delete(context);
       again.push(...left);
     }
-    if (again.length > 0) this.#ask(again, nowMs);
+    if (again.length > 0) this.ask(this.#addRound(again, nowMs));
   }
 
   rejectAll(error: Error): void {
@@ -141,19 +164,11 @@ export class Reads {
     for (const { reject } of waiters) reject(error);
   }
 
-  #ask(waiters: readonly Waiter[], nowMs: number): void {
+  #addRound(waiters: readonly Waiter[], nowMs: number): number {
     const context = this.#nextContext;
     this.#nextContext += 1;
     this.#rounds.set(context, { askedMs: nowMs, waiters });
-    try {
-      this.#group.core.readIndex(context);
-    } catch (error) {
-      if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
-      this.#rounds.delete(context);
-      this.#count -= countOf(waiters);
-      const refusal = explained(this.#group, error);
-      for (const { reject } of waiters) reject(refusal);
-    }
+    return context;
   }
 
   #withoutExpired(waiters: readonly Waiter[], nowMs: number): Waiter[] {

@@ -79,6 +79,12 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
   fc.tuple(base, term, count).map(([ends, term, readPosition]) => {
     return { type: "heartbeat-response", ...ends, term, readPosition };
   }),
+  fc.tuple(base, count, fc.array(fc.record({ group: count, term }))).map(([ends, round, terms]) => {
+    return { type: "terms-request", ...ends, round, terms };
+  }),
+  fc.tuple(base, count, fc.boolean()).map(([ends, round, isFollowing]) => {
+    return { type: "terms-response", ...ends, round, isFollowing };
+  }),
   base.map((ends) => ({ type: "notice-request", ...ends })),
   fc.tuple(base, count).map(([ends, round]) => ({ type: "history-request", ...ends, round })),
   fc.tuple(base, count).map(([ends, round]) => ({ type: "history-response", ...ends, round })),

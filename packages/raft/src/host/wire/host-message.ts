@@ -86,7 +86,22 @@ export type HistoryMessage = HistoryQuery | HistoryClaim;
 /** The messages that a hosted group handles itself, without its core. */
 export type HostMessage = SleepMessage | LeaseMessage | NoticeRequest;
 
-export type WireMessage = PeerMessage | HostMessage | ResumeMessage | HistoryMessage;
+/** Asks whether the recipient follows the sender in all these terms; see `shared-probes.ts`. */
+export interface TermsRequest extends Addressed {
+  readonly type: "terms-request";
+  readonly round: number;
+  readonly terms: readonly { readonly group: number; readonly term: Term }[];
+}
+
+export interface TermsResponse extends Addressed {
+  readonly type: "terms-response";
+  readonly round: number;
+  readonly isFollowing: boolean;
+}
+
+export type TermsMessage = TermsRequest | TermsResponse;
+
+export type WireMessage = PeerMessage | HostMessage | ResumeMessage | HistoryMessage | TermsMessage;
 
 export function withLineage(history: History, lineage: Lineage): StatedHistory {
   const { id, founders, start, isCommitted } = history;
@@ -104,6 +119,10 @@ export function isSleepMessage(message: WireMessage): message is SleepMessage {
 
 export function isLeaseMessage(message: WireMessage): message is LeaseMessage {
   return message.type === "lease-request" || message.type === "lease-response";
+}
+
+export function isTermsMessage(message: WireMessage): message is TermsMessage {
+  return message.type === "terms-request" || message.type === "terms-response";
 }
 
 export function isResumeMessage(message: WireMessage): message is ResumeMessage {

@@ -22,7 +22,13 @@ import type {
 } from "../../core/message.js";
 import type { History, Snapshot } from "../../core/storage.js";
 import { readTerms, writeTerms } from "../../wal/term-codec.js";
-import type { Lineage, WireMessage } from "./host-message.js";
+import {
+  isTermsMessage,
+  type Lineage,
+  type TermsMessage,
+  type TermsRequest,
+  type WireMessage,
+} from "./host-message.js";
 
 /** The codes on the wire. A code is never reused. */
 export const MESSAGE_CODES = {
@@ -50,6 +56,8 @@ export const MESSAGE_CODES = {
   "history-request": 23,
   "history-response": 24,
   "history-claim": 25,
+  "terms-request": 27,
+  "terms-response": 28,
 } as const satisfies Record<WireMessage["type"], number>;
 
 /**
@@ -62,11 +70,11 @@ export const HISTORY_CODE = 22;
  */
 export const LINEAGE_CODE = 26;
 
+/** The messages that `HOST_FIELDS` describes. */
+type FlatMessage = Exclude<WireMessage, PeerMessage | TermsMessage>;
+
 type FieldsByType = {
-  readonly [Message in Exclude<
-    WireMessage,
-    PeerMessage
-  > as Message["type"]]: readonly (keyof Message)[];
+  readonly [Message in FlatMessage as Message["type"]]: readonly (keyof Message)[];
 };
 
 /** The fields of the messages that hosts add to the protocol. All but `name` are varints. */
@@ -90,11 +98,13 @@ const ENTRY_TYPES: readonly EntryType[] = ["normal", "config-change", "single-co
 /** Type, term and length take a byte each at least. */
 const MIN_ENTRY_BYTES = 3;
 const MIN_PROPOSAL_BYTES = 2;
+const MIN_GROUP_TERM_BYTES = 2;
 
 const HAS_COMMITTED = 2;
 
 export function writeMessageBody(writer: ByteWriter, message: WireMessage): void {
   if (isPeerMessage(message)) writePeerBody(writer, message);
+  else if (isTermsMessage(message)) writeTermsBody(writer, message);
   else writeHostBody(writer, message);
 }
 
@@ -153,12 +163,34 @@ function writePeerBody(writer: ByteWriter, message: PeerMessage): void {
 }
 
 /** Writes the messages that hosts add to the protocol. */
-function writeHostBody(writer: ByteWriter, message: Exclude<WireMessage, PeerMessage>): void {
+function writeHostBody(writer: ByteWriter, message: FlatMessage): void {
   for (const field of HOST_FIELDS[message.type]) {
     const value = message[field as keyof typeof message];
     if (typeof value === "string") writer.text(value);
     else writer.varint(value);
   }
+}
+
+function writeTermsBody(writer: ByteWriter, message: TermsMessage): void {
+  writer.varint(message.round);
+  if (message.type === "terms-response") {
+    writer.flag(message.isFollowing);
+    return;
+  }
+  writer.varint(message.terms.length);
+  for (const { group, term } of message.terms) {
+    writer.varint(group);
+    writer.varint(term);
+  }
+}
+
+function readTermsRequest(reader: ByteReader, { from, to }: Addressed): TermsRequest {
+  const round = reader.varint();
+  const terms: TermsRequest["terms"][number][] = [];
+  for (let left = reader.count(MIN_GROUP_TERM_BYTES); left > 0; left -= 1) {
+    terms.push({ group: reader.varint(), term: readTerm(reader) });
+  }
+  return { type: "terms-request", from, to, round, terms };
 }
 
 /** @returns undefined for a type that this release does not know @throws MalformedBytes */
@@ -216,6 +248,12 @@ export function readMessageBody(
     case 14: {
       const term = readTerm(reader);
       return { type: "snapshot-request", from, to, term, snapshot: readSnapshot(reader) };
+    }
+    case 27:
+      return readTermsRequest(reader, ends);
+    case 28: {
+      const round = reader.varint();
+      return { type: "terms-response", from, to, round, isFollowing: reader.flag() };
     }
     default:
       return readHostBody(code, reader, ends);

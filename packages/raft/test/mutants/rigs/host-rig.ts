@@ -10,6 +10,8 @@ import {
   type Violation,
 } from "../../../src/sim/index.js";
 import { SeededRandom } from "../../../src/testing/seeded-random.js";
+import { readAtDeposedLeader } from "../../host/support/deposed-leader.js";
+import { HostWorld } from "../../host/support/host-world.js";
 
 interface Seen {
   readonly violation: string;
@@ -95,6 +97,14 @@ export const rigs: Rigs = {
   "host-sleep": async (seed) => {
     const settings = { ...withHost(seed, { quiesceTicks: 6 }), thinkMs: 1200, clients: 1 };
     return (await run(seed, settings)).seen;
+  },
+
+  /** A leader misses the election of its successor, and then gets a read. */
+  "deposed-leader": async (seed) => {
+    const world = new HostWorld({ seed });
+    const { writeIndex, readIndex } = await readAtDeposedLeader(world);
+    await world.close();
+    return unless(readIndex >= writeIndex, "a read misses an acknowledged write");
   },
 
   /** Nothing goes wrong, but that a leader's disk hangs. Somebody else has to lead then. */
