@@ -6,29 +6,19 @@ const BLOCK = /(<!-- bench: (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
 
 /**
  * A row of the README: its title, then the block, row and peer's column that it is taken from.
- * Titan's figure is in the column `own`, which is "Titan" by default.
  * A title that ends in ", ms" marks a duration, for which the lower figure wins.
  */
-type Headline = readonly [title: string, block: string, row: string, peer: string, own?: string];
+type Headline = readonly [title: string, block: string, row: string, peer: string];
 
 const HEADLINES: readonly Headline[] = [
   ["Embedded get, repeated", "everyday", "Get", "lmdb"],
   ["Embedded get, first of each key", "everyday", "First get", "lmdb"],
-  ["Embedded list of 10 keys", "everyday", "List 10", "lmdb"],
   ["Embedded durable put, 64 callers", "everyday", "Put, 64", "lmdb"],
-  ["Embedded load of 50,000 documents of 2 KiB, ms", "documents", "Load", "classic-level"],
-  ["Embedded scan of those documents, ms", "documents", "Scan of all", "lmdb"],
+  ["Embedded scan of 50,000 documents of 2 KiB, ms", "documents", "Scan of all", "lmdb"],
+  ["Three nodes, put, 1 caller", "client", "put | 1 |", "etcd, Go"],
   ["Three nodes, put, 64 callers", "client", "put | 64 |", "etcd, Go"],
-  ["Three nodes, get, 64 callers", "client", "get | 64 |", "etcd, Go"],
-  ["The same get, not pipelined", "client", "get | 64 |", "etcd, Go", "Not pipelined"],
-  ["The pipelined get, against one Redis server", "client", "get | 64 |", "Redis"],
-  ["Three nodes, transaction on two keys, 1 caller", "transactions", "low | 1 |", "etcd"],
-  ["Three nodes, shop's mix, 1 caller", "shop", "Mixed | 1 |", "MongoDB"],
-  ["Three nodes, shop's mix, 32 callers", "shop", "Mixed | 32 |", "MongoDB"],
-  ["The same mix against PostgreSQL, 1 caller", "shop", "Mixed | 1 |", "PostgreSQL"],
-  ["The same mix against PostgreSQL, 32 callers", "shop", "Mixed | 32 |", "PostgreSQL"],
-  ["Shop's mix without a tag, 1 caller", "shop", "Mixed | 1 |", "MongoDB", "Titan, no tag"],
-  ["Shop's mix without a tag, 32 callers", "shop", "Mixed | 32 |", "MongoDB", "Titan, no tag"],
+  ["Three nodes, online shop, 32 callers", "shop", "Mixed | 32 |", "MongoDB"],
+  ["Three nodes, online shop, 32 callers", "shop", "Mixed | 32 |", "PostgreSQL"],
 ];
 
 export function blocksOf(page: string): string[] {
@@ -61,12 +51,12 @@ export function condense(output: string): string {
 /** The README's table, from the figures of the benchmark page. */
 export function headlinesOf(page: string): string {
   const blocks = [...page.matchAll(BLOCK)];
-  const rows = HEADLINES.map(([title, name, row, peer, own = "Titan"]) => {
+  const rows = HEADLINES.map(([title, name, row, peer]) => {
     const block = blocks.find(([, , command = ""]) => wordsOf(command).includes(name));
     const lines = block?.[0].split("\n").filter((line) => line.startsWith("| ")) ?? [];
     const columns = cellsOf(lines[0]).map((column) => column.toLowerCase());
     const cells = cellsOf(lines.find((line) => line.startsWith(`| ${row}`)));
-    const [ours, theirs] = [own.toLowerCase(), peer.toLowerCase()].map((column) => {
+    const [ours, theirs] = ["titan", peer.toLowerCase()].map((column) => {
       const rate = cells[columns.indexOf(column)]?.split(" ")[0];
       if (rate === undefined || Number.isNaN(parseRate(rate))) {
         throw new Error(`no figure of ${column} for "${title}"`);
