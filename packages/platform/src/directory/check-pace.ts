@@ -19,8 +19,12 @@ const PAUSE_MS = 0.1;
 /** The weight of the latest gap in the moving average of gaps. */
 const GAP_WEIGHT = 1 / 8;
 
-/** A brief check skips the tests that can wait for the next full check. */
-export type CheckDepth = "full" | "brief";
+/**
+ * A brief check skips the tests that can wait for the next full check. A recheck follows a write
+ * that was checked before it began. It also skips the outer directory, whose names do not affect
+ * that write, and are checked before the next one.
+ */
+export type CheckDepth = "full" | "brief" | "recheck";
 
 export class CheckPace {
   /**
@@ -53,7 +57,7 @@ export class CheckPace {
     const nowMs = performance.now();
     this.#endedAtMs = nowMs;
     if (!followsWrite) return "full";
-    return nowMs - this.#beganAtMs < LONG_MS ? undefined : "brief";
+    return nowMs - this.#beganAtMs < LONG_MS ? undefined : "recheck";
   }
 
   afterWrite(): void {

@@ -190,7 +190,7 @@ export class DirectoryWatch implements FileWatcher {
       if (change !== undefined) throw this.#changed(manifest.path, change);
     }
     this.#checkRequired(nowMs, stamp);
-    this.#ref.checkOuter?.();
+    if (depth !== "recheck") this.#ref.checkOuter?.();
   }
 
   /** @param stamp the held directory's stamp, if it was just read */

@@ -201,6 +201,28 @@ describe.skipIf(process.platform === "win32")("a directory", () => {
     expect(append).toThrow(`${inner} was replaced by a copy while it was open`);
   });
 
+  test("inside a locked directory checks the outer names before a slow write, and its own file after it too", async () => {
+    const inner = join(directory, "log");
+    fs.mkdirSync(inner);
+    held.requireNames(/^data$/);
+    const nested = new HeldDirectory(held.fileSystem, inner);
+    onTestFinished(() => nested.release());
+    await file.close();
+    file = await nested.fileSystem.open(join(inner, "data"), "create-exclusive");
+    const writeSlowly = async (meanwhile: () => void): Promise<void> => {
+      nowMs += 1;
+      const writing = file.writeDurably?.(Buffer.alloc(RECORD_BYTES, 1), 0);
+      meanwhile();
+      nowMs += 1;
+      await writing;
+    };
+    await writeSlowly(() => fs.unlinkSync(path));
+    await expect(writeSlowly(() => undefined)).rejects.toThrow(`${path} was removed`);
+    fs.writeFileSync(path, "");
+    const removal = writeSlowly(() => fs.unlinkSync(join(inner, "data")));
+    await expect(removal).rejects.toThrow(`${join(inner, "data")} was removed`);
+  });
+
   test("inside a locked directory may be moved with it, but not out of it", async () => {
     const inner = join(directory, "log");
     fs.mkdirSync(inner);

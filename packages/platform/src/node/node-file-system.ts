@@ -220,6 +220,8 @@ class NodeFileHandle implements FileHandle {
   /** Writes in the thread pool that use that descriptor, which must stay open for them. */
   #durableWrites = 0;
   #canWriteThrough: boolean;
+  /** The file's inode number when it was last read. No other file gets it while this one is open. */
+  #inode: bigint | undefined;
 
   constructor(descriptor: number, mode: OpenMode) {
     // On macOS, `O_DSYNC` does not flush the drive's cache as Node's fdatasync does.
@@ -315,7 +317,11 @@ class NodeFileHandle implements FileHandle {
   /** Devices are not compared, because Windows reports different ones for a path and a handle. */
   isAt(path: string): boolean {
     this.#assertOpen();
-    return statusOf(path)?.ino === fs.fstatSync(this.#descriptor, { bigint: true }).ino;
+    const found = statusOf(path)?.ino;
+    if (found === undefined) return false;
+    // Some file systems renumber an open file, so a difference is confirmed.
+    if (found !== this.#inode) this.#inode = fs.fstatSync(this.#descriptor, { bigint: true }).ino;
+    return found === this.#inode;
   }
 
   async size(): Promise<number> {
