@@ -12,7 +12,7 @@ import type { Decide, Prepare } from "../../src/shard/transaction-types.js";
 async function patiencesOf(
   attemptsMs: readonly number[],
   isAborted: (round: number) => boolean,
-  { syncMs = 0, timeoutMs = 120_000 } = {},
+  { syncMs = 0, timeoutMs = 120_000, prepareMs = 0 } = {},
 ) {
   const clock = new ManualClock();
   const patiences: number[] = [];
@@ -21,6 +21,7 @@ async function patiencesOf(
   const write = async (shard: number, body: Prepare | Decide) => {
     if (body.type === "prepare") {
       patiences.push(body.patienceMs);
+      if (prepareMs > 0) await sleep(clock, prepareMs);
       return { shard, status: "voted", vote, ticket: 1 };
     }
     const round = patiences.length - 1;
@@ -54,6 +55,15 @@ test("a part gets no patience beyond the deadline of its call", async () => {
   const patiences = await patiencesOf([3_000, 10], () => false, { timeoutMs: 5_000 });
   expect(patiences).toHaveLength(2);
   expect(patiences[1]).toBeLessThanOrEqual(2_000);
+});
+
+test("on slow disks, no retry begins that would leave its locks to the next transaction", async () => {
+  const options = { syncMs: 400, timeoutMs: 5_000, prepareMs: 800 };
+  expect(await patiencesOf([100], (round) => round === 0, options)).toHaveLength(2);
+  await expect(patiencesOf([2_500, 100], (round) => round === 0, options)).rejects.toMatchObject({
+    code: "TIMED_OUT",
+    outcome: "not-applied",
+  });
 });
 
 test("a transaction commits although each attempt takes over eight seconds", async () => {

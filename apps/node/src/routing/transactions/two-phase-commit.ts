@@ -160,10 +160,22 @@ export class TwoPhaseCommit {
         continue;
       }
       if (!this.#isOrdered) await this.#awaitAborts();
-      if (!(await deadline.pause(equalJitterMs(random, round + 1, BACKOFF)))) {
-        throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
-      }
+      do {
+        if (!(await deadline.pause(equalJitterMs(random, round + 1, BACKOFF))))
+          throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
+      } while (!this.#hasTimeForRetry());
     }
+  }
+
+  /**
+   * Whether a further attempt can prepare, decide and finish before the deadline. On slow disks, one
+   * that cannot would leave locks that take the caller's next transaction several syncs to clear.
+   * This node's disk may be the only slow one, so the first half of the time is always used.
+   */
+  #hasTimeForRetry(): boolean {
+    const { leftMs, timeoutMs } = this.#call.deadline;
+    const roundMs = Math.min(this.#commandMs, 2 * (this.#prepareMs ?? Infinity));
+    return leftMs >= Math.min(3 * roundMs, timeoutMs / 2);
   }
 
   /**
