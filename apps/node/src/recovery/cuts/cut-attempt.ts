@@ -87,6 +87,8 @@ export class CutAttempt {
    * whole freeze.
    */
   delayMs = 0;
+  /** How long the probes before the freeze took. */
+  probeMs = 0;
   /** The shards that have not applied their mark. */
   readonly unmarked = new Set<number>();
   readonly #deps: CutDeps;
@@ -99,21 +101,10 @@ export class CutAttempt {
 
   /** @throws KvError */
   async run(): Promise<TakenCut> {
-    const { view, clock } = this.#deps;
+    const { clock } = this.#deps;
     const { id, stepMs, maxFreezeMs, suspects, last, onlyShard } = this.#plan;
-    const layout = layoutOf(view.map);
     const startedMs = clock.monotonicMs();
-    const shards =
-      onlyShard === undefined
-        ? Array.from({ length: layout.count }, (_, shard) => shard)
-        : [onlyShard];
-    const leaders = await Promise.all(
-      shards.map(async (shard): Promise<Leader> => {
-        const generation = layout.generationOf(shard);
-        const probing = probeShard(this.#deps, shard, generation, { timeoutMs: stepMs });
-        return { shard, generation, ...(await naming(shard, probing)) };
-      }),
-    );
+    const leaders = await probeLeaders(this.#deps, onlyShard, stepMs);
     if (last !== undefined && isUnchanged(last, leaders)) {
       return { ...last, atMs: Math.min(...leaders.map(({ atMs }) => atMs)) };
     }
@@ -123,11 +114,11 @@ export class CutAttempt {
       return { id, atMs, shards: [{ shard: only.shard, revision, nowMs, committed: [] }] };
     }
     const probedMs = clock.monotonicMs();
+    this.probeMs = probedMs - startedMs;
     const tried = leaders.filter(({ shard }) => suspects.has(shard));
     await Promise.all(tried.map((leader) => this.#mark(leader, 0, stepMs)));
     const neededMs =
-      FREEZE_PER_PROBE * (probedMs - startedMs) +
-      FREEZE_PER_TRIAL * (clock.monotonicMs() - probedMs);
+      FREEZE_PER_PROBE * this.probeMs + FREEZE_PER_TRIAL * (clock.monotonicMs() - probedMs);
     return this.#cut(
       leaders,
       Math.ceil(Math.min(maxFreezeMs, Math.max(this.#plan.freezeMs, neededMs))),
@@ -207,6 +198,26 @@ export class CutAttempt {
       committed: committed[shard] ?? [],
     }));
   }
+}
+
+/** Probes all shards, or only one. @throws KvError */
+export function probeLeaders(
+  deps: CutDeps,
+  onlyShard: number | undefined,
+  timeoutMs: number,
+): Promise<Leader[]> {
+  const layout = layoutOf(deps.view.map);
+  const shards =
+    onlyShard === undefined
+      ? Array.from({ length: layout.count }, (_, shard) => shard)
+      : [onlyShard];
+  return Promise.all(
+    shards.map(async (shard): Promise<Leader> => {
+      const generation = layout.generationOf(shard);
+      const probing = probeShard(deps, shard, generation, { timeoutMs });
+      return { shard, generation, ...(await naming(shard, probing)) };
+    }),
+  );
 }
 
 function isUnchanged({ shards }: TakenCut, leaders: readonly Leader[]): boolean {

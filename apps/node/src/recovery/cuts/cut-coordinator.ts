@@ -12,7 +12,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sleep, waitFor } from "../../model/waiting.js";
 import { notLeader } from "../../shard/replica-errors.js";
-import { CutAttempt, type TakenCut } from "./cut-attempt.js";
+import { CutAttempt, probeLeaders, type TakenCut } from "./cut-attempt.js";
 import type { CutDeps } from "./cut-calls.js";
 import type { CutStats } from "./cut-stats.js";
 
@@ -26,6 +26,11 @@ export const ID_DIGITS = 12;
 const SPACING = { perOpenCutMs: 10, maxMs: 100 };
 /** After a cut has delayed writes, the next cut waits for this multiple of the delay. */
 const REST_PER_DELAY = 3;
+/**
+ * A long rest ends if the slow link that caused it is no longer in the way. Probes test that at this
+ * interval, and must be this many times quicker than those before the freeze, which took at least `slowMs`.
+ */
+const RECOVERY = { intervalMs: 1_000, speedUp: 4, slowMs: 100 };
 /**
  * A rate limit that keeps cuts from delaying writes for more than a tenth of the time. Each cut is
  * charged ten times its delay. Once the charges exceed the elapsed time by `creditMs`, the next cut
@@ -75,6 +80,8 @@ export class CutCoordinator {
   #nextStartMs = -Infinity;
   #paidUntilMs = -Infinity;
   #freezeMs = MIN_FREEZE_MS;
+  /** How long the probes of the last attempt took. */
+  #probeMs = 0;
   #failures = 0;
   #last: TakenCut | undefined;
   #reuseUntilMs = -Infinity;
@@ -122,11 +129,9 @@ export class CutCoordinator {
 
   /** Runs attempts while callers are waiting. It never rejects. */
   async #run(): Promise<void> {
-    const { clock } = this.#deps;
     this.#isRunning = true;
     while (this.#waiting.size > 0) {
-      const pauseMs = this.#nextStartMs - clock.monotonicMs();
-      if (pauseMs > 0) await sleep(clock, Math.ceil(pauseMs));
+      if (this.#restMs > 0) await this.#rest();
       const waiters = this.#waiting;
       this.#waiting = new Set();
       if (waiters.size === 0) break;
@@ -139,6 +144,20 @@ export class CutCoordinator {
       for (const waiter of waiters) waiter(result);
     }
     this.#isRunning = false;
+  }
+
+  get #restMs(): number {
+    return Math.ceil(this.#nextStartMs - this.#deps.clock.monotonicMs());
+  }
+
+  async #rest(): Promise<void> {
+    const { clock } = this.#deps;
+    while (this.#probeMs >= RECOVERY.slowMs && this.#restMs > RECOVERY.intervalMs) {
+      await sleep(clock, RECOVERY.intervalMs);
+      const probing = probeLeaders(this.#deps, this.#onlyShard, this.#probeMs / RECOVERY.speedUp);
+      if (await probing.catch(() => undefined)) return;
+    }
+    await sleep(clock, Math.max(0, this.#restMs));
   }
 
   async #attempt(): Promise<TakenCut | Error> {
@@ -158,6 +177,7 @@ export class CutCoordinator {
     });
     const result = await attempt.run().catch((error: unknown) => error as Error);
     const { frozenMs, delayMs, unmarked } = attempt;
+    this.#probeMs = attempt.probeMs;
     const hasFailed = result instanceof Error;
     this.#failures = hasFailed ? this.#failures + 1 : 0;
     const lastAtMs = this.#last?.atMs ?? 0;
