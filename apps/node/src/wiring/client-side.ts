@@ -116,6 +116,7 @@ export class ClientSide {
       nodeNumber: parts.self,
       electionMs: settings.electionTimeout,
       syncMs: () => parts.latestSync.ms,
+      isLinkBroken: (peer: number) => parts.detector.isLinkBroken(peer),
       concurrentRequests: settings.maxConcurrentRequests,
       get map() {
         return parts.map.current;

@@ -6,6 +6,7 @@ import { SeededRandom } from "@titan/raft/testing";
 import { MemoryNetwork } from "@titan/raft/transport";
 import { expect, onTestFinished, test } from "vitest";
 import { FailureDetector } from "../../src/cluster/control/gossip/failure-detector.js";
+import { NODE_STATUS } from "../../src/cluster/control/report-calls.js";
 import { silentLogger } from "../../src/model/logger.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { MapSource } from "../../src/model/map/map-source.js";
@@ -17,9 +18,21 @@ import { OPTIONS } from "./swim-network.js";
 const ECHO = peerCall(2, "read", "plain", BYTES, BYTES);
 const MIB = 1024 * 1024;
 const NOTHING = new Uint8Array(0);
+const REPORT = Buffer.from(
+  JSON.stringify({
+    version: "0.1.0",
+    wallMs: 0,
+    epoch: 1,
+    hasAskerLeft: false,
+    balancer: "",
+    divergent: [],
+    fullKeyspaces: [],
+    shards: [],
+  }),
+);
 
 /** Runs before each write to a stream, and may delay it or make it fail. */
-type BeforeWrite = (from: number, bytes: number) => Promise<void> | undefined;
+type BeforeWrite = (from: number, bytes: number, to: number) => Promise<void> | undefined;
 
 async function startCluster(size: number) {
   const network = new MemoryNetwork();
@@ -35,7 +48,7 @@ async function startCluster(size: number) {
       const stream = await openStream(to, header);
       const write = stream.write.bind(stream);
       stream.write = async (chunk) => {
-        await faults.beforeWrite?.(self, chunk.length);
+        await faults.beforeWrite?.(self, chunk.length, to);
         await write(chunk);
       };
       return stream;
@@ -46,6 +59,7 @@ async function startCluster(size: number) {
     const map = new MapSource({ epoch: 1, featureLevel: 5, nodes } as unknown as ClusterMap);
     const onAvoidance = () => void avoiding.add(self);
     const leading = { lateMs: 500, leadsAllShards: () => false, onAvoidance };
+    calls.serve({ ...NODE_STATUS, answer: BYTES }, () => REPORT);
     new FailureDetector({ ...shared, ...leading, self, map, calls }, OPTIONS).start();
     for (const peer of numbers) if (peer !== self) calls.transport.setPeer(toNodeId(peer), "");
     const ignore = () => undefined;
@@ -86,6 +100,13 @@ test("slow links still make a node remote", async () => {
   faults.beforeWrite = (from) => (from === 1 ? sleep(clock, 800) : undefined);
   await run(8);
   expect([...avoiding]).toEqual([1]);
+});
+
+test("both ends of one slow link avoid leading, and the third node does not", async () => {
+  const { clock, faults, avoiding, run } = await startCluster(3);
+  faults.beforeWrite = (from, _bytes, to) => (from + to === 3 ? sleep(clock, 400) : undefined);
+  await run(8);
+  expect(avoiding).toEqual(new Set([1, 2]));
 });
 
 test("in a large cluster, one lost probe is no broken link", async () => {

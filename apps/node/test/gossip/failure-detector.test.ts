@@ -41,7 +41,7 @@ function clusterAt(featureLevel: number) {
     const silent = new Set<number>();
     const calls: ConstructorParameters<typeof FailureDetector>[0]["calls"] = {
       ...fakePeers({
-        serve: (_method, handler) => void handlers.set(self, handler),
+        serve: (method, handler) => void (method === "gossip" && handlers.set(self, handler)),
         call: async (to, method, body, scope) => {
           methods.add(method);
           const handler = handlers.get(to);
@@ -99,7 +99,8 @@ test("a node with a broken link avoids leading, unless it leads all shards", asy
   expect(detector.remoteness.avoidsLeading).toBe(false);
   link.leadsAllShards = false;
   await run(1);
-  expect(detector.remoteness).toMatchObject({ avoidsLeading: true, isRemote: false });
+  expect(detector.remoteness.avoidsLeading).toBe(true);
+  expect([2, 3].map((peer) => detector.isLinkBroken(peer))).toEqual([true, false]);
   link.isBroken = false;
   await run(35);
   expect(detector.remoteness.avoidsLeading).toBe(false);
@@ -111,6 +112,7 @@ test("a peer that is down is no broken link", async () => {
   handlers.delete(2);
   await run(10);
   expect(detector.statusOf(2)?.health).toBe("dead");
+  expect(detector.isLinkBroken(2)).toBe(false);
   expect(detector.remoteness.avoidsLeading).toBe(false);
 });
 

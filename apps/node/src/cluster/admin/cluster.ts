@@ -11,6 +11,7 @@ import type { Balancer } from "../balancer/balancer.js";
 import type { FailureDetector } from "../control/gossip/failure-detector.js";
 import type { KeyMemory } from "../control/key-memory.js";
 import type { LeaderReporter } from "../control/leader-report.js";
+import type { Starvation } from "../control/starvation.js";
 import type { TransactionReporter } from "../control/transaction-report.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
@@ -22,6 +23,7 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly detector: FailureDetector;
+  readonly starvation: Starvation;
   readonly keyMemory: KeyMemory;
   readonly memory: MemoryGovernor;
   readonly quotas: Quotas;

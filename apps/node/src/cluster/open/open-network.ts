@@ -22,12 +22,18 @@ import type { ClusterSetup } from "./setup.js";
 export interface Network
   extends Pick<
     Cluster,
-    "self" | "calls" | "clock" | "clusterClock" | "wallClocks" | "detector" | "addresses"
+    | "self"
+    | "calls"
+    | "clock"
+    | "clusterClock"
+    | "wallClocks"
+    | "detector"
+    | "addresses"
+    | "starvation"
   > {
   readonly map: MapSource;
   readonly forks: Forks;
   readonly finder: PeerFinder;
-  readonly starvation: Starvation;
   /** How long the latest sync of the Raft log took. */
   readonly latestSync: { ms: number };
   readonly placement: Settings["leaderPlacement"];
@@ -79,7 +85,7 @@ export async function openNetwork(
     groups().filter(({ id, role }) => id !== META_GROUP && role === "leader").length >=
     map.current.shards.length;
   const detector = new FailureDetector(
-    { ...probing, lateMs: settings.electionTimeout, leadsAllShards, onAvoidance: setRemote },
+    { ...probing, lateMs: settings.electionTimeout / 2, leadsAllShards, onAvoidance: setRemote },
     probeTimingOf(settings),
   );
   const placement = settings.leaderPlacement;

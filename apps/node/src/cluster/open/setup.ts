@@ -65,7 +65,10 @@ export interface ClusterSetup {
 }
 
 /** The components that exist before the Raft host starts. */
-export type PeerServices = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "clock"> &
+export type PeerServices = Pick<
+  Cluster,
+  "calls" | "replicas" | "map" | "self" | "clock" | "detector"
+> &
   OpenQuorum & {
     readonly forks: Pick<Forks, "has">;
     readonly latestSync: { readonly ms: number };

@@ -1,5 +1,6 @@
 /** Runs the SWIM failure detector (`swim.ts`) over peer calls. It needs no leader. */
 import type { Random } from "@titan/platform";
+import { flag, list, struct, varint } from "../../../model/layout.js";
 import type { Logger } from "../../../model/logger.js";
 import { type ClusterMap, nodeOf, presentNodes } from "../../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
@@ -9,8 +10,8 @@ import { EMPTY_BODY, json, peerCall } from "../../../peer/peer-call.js";
 import type { PeerNetwork } from "../../../peer/peer-network.js";
 import { NODE_STATUS } from "../report-calls.js";
 import { type Message, messageSchema, refutationOf } from "./messages.js";
-import { Remoteness, type RemotenessDeps } from "./remoteness.js";
-import { type Health, Swim, type SwimOptions } from "./swim.js";
+import { Remoteness, type RemotenessDeps, SAMPLE } from "./remoteness.js";
+import { type Health, type MemberView, Swim, type SwimOptions } from "./swim.js";
 
 interface FailureDetectorDeps
   extends Pick<RemotenessDeps, "lateMs" | "leadsAllShards" | "onAvoidance"> {
@@ -35,6 +36,8 @@ const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MES
   encode: (response) => (response === undefined ? EMPTY_BODY.encode() : MESSAGE.encode(response)),
   decode: (body) => (body.length === 0 ? undefined : MESSAGE.decode(body)),
 });
+const WITNESS = struct({ withinMs: varint, peers: list(varint, 1) });
+const REACHES_ANY = peerCall(84, "reachesAny", "plain", WITNESS, flag);
 
 export class FailureDetector {
   readonly remoteness: Remoteness;
@@ -55,13 +58,14 @@ export class FailureDetector {
     this.#callTimeoutMs = options.suspicionTimeoutMs;
     this.remoteness = new Remoteness({
       ...deps,
-      pingAll: () => [...this.#swim.peers.keys()].map((peer) => this.#ping(peer)),
+      pingAll: () => new Map([...this.#swim.peers.keys()].map((peer) => [peer, this.#ping(peer)])),
+      reachesAny: (witness, peers, withinMs) =>
+        deps.calls
+          .call(witness, REACHES_ANY, { peers, withinMs }, { timeoutMs: this.#callTimeoutMs })
+          .catch(() => undefined),
       lastHeardMs: (peer) => deps.calls.lastHeardMs(peer),
       movedBytes: () => deps.calls.stats.movedBytes,
-      hasBrokenLink: () =>
-        [...this.#swim.peers.values()].some(
-          ({ health, silentSinceMs }) => health === "alive" && silentSinceMs !== undefined,
-        ),
+      hasBrokenLink: () => [...this.#swim.peers.values()].some(answersOnlyIndirectly),
       onAvoidance: (avoidsLeading) => {
         if (avoidsLeading) deps.logger.warn({}, AVOIDS_LEADING);
         else deps.logger.info({}, "the links to the peers work again");
@@ -75,6 +79,12 @@ export class FailureDetector {
       // show it yet.
       this.#canGossip = true;
       return this.#receive(from, message);
+    });
+    deps.calls.serve(REACHES_ANY, async ({ peers, withinMs }) => {
+      const pings = peers
+        .slice(0, SAMPLE)
+        .map((peer) => this.#ping(peer, Math.min(withinMs, this.#callTimeoutMs)));
+      return (await Promise.all(pings)).includes(true);
     });
   }
 
@@ -124,6 +134,12 @@ export class FailureDetector {
     return silences;
   }
 
+  /** Whether a peer answers only through other nodes, and that has been confirmed. */
+  isLinkBroken(node: number): boolean {
+    const peer = this.#swim.peers.get(node);
+    return peer !== undefined && answersOnlyIndirectly(peer) && this.remoteness.repelsClients;
+  }
+
   #elapsedSince(atMs: number | undefined): number | undefined {
     if (atMs === undefined) return undefined;
     return Math.max(0, Math.floor(this.#deps.clock.monotonicMs() - atMs));
@@ -166,9 +182,8 @@ export class FailureDetector {
   }
 
   /** Makes a cheap call that all releases serve. @returns whether the peer has answered */
-  #ping(to: number): Promise<boolean> {
-    const scope = { timeoutMs: this.#callTimeoutMs };
-    return this.#deps.calls.call(to, NODE_STATUS, { kind: "clock" }, scope).then(
+  #ping(to: number, timeoutMs = this.#callTimeoutMs): Promise<boolean> {
+    return this.#deps.calls.call(to, NODE_STATUS, { kind: "clock" }, { timeoutMs }).then(
       () => true,
       () => false,
     );
@@ -183,4 +198,8 @@ export class FailureDetector {
     await calls.call(to, NODE_STATUS, { kind: "clock" }, scope);
     return { type: "ack", subject: refutationOf(message.subject), news: [] };
   }
+}
+
+function answersOnlyIndirectly({ health, silentSinceMs }: Readonly<MemberView>): boolean {
+  return health === "alive" && silentSinceMs !== undefined;
 }

@@ -6,8 +6,11 @@ import { Remoteness } from "./remoteness.js";
 /** A round trip in milliseconds, or a peer that refuses connections. */
 type Peer = number | "down";
 
-/** A node that probes its peers in turn, one a second. */
-function nodeWith(peers: Peer[]) {
+/**
+ * A node that probes its peers in turn, one a second.
+ * @param between the round trip between two peers
+ */
+function nodeWith(peers: Peer[], between = (_witness: number, _peer: number): number => 1) {
   const clock = new ManualClock();
   const heardMs = peers.map(() => -Infinity);
   const changes: boolean[] = [];
@@ -24,8 +27,10 @@ function nodeWith(peers: Peer[]) {
     lateMs: 500,
     pingAll: () => {
       counts.surveys += 1;
-      return peers.map((_, peer) => ping(peer));
+      return new Map(peers.map((_, peer) => [peer, ping(peer)]));
     },
+    reachesAny: async (witness, others, withinMs) =>
+      (await ping(witness)) ? others.some((peer) => between(witness, peer) <= withinMs) : undefined,
     lastHeardMs: (peer) => heardMs[peer] ?? -Infinity,
     movedBytes: () => 0,
     hasBrokenLink: () => false,
@@ -46,12 +51,12 @@ function nodeWith(peers: Peer[]) {
 test("a node to which most peers are late is remote, and avoids leading for 30 s more", async () => {
   const peers = [1_200, 1_200];
   const { remoteness, changes, run } = nodeWith(peers);
-  await run(2);
-  expect([remoteness.isRemote, changes]).toEqual([true, [true]]);
+  await run(4);
+  expect([remoteness.repelsClients, changes]).toEqual([true, [true]]);
   peers.fill(1);
   await run(28);
-  expect([remoteness.isRemote, changes]).toEqual([false, [true]]);
-  await run(4);
+  expect([remoteness.repelsClients, changes]).toEqual([false, [true]]);
+  await run(5);
   expect(changes).toEqual([true, false]);
 });
 
@@ -64,12 +69,25 @@ test.each<[string, Peer[]]>([
   expect([changes, counts.surveys]).toEqual([[], 0]);
 });
 
-test.each<[string, Peer[]]>([
-  ["one late peer", [1_200, 1]],
-  ["a late peer and one that is down", [1_200, "down"]],
-  ["a cluster with two distant halves", [1_200, 1_200, 1]],
-])("%s does not make a node remote", async (_, peers) => {
-  const { changes, counts, run } = nodeWith(peers);
+test("a node is remote if its witnesses are too late to answer", async () => {
+  const { changes, run } = nodeWith([4_000, 4_000], () => 4_000);
+  await run(8);
+  expect(changes).toEqual([true]);
+});
+
+test("a late link with a quick detour makes a node avoid leading", async () => {
+  const { changes, run } = nodeWith([1_200, 1]);
+  await run(5);
+  expect(changes).toEqual([true]);
+});
+
+test.each<[string, Peer[], string[]]>([
+  ["one remote peer", [1_200, 1], ["there", "here"]],
+  ["a late peer and one that is down", [1_200, "down"], ["here", "here"]],
+  ["a cluster with two distant halves", [1_200, 1_200, 1], ["there", "there", "here"]],
+  ["a cluster whose nodes are all far apart", [700, 700], ["east", "west"]],
+])("%s does not make a node avoid leading", async (_, peers, places) => {
+  const { changes, counts, run } = nodeWith(peers, (a, b) => (places[a] === places[b] ? 1 : 700));
   await run(20);
   expect(counts.surveys).toBeGreaterThan(0);
   expect(changes).toEqual([]);

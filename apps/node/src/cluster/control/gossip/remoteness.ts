@@ -1,14 +1,20 @@
 /**
- * Tells whether this node is *remote*: most of the running nodes take longer than an election timeout
- * to answer it. Raft lets such a node keep leading, since its heartbeats arrive steadily, although
- * every call then waits for several round trips.
+ * Tells whether this node has links that are much worse than those of its peers. Raft lets such a node
+ * keep leading, since its heartbeats arrive steadily, although every call then waits for several round
+ * trips.
+ *
+ * - The node is *remote* if most of the running nodes answer it late. It then avoids leading.
+ * - A link is *bad* if it is broken, or if it is late while a detour is quick. Both ends then avoid
+ *   leading, unless one leads all shards, because snapshots and transactions need the leaders of
+ *   different shards to reach each other.
  *
  * One late answer may be a pause or the end of an outage. So it only starts a *survey*, in which all
  * peers are pinged at once. A peer that is merely silent starts none. Pings queue behind other calls,
- * so a node that moves much data is never remote.
+ * so lateness does not count at a node that moves much data.
  *
- * A remote node avoids leading. So does one with a broken link, unless it leads all shards, because
- * snapshots and transactions need the leaders of different shards to reach each other.
+ * A survey then asks other nodes, the *witnesses*, whether they reach the late peers quickly. If they
+ * do not, the cluster is spread over distant places, or the peer is remote itself, and this node would
+ * gain nothing by giving up its leaders.
  */
 import { within } from "@titan/platform";
 import type { Timers } from "../../../model/waiting.js";
@@ -18,7 +24,16 @@ export interface RemotenessDeps {
   /** The longest round trip that is not late. */
   readonly lateMs: number;
   /** Pings all peers. Each promise tells whether its peer has answered, and never rejects. */
-  readonly pingAll: () => readonly Promise<boolean>[];
+  readonly pingAll: () => ReadonlyMap<number, Promise<boolean>>;
+  /**
+   * Asks a witness whether any of `peers` answers it within `withinMs`. The result is undefined if the
+   * witness does not say.
+   */
+  readonly reachesAny: (
+    witness: number,
+    peers: readonly number[],
+    withinMs: number,
+  ) => Promise<boolean | undefined>;
   readonly lastHeardMs: (peer: number) => number;
   /** The bytes of all calls and answers so far, in both directions. */
   readonly movedBytes: () => number;
@@ -31,26 +46,39 @@ export interface RemotenessDeps {
 
 /** How long a node avoids leading after the cause has gone, so that leaders do not move back and forth. */
 const MEMORY_MS = 30_000;
-/** A link is broken after this many ticks. A peer that has just started may reach others first. */
-const BROKEN_TICKS = 3;
+/** The same for clients, which can return to a node at little cost. */
+const CLIENT_MEMORY_MS = 3_000;
+/** A link is bad after this many ticks. A peer that has just started may reach others first. */
+const BAD_TICKS = 3;
+/** A survey asks at most this many witnesses, about at most this many peers. */
+export const SAMPLE = 3;
+/** The longest round trip that is quick, and the time for the witnesses, as multiples of `lateMs`. */
+const QUICK = 1 / 5;
+const TESTIMONY = 4;
 /** This many bytes within this many ticks can explain late answers. */
 const BULK = { bytes: 1024 * 1024, ticks: 10 };
 
 export class Remoteness {
-  /** The result of the latest survey. */
-  isRemote = false;
   avoidsLeading = false;
   readonly #deps: RemotenessDeps;
   /** The exchanges in progress that have not started a survey. Their timeout bounds the set. */
   readonly #exchanges = new Set<{ readonly peer: number; readonly dueMs: number }>();
   /** The value of `movedBytes` at each of the latest ticks, oldest first. */
   readonly #movedBytes: number[] = [];
-  #avoidUntilMs = -Infinity;
-  #brokenTicks = 0;
+  /** The result of the latest survey. */
+  #finding: "remote" | "late link" | undefined;
+  /** When this node last had a cause to avoid leading. */
+  #causeMs = -Infinity;
+  #badTicks = 0;
   #isSurveying = false;
 
   constructor(deps: RemotenessDeps) {
     this.#deps = deps;
+  }
+
+  /** Whether clients are better served by other nodes. */
+  get repelsClients(): boolean {
+    return this.#deps.clock.monotonicMs() < this.#causeMs + CLIENT_MEMORY_MS;
   }
 
   /** Begins to time an exchange. @returns a function to call when it has ended */
@@ -66,12 +94,12 @@ export class Remoteness {
   tick(): void {
     const { clock, hasBrokenLink, leadsAllShards, movedBytes, pingAll } = this.#deps;
     if (this.#movedBytes.push(movedBytes()) > BULK.ticks) this.#movedBytes.shift();
-    this.#brokenTicks = hasBrokenLink() ? this.#brokenTicks + 1 : 0;
+    this.#badTicks = hasBrokenLink() || this.#finding === "late link" ? this.#badTicks + 1 : 0;
     // One probe may have been lost, and in a large cluster the next is many seconds away.
-    if (this.#brokenTicks === 1) void Promise.all(pingAll());
-    if (this.#brokenTicks >= BROKEN_TICKS && !leadsAllShards()) this.#avoid(true);
-    if (this.isRemote) void this.#survey();
-    else if (clock.monotonicMs() >= this.#avoidUntilMs) this.#avoid(false);
+    if (this.#badTicks === 1 && this.#finding === undefined) void Promise.all(pingAll().values());
+    if (this.#badTicks >= BAD_TICKS && !leadsAllShards()) this.#avoid(true);
+    if (this.#finding !== undefined) void this.#survey();
+    if (clock.monotonicMs() >= this.#causeMs + MEMORY_MS) this.#avoid(false);
     this.#checkExchanges();
   }
 
@@ -86,27 +114,50 @@ export class Remoteness {
   async #survey(): Promise<void> {
     if (this.#isSurveying) return;
     this.#isSurveying = true;
-    const { clock, lateMs, movedBytes, pingAll } = this.#deps;
+    const { timely, late } = await this.#timePeers();
+    const isBusy = this.#deps.movedBytes() - (this.#movedBytes[0] ?? 0) >= BULK.bytes;
+    if (isBusy || late.length === 0) this.#finding = undefined;
+    // This node counts as timely.
+    else if (late.length > timely.length + 1) {
+      // Witnesses that are too late to say anything show that this node is remote.
+      this.#finding = (await this.#askWitnesses(late, late)) === false ? undefined : "remote";
+    } else this.#finding = (await this.#askWitnesses(timely, late)) ? "late link" : undefined;
+    this.#isSurveying = false;
+    if (this.#finding === "remote") this.#avoid(true);
+  }
+
+  /** Pings all peers. One that is down is neither timely nor late. */
+  async #timePeers(): Promise<{ timely: number[]; late: number[] }> {
+    const { clock, lateMs, pingAll } = this.#deps;
     const pings = pingAll();
-    // This node counts as timely, and a peer that is down as neither.
-    let timely = 1;
-    let late = pings.length;
-    const count = async (ping: Promise<boolean>): Promise<void> => {
-      if (await ping) timely += 1;
-      late -= 1;
-    };
-    const ended = Promise.all(pings.map(count));
+    const timely: number[] = [];
+    const late = new Set(pings.keys());
+    const ended = Promise.all(
+      [...pings].map(async ([peer, ping]) => {
+        if (await ping) timely.push(peer);
+        late.delete(peer);
+      }),
+    );
     // The second timer lets a process that was stalled read its sockets.
     await within(clock, lateMs / 2, ended);
     await within(clock, lateMs / 2, ended);
-    this.#isSurveying = false;
-    const isBusy = movedBytes() - (this.#movedBytes[0] ?? 0) >= BULK.bytes;
-    this.isRemote = late > timely && !isBusy;
-    if (this.isRemote) this.#avoid(true);
+    return { timely: [...timely], late: [...late] };
+  }
+
+  /** @returns whether a witness reaches one of the peers quickly, or undefined if none has said */
+  async #askWitnesses(witnesses: number[], peers: number[]): Promise<boolean | undefined> {
+    const { clock, lateMs, reachesAny } = this.#deps;
+    const answers = new Set<boolean | undefined>();
+    const asked = witnesses.slice(0, SAMPLE).map(async (witness) => {
+      const others = peers.filter((peer) => peer !== witness).slice(0, SAMPLE);
+      answers.add(await reachesAny(witness, others, Math.ceil(QUICK * lateMs)));
+    });
+    await within(clock, TESTIMONY * lateMs, Promise.all(asked));
+    return [true, false].find((answer) => answers.has(answer));
   }
 
   #avoid(avoidsLeading: boolean): void {
-    if (avoidsLeading) this.#avoidUntilMs = this.#deps.clock.monotonicMs() + MEMORY_MS;
+    if (avoidsLeading) this.#causeMs = this.#deps.clock.monotonicMs();
     if (avoidsLeading === this.avoidsLeading) return;
     this.avoidsLeading = avoidsLeading;
     this.#deps.onAvoidance(avoidsLeading);

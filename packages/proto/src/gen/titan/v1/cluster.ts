@@ -619,7 +619,7 @@ export interface ClusterSite {
 export interface ClusterHealth {
   /** The `grpc_addr` of each node that is suspect or dead. */
   failed: string[];
-  /** Whether the responding node lacks contact with a majority of the nodes. */
+  /** Whether the responding node is cut off, poorly connected or starved. */
   cutOff: boolean;
 }
 
