@@ -1,4 +1,5 @@
 /** The process whose instructions are counted. Its argument is a {@link Job}. */
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import type { openCollection } from "@titan/collections";
 import { importFrom } from "../checkout.js";
@@ -14,6 +15,7 @@ export interface Job extends CallRow {
 
 /** The time that passes in each call on a store. */
 const CALL_MS = 0.01;
+const WARM_UP_PARTS = 4;
 
 const job = JSON.parse(process.argv[2] ?? "") as Job;
 let sequence = 0;
@@ -24,7 +26,10 @@ async function makeCalls(db: Database, open: typeof openCollection): Promise<voi
   const repeat = async (count: number): Promise<void> => {
     for (const end = sequence + count; sequence < end; sequence += 1) await call(data, sequence);
   };
-  await repeat(job.warmUpCalls);
+  // V8 would discard optimized code just as counting begins if `repeat` had started only once, or
+  // if the child process that switches counting on were the first.
+  execFileSync("callgrind_control", ["--version"], { stdio: "pipe" });
+  while (sequence < job.warmUpCalls) await repeat(job.calls / WARM_UP_PARTS);
   await counted(() => repeat(job.calls));
 }
 
