@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { defineConfig } from "tsup";
-import { compact } from "../../scripts/build/compact-output.js";
+import { COMPACT } from "../../scripts/build/compact-output.js";
+import { constants } from "../../scripts/build/constants.js";
 import { licenseNotices } from "../../scripts/build/license-notices.js";
 import { builtIns } from "./built-ins.config.js";
 
@@ -29,7 +30,7 @@ export default defineConfig([
     format: "esm",
     clean: ["!**/*.cjs"],
     onSuccess: writeNotices,
-    ...builtIns("esm"),
+    ...builtIns("esm", constants()),
   },
   // Entry points share one copy of the store. With `treeshake`, Rollup converts the chunks to
   // CommonJS; tsup's other converter also rewrites class fields and `?.` into slower code.
@@ -40,6 +41,6 @@ export default defineConfig([
     treeshake: "safest",
     clean: ["!**/*.js"],
     plugins: [{ name: "require-chunks", renderChunk: (code) => ({ code: withoutImport(code) }) }],
-    ...builtIns("cjs", compact),
+    ...builtIns("cjs", constants(COMPACT)),
   },
 ]);

@@ -1,4 +1,5 @@
 import { defineConfig, type Options } from "tsup";
+import { constants } from "../../scripts/build/constants.js";
 
 /** The queue imports `CollectionError` from the main entry point, so that there is only one such class. */
 function queueBuild(format: "esm" | "cjs", main: string): Options {
@@ -23,7 +24,12 @@ function queueBuild(format: "esm" | "cjs", main: string): Options {
 
 // The builds share no chunks, so the main entry point is one file without imports. They run at once.
 export default defineConfig([
-  { entry: ["src/index.ts"], format: ["esm", "cjs"], clean: ["!queue/**"] },
+  {
+    entry: ["src/index.ts"],
+    format: ["esm", "cjs"],
+    clean: ["!queue/**"],
+    esbuildPlugins: [constants()],
+  },
   queueBuild("esm", "../index.js"),
   queueBuild("cjs", "../index.cjs"),
 ]);

@@ -4,7 +4,7 @@ import type { Options } from "tsup";
 type Plugin = NonNullable<Options["esbuildPlugins"]>[number];
 
 /** Names stay for stack traces, and lines are short because Node.js prints the one that threw. */
-const COMPACT = { minifyWhitespace: true, lineLimit: 120 };
+export const COMPACT = { minifyWhitespace: true, lineLimit: 120 };
 
 /** Removes whitespace and comments, including the annotations that help a bundler drop code. */
 export const compact: Plugin = {
