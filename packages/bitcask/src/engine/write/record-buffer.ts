@@ -197,7 +197,7 @@ export class RecordBuffer {
       if (seen < 0x80) return at + input.length;
     }
     checkText(input, what);
-    return at + bytes.write(input, at, maxEncodedBytes(input), "utf8");
+    return at + bytes.write(input, at, maxEncodedBytes(input));
   }
 
   #reserve(bytes: number): void {

@@ -91,7 +91,7 @@ export class WriteBacklog {
 
   /** The commit group of the latest call, unless all calls have been answered. */
   get lastGroup(): CommitGroup | undefined {
-    return this.newestFirst().next().value?.group;
+    return this.#segments.findLast(({ groups, answered }) => answered < groups.length)?.lastGroup;
   }
 
   /** The segment that the latest call went to, unless that call was refused. */
