@@ -1,5 +1,7 @@
 /** Adapts the coding of a store or a view to transactions, and checks the sizes of keys and values. */
 
+// The global `Buffer` is a getter, which would run for each key.
+import { Buffer } from "node:buffer";
 import { AFTER_ALL_KEYS, type TextCoding, type TransactionCoding } from "@titan/kv-common";
 import { checkValue, isWellFormed, keyBytes, valueBytes } from "../../model/bytes.js";
 import { type Coding, createCoding } from "../../model/coding.js";

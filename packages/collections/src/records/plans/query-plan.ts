@@ -119,10 +119,8 @@ export function planQuery(
     );
   }
   if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
-  for (const name of ["filter", "onError"] as const) {
-    if (query[name] !== undefined && typeof query[name] !== "function")
-      throw new TypeError(`${name} must be a function`);
-  }
+  checkFunction(filter, "filter");
+  checkFunction(onError, "onError");
   const isCount = Number.isSafeInteger(limit) && (limit as number) > 0;
   if (limit !== undefined && limit !== Number.POSITIVE_INFINITY && !isCount) {
     throw new RangeError(`limit must be a positive integer, not ${kindOf(limit)}`);
@@ -149,6 +147,11 @@ export function planQuery(
     isLookup: call === "get()",
     excludesDefaults: false,
   };
+}
+
+function checkFunction(given: unknown, name: string): void {
+  if (given !== undefined && typeof given !== "function")
+    throw new TypeError(`${name} must be a function`);
 }
 
 function inStoredForm({ toStored }: QueryTarget, query: AnyQuery): AnyQuery {
