@@ -28,8 +28,9 @@ async function assignedIn(code: string, esbuild: Esbuild): Promise<Set<string>> 
 export function constants(finish?: TransformOptions): Plugin {
   return {
     name: "constants",
-    setup({ onEnd, esbuild }) {
-      onEnd(async ({ outputFiles = [] }) => {
+    setup(build) {
+      const { esbuild } = build;
+      build.onEnd(async ({ outputFiles = [] }) => {
         for (const file of outputFiles) {
           const code = withConstants(file.text, await assignedIn(file.text, esbuild));
           // With this setting, an assignment that was missed fails the build.
