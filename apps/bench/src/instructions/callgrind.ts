@@ -1,6 +1,7 @@
 /** Counts the machine instructions of a Node.js process with valgrind's callgrind. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { adopt } from "../processes.js";
@@ -21,6 +22,8 @@ export const UNOPTIMIZED: readonly string[] = ["--no-opt", "--no-maglev"];
 
 /** In a long-running program, the optimizer's own work is negligible, and on another thread. */
 const UNCOUNTED = "v8::internal::Compiler::CompileOptimized*";
+/** No flag prevents the full collection that V8 starts after 64 MiB of new buffers. */
+const FULL_COLLECTION = "v8::internal::Heap::MarkCompact(";
 
 export interface Counting {
   /** Whether all of the process counts, and not only what it passes to {@link counted}. */
@@ -48,6 +51,10 @@ export async function countInstructions(args: readonly string[], how: Counting):
   const [report, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
   const total = new RegExp(`^==${child.pid}== Collected : (\\d+)$`, "m").exec(report)?.[1];
   if (code !== 0 || total === undefined) throw new Error(`the counted process failed:\n${report}`);
+  const profile = readFileSync(join(how.directory, `callgrind.${child.pid}`), "latin1");
+  if (!how.isWhole && profile.includes(FULL_COLLECTION)) {
+    console.error("warning: the next count is too high, because it includes a full collection");
+  }
   return Number(total);
 }
 

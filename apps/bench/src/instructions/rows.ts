@@ -97,6 +97,7 @@ export const CALL_ROWS: Readonly<Record<string, CallRow>> = {
   "cluster-put": { place: "cluster", call: "put", calls: 1_000 },
   "cluster-listing": { place: "cluster", call: "listing", calls: 500 },
   "cluster-page": { place: "cluster", call: "page", calls: 1_000 },
-  "cluster-insert": { place: "cluster", call: "insert", calls: 1_000 },
+  // With more calls, the simulated disks' buffers would cause a full collection during the count.
+  "cluster-insert": { place: "cluster", call: "insert", calls: 800 },
   "cluster-checkout": { place: "cluster", call: "checkout", calls: 500 },
 };

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import type { TitanClient } from "@titan/client";
 import type { openCollection } from "@titan/collections";
 import type { Machine, Process, World } from "@titan/testkit/world";
+import { ROOT } from "../checkout.js";
 import type { Database } from "./rows.js";
 
 /** What is used of `apps/sim`, which is loaded from the checkout and so cannot be imported. */
@@ -24,6 +25,7 @@ interface Product {
 
 interface Cluster {
   readonly world: World;
+  readonly replicas: object;
   readonly nodes: readonly { readonly address: string; readonly machine: Machine }[];
   found(): void;
 }
@@ -33,6 +35,8 @@ interface Application {
   readonly isBusy: boolean;
   run(task: () => Promise<void>): void;
 }
+
+type Clock = Process["ports"]["clock"];
 
 interface Loader {
   onLoad(files: { filter: RegExp }, load: (file: { path: string }) => object): void;
@@ -72,7 +76,7 @@ function fixHashes(loader: Loader): void {
  */
 export async function bundleSimulator(checkout: string, directory: string): Promise<void> {
   const folder = join(checkout, "apps", "sim");
-  const esbuild = createRequire(join(folder, "package.json"))("esbuild") as {
+  const esbuild = createRequire(join(ROOT, "apps", "sim", "package.json"))("esbuild") as {
     build(options: object): Promise<unknown>;
   };
   const tsconfig = join(folder, "tsconfig.sources.json");
@@ -101,6 +105,22 @@ export async function bundleSimulator(checkout: string, directory: string): Prom
   });
 }
 
+/**
+ * The simulator keeps the callback of a cancelled timer until it is due, which Node.js does not. The
+ * garbage collector would then have to copy every call that has ended.
+ */
+function releasingTimers(clock: Clock): Clock {
+  const schedule: Clock["schedule"] = (delayMs, callback) => {
+    const timer: { callback?: (() => void) | undefined } = { callback };
+    const cancel = clock.schedule(delayMs, () => timer.callback?.());
+    return () => {
+      timer.callback = undefined;
+      cancel();
+    };
+  };
+  return { ...clock, schedule };
+}
+
 /** Runs `work` as a client of a new cluster, from the bundles in `directory`. */
 export async function inCluster(
   directory: string,
@@ -110,7 +130,8 @@ export async function inCluster(
   const product = simulator.loadRelease(join(directory, PRODUCT));
   const cluster = new simulator.SimCluster(PLAN, { checkout: product });
   const { world } = cluster;
-  // The simulator's random delays and its history would count, too.
+  // The simulator's comparison of replicas, its history and its random delays would count, too.
+  Object.assign(cluster.replicas, { watch: () => undefined });
   Object.assign(world, { note: () => undefined });
   Object.assign(world.network, {
     carry: (_link: unknown, _to: unknown, arrive: () => void) => world.after(LATENCY_MS, arrive),
@@ -121,13 +142,12 @@ export async function inCluster(
     await world.sleep(SETTLED_MS);
     const application = new simulator.SimClient(cluster, "client");
     const { clock, random } = application.process.ports;
+    const ports = { clock: releasingTimers(clock), random };
     const options = {
       endpoints: cluster.nodes.map(({ address }) => address),
       values: "json",
     } as const;
-    application.run(() =>
-      work(new product.TitanClient(options, { clock, random }), product.openCollection),
-    );
+    application.run(() => work(new product.TitanClient(options, ports), product.openCollection));
     while (application.isBusy) await world.sleep(100);
   });
   if (world.violation !== undefined) throw new Error(world.violation.message);
