@@ -9,7 +9,7 @@ export {
 } from "./any-realm.js";
 export { bindContext, captureContext, type InContext } from "./async-context.js";
 export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./backoff.js";
-export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
+export { ByteReader, ByteWriter, MalformedBytes, writeU32 } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { findDisplacement } from "./directory/directory-watch.js";

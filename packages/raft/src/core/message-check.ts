@@ -22,8 +22,9 @@ const ENTRY_TYPES: ReadonlySet<string> = new Set<EntryType>([
 
 /** What is wrong with `message` as one addressed to `self`; undefined when nothing is. */
 export function whatIsWrong(message: PeerMessage, self: NodeId): string | undefined {
-  if (message.to !== self) return "addressed to another node";
-  if (!isCount(message.from) || message.from === 0) return "invalid sender";
+  const { from, to } = message;
+  if (to !== self) return "addressed to another node";
+  if (!isCount(from) || from === 0) return "invalid sender";
   if ("term" in message && !isCount(message.term)) return "invalid term";
   switch (message.type) {
     case "vote-request":

@@ -161,11 +161,13 @@ export type Message = PeerMessage | StorageMessage;
 export type MessageType = Message["type"];
 
 export function isStorageMessage(message: Message): message is StorageMessage {
-  return message.type === "append-done" || message.type === "apply-done";
+  const { type } = message;
+  return type === "append-done" || type === "apply-done";
 }
 
 export function isVoteRequest(message: PeerMessage): message is VoteRequest {
-  return message.type === "vote-request" || message.type === "pre-vote-request";
+  const { type } = message;
+  return type === "vote-request" || type === "pre-vote-request";
 }
 
 const RESPONSES: ReadonlySet<MessageType> = new Set([

@@ -148,14 +148,15 @@ export class ReadyBuilder {
    * those entries with a later leader's, and then with the original ones again. The next report, in
    * the new term, covers the entries instead.
    */
-  #responses(waiting: readonly PeerMessage[], snapshot: Snapshot | undefined): readonly Message[] {
+  #responses(waiting: Message[], snapshot: Snapshot | undefined): readonly Message[] {
     const node = this.#node;
     const hasUnstable = node.log.unstable.hasEntries;
     if (!hasUnstable && snapshot === undefined) return waiting;
     const done: Draft<AppendDone> = { type: "append-done", to: node.id, term: node.term };
     if (hasUnstable) done.last = node.log.lastPosition();
     if (snapshot !== undefined) done.snapshot = snapshot;
-    return [...waiting, done];
+    waiting.push(done);
+    return waiting;
   }
 
   #takeApply(): ApplyTask | undefined {

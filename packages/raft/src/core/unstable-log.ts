@@ -78,7 +78,7 @@ export class UnstableLog {
 
   /** Entries not yet handed out to be written. */
   nextEntries(): Entry[] {
-    return this.#entries.slice(this.#inProgress - this.#offset);
+    return this.hasNextEntries ? this.#entries.slice(this.#inProgress - this.#offset) : [];
   }
 
   get hasNextEntries(): boolean {

@@ -79,7 +79,7 @@ export class LogWriter {
   #inFlight = 0;
   #writing: Promise<void> | undefined;
   /** Resolves when the current write has ended. */
-  #answer: Promise<void> = Promise.resolve();
+  #answer: Promise<unknown> = Promise.resolve();
   /** Groups that were dropped during the current write, and whose jobs must not be retried. */
   readonly #dropped = new Set<number>();
   #writingSince = 0;
@@ -160,7 +160,7 @@ export class LogWriter {
 
   /** Resolves when the current write has ended, whatever is queued behind it. */
   settleInFlight(): Promise<void> {
-    return this.#answer;
+    return this.#answer.then(ignore, ignore);
   }
 
   /**
@@ -188,7 +188,7 @@ export class LogWriter {
     const sync = jobs.some(({ mustSync }) => mustSync);
     try {
       const answer = log.append(updates, { sync });
-      this.#answer = answer.then(ignore, ignore);
+      this.#answer = answer;
       await answer;
       onAnswer(this.pendingMs);
     } catch (error) {
@@ -197,11 +197,11 @@ export class LogWriter {
       return this.#afterFailure(error, jobs);
     }
     this.#inFlight = 0;
-    this.#dropped.clear();
+    if (this.#dropped.size > 0) this.#dropped.clear();
     this.#meter(updates, sync);
     if (this.#shortage !== "none") this.#noteRefusal(undefined);
     this.#shortage = "none";
-    this.#jobs.splice(0, count);
+    this.#jobs = this.#jobs.slice(count);
     if (updates.some(hasEntries)) this.#reportIndexRoom();
     if (this.#deferred.isDeferring && updates.some(cuts)) this.#release();
     for (const job of jobs) job.onWritten();
@@ -375,8 +375,9 @@ export class DeferredJobs {
   /** Defers `job` if it has to wait, and returns whether it did. */
   takes(job: WriteJob): boolean {
     const { update } = job;
+    if (!this.#isDeferring) return false;
     const mustWait = hasEntries(update) || this.#groups.has(update.group);
-    if (!this.#isDeferring || !mustWait || onlyCuts(update)) return false;
+    if (!mustWait || onlyCuts(update)) return false;
     this.#groups.add(update.group);
     this.#jobs.push(job);
     return true;

@@ -79,7 +79,7 @@ export class TcpConnection {
   /** Whether `onClosed` has been called. */
   #isClosed = false;
   #reason: string | undefined;
-  #flushed: (() => void)[] = [];
+  readonly #flushed: (() => void)[] = [];
 
   constructor(context: TcpContext, agreed: AgreedSocket, events: TcpConnectionEvents) {
     this.peer = agreed.peer;
@@ -114,10 +114,7 @@ export class TcpConnection {
     this.#waitingBytes += body.length + WAITING_RECORD_BYTES;
     if (this.#isFlushDue || this.#isWriting) return;
     this.#isFlushDue = true;
-    process.nextTick(() => {
-      this.#isFlushDue = false;
-      this.#flush();
-    });
+    process.nextTick(this.#onFlushDue);
   }
 
   /** Resolves once the kernel has taken all that was sent, or never will. */
@@ -251,20 +248,26 @@ export class TcpConnection {
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#isWriting = true;
-    const onWritten = (): void => {
-      this.#isWriting = false;
-      this.#flush();
-    };
     const last = pieces.pop() ?? NO_BYTES;
     if (pieces.length === 0) {
-      this.#socket.write(last, onWritten);
+      this.#socket.write(last, this.#onWritten);
       return;
     }
     this.#socket.cork();
     for (const piece of pieces) this.#socket.write(piece);
-    this.#socket.write(last, onWritten);
+    this.#socket.write(last, this.#onWritten);
     this.#socket.uncork();
   }
+
+  readonly #onFlushDue = (): void => {
+    this.#isFlushDue = false;
+    this.#flush();
+  };
+
+  readonly #onWritten = (): void => {
+    this.#isWriting = false;
+    this.#flush();
+  };
 
   #end(): void {
     if (this.isOver) return;
@@ -276,9 +279,7 @@ export class TcpConnection {
   }
 
   #releaseWaiters(): void {
-    const flushed = this.#flushed;
-    this.#flushed = [];
-    for (const resolve of flushed) resolve();
+    while (this.#flushed.length > 0) this.#flushed.shift()?.();
   }
 }
 

@@ -10,6 +10,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import { writeU32 } from "@titan/platform";
 import type { TcpFault } from "./tcp-faults.js";
 
 export const RECORD_HEADER_BYTES = 8;
@@ -51,8 +52,8 @@ export function encodeRecords(records: readonly OutgoingRecord[]): Uint8Array[] 
   let at = 0;
   for (const { kind, body } of records) {
     const head = kind * 2 ** 28 + body.length;
-    buffer.writeUInt32LE(head, at);
-    buffer.writeUInt32LE(crc32(body, head), at + 4);
+    writeU32(buffer, head, at);
+    writeU32(buffer, crc32(body, head), at + 4);
     at += RECORD_HEADER_BYTES;
     if (body.length > MAX_COPIED_BYTES) {
       pieces.push(buffer.subarray(from, at), body);
@@ -62,7 +63,7 @@ export function encodeRecords(records: readonly OutgoingRecord[]): Uint8Array[] 
       at += body.length;
     }
   }
-  if (at > from) pieces.push(buffer.subarray(from, at));
+  if (at > from) pieces.push(from === 0 ? buffer : buffer.subarray(from));
   return pieces;
 }
 
@@ -133,8 +134,10 @@ export class RecordReader {
 
   #takeHeader(chunk: Buffer, at: number): number {
     const taken = Math.min(RECORD_HEADER_BYTES - this.#headerBytes, chunk.length - at);
-    chunk.copy(this.#header, this.#headerBytes, at, at + taken);
-    this.#headerBytes += taken;
+    // For so few bytes, a loop is much faster than `copy`.
+    for (let from = at; from < at + taken; from += 1) {
+      this.#header[this.#headerBytes++] = chunk[from] as number;
+    }
     return taken;
   }
 

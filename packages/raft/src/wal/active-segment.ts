@@ -128,13 +128,15 @@ export class ActiveSegment {
 
   /** Writes encoded frames. @returns the milliseconds that it took */
   async write(encoded: Encoded): Promise<number> {
+    this.#watch.begin("write");
     try {
-      const run = () => this.#handle.write(encoded.bytes, this.#offset);
-      const elapsedMs = await this.#watch.time("write", run);
+      await this.#handle.write(encoded.bytes, this.#offset);
       this.#advance(encoded);
-      return elapsedMs;
+      return this.#watch.pendingMs;
     } catch (error) {
       throw this.#health.poison("write", this.#path(), error);
+    } finally {
+      this.#watch.end();
     }
   }
 
@@ -148,16 +150,17 @@ export class ActiveSegment {
 
   /** Writes and syncs in one step. Requires {@link ActiveSegment.canWriteDurably}. */
   async writeDurably(encoded: Encoded): Promise<number> {
+    this.#watch.begin("sync");
     try {
-      const run = () =>
-        this.#handle.writeDurably?.(encoded.bytes, this.#offset) ??
-        Promise.reject(new Error("assertion: the file can be written durably"));
-      const elapsedMs = await this.#watch.time("sync", run);
+      await (this.#handle.writeDurably?.(encoded.bytes, this.#offset) ??
+        Promise.reject(new Error("assertion: the file can be written durably")));
       this.#advance(encoded);
       this.#syncedOffset = this.#offset;
-      return elapsedMs;
+      return this.#watch.pendingMs;
     } catch (error) {
       throw this.#health.poison("sync", this.#path(), error);
+    } finally {
+      this.#watch.end();
     }
   }
 
@@ -177,12 +180,15 @@ export class ActiveSegment {
   async sync(): Promise<number> {
     if (this.isSynced) return 0;
     const offset = this.#offset;
+    this.#watch.begin("sync");
     try {
-      const elapsedMs = await this.#watch.time("sync", () => this.#handle.sync());
+      await this.#handle.sync();
       this.#syncedOffset = offset;
-      return elapsedMs;
+      return this.#watch.pendingMs;
     } catch (error) {
       throw this.#health.poison("sync", this.#path(), error);
+    } finally {
+      this.#watch.end();
     }
   }
 

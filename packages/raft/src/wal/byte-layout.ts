@@ -1,6 +1,7 @@
 /** Little-endian numbers and checksums, as the log's format uses them. */
 
 import { crc32 } from "node:zlib";
+import { writeU32 } from "@titan/platform";
 
 const TWO_TO_32 = 2 ** 32;
 
@@ -13,8 +14,8 @@ export function alignUp(bytes: number): number {
 
 /** Writes a safe integer of at least 0 in 8 bytes. */
 export function writeU64(buffer: Buffer, value: number, at: number): void {
-  buffer.writeUInt32LE(value % TWO_TO_32, at);
-  buffer.writeUInt32LE(Math.floor(value / TWO_TO_32), at + 4);
+  writeU32(buffer, value >>> 0, at);
+  writeU32(buffer, Math.floor(value / TWO_TO_32), at + 4);
 }
 
 /**
@@ -28,8 +29,8 @@ export function readU64(buffer: Buffer, at: number): number {
 
 /** Writes a safe integer in 7 bytes and `tag` in the eighth. */
 export function writeTagged(buffer: Buffer, value: number, tag: number, at: number): void {
-  buffer.writeUInt32LE(value % TWO_TO_32, at);
-  buffer.writeUInt32LE(Math.floor(value / TWO_TO_32) + tag * 2 ** 24, at + 4);
+  writeU32(buffer, value >>> 0, at);
+  writeU32(buffer, Math.floor(value / TWO_TO_32) + tag * 2 ** 24, at + 4);
 }
 
 /** Reads the 7-byte number that {@link writeTagged} wrote. */

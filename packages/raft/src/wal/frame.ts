@@ -18,6 +18,7 @@
  * the padding, and each byte is summed once.
  */
 
+import { writeU32 } from "@titan/platform";
 import { alignUp, checksum, foldChecksum, readU64, writeU64 } from "./byte-layout.js";
 import {
   decodeRecord,
@@ -69,23 +70,23 @@ export function encodeFrame(
   records: readonly WalRecord[],
   header: Omit<FrameHeader, "bodyBytes"> & { readonly salt: number },
 ): number {
-  buffer.writeUInt32LE(FRAME_MAGIC_WORD, at);
-  buffer.writeUInt32LE(frameBytes(records) - FRAME_OVERHEAD_BYTES, at + 4);
+  writeU32(buffer, FRAME_MAGIC_WORD, at);
+  writeU32(buffer, frameBytes(records) - FRAME_OVERHEAD_BYTES, at + 4);
   writeU64(buffer, header.sequence, at + 8);
-  buffer.writeUInt32LE(header.firstSegment, at + 16);
-  buffer.writeUInt32LE(header.unsyncedBytes, at + 20);
-  buffer.writeUInt32LE(header.previousDigest, at + 24);
-  buffer.writeUInt32LE(header.framesBefore, at + 28);
+  writeU32(buffer, header.firstSegment, at + 16);
+  writeU32(buffer, header.unsyncedBytes, at + 20);
+  writeU32(buffer, header.previousDigest, at + 24);
+  writeU32(buffer, header.framesBefore, at + 28);
   const crc = checksum(buffer, at, at + CRC_AT, header.salt);
-  buffer.writeUInt32LE(crc, at + CRC_AT);
+  writeU32(buffer, crc, at + CRC_AT);
   let digest = foldChecksum(0, crc);
   let position = at + FRAME_HEADER_BYTES;
   for (const record of records) {
     digest = foldChecksum(digest, encodeRecord(buffer, record, position, header.salt));
     position += recordBytes(record);
   }
-  buffer.writeUInt32LE(COMMIT_MAGIC_WORD, position);
-  buffer.writeUInt32LE(digest, position + 4);
+  writeU32(buffer, COMMIT_MAGIC_WORD, position);
+  writeU32(buffer, digest, position + 4);
   return digest;
 }
 

@@ -32,7 +32,7 @@
  *     snapshot     index, term, bytes of the data, the data, zeros up to a multiple of 8, config
  */
 
-import { ByteReader, ByteWriter, isRangeError, MalformedBytes } from "@titan/platform";
+import { ByteReader, ByteWriter, isRangeError, MalformedBytes, writeU32 } from "@titan/platform";
 import { type Entry, NO_BYTES } from "../core/entry.js";
 import { type LogPosition, type NodeId, toLogIndex, toNodeId, toTerm } from "../core/ids.js";
 import type { ConfigState } from "../core/membership.js";
@@ -107,13 +107,13 @@ export function recordBytes(record: WalRecord): number {
 export function encodeRecord(buffer: Buffer, record: WalRecord, at: number, salt: number): number {
   const bytes = payloadBytes(record);
   const digest = encodePayload(buffer, record, at + RECORD_HEADER_BYTES, bytes);
-  buffer.writeUInt32LE(bytes, at);
-  buffer.writeUInt32LE("entries" in record ? record.entries.length : 0, at + 4);
+  writeU32(buffer, bytes, at);
+  writeU32(buffer, "entries" in record ? record.entries.length : 0, at + 4);
   writeTagged(buffer, record.group, KINDS.indexOf(record.kind) + 1, at + 8);
   writeU64(buffer, recordIndex(record), at + 16);
-  buffer.writeUInt32LE(digest, at + 24);
+  writeU32(buffer, digest, at + 24);
   const crc = checksum(buffer, at, at + CRC_AT, salt);
-  buffer.writeUInt32LE(crc, at + CRC_AT);
+  writeU32(buffer, crc, at + CRC_AT);
   return crc;
 }
 

@@ -11,6 +11,7 @@ export class StallWatch {
   readonly #stallMs: number;
   readonly #observer: WalObserver;
   #since: number | undefined;
+  #cancel: (() => void) | undefined;
 
   constructor(clock: Clock, stallMs: number, observer: WalObserver) {
     this.#clock = clock;
@@ -23,40 +24,38 @@ export class StallWatch {
     return this.#since === undefined ? 0 : this.#clock.monotonicMs() - this.#since;
   }
 
-  /** @returns the milliseconds that `run` took */
-  async time(operation: WriteStall["operation"], run: () => Promise<void>): Promise<number> {
-    const start = this.#clock.monotonicMs();
-    this.#since = start;
-    let cancel = (): void => undefined;
-    const sliceMs = this.#stallMs / SLICES;
-    let slices = 0;
-    const watch = (): void => {
-      cancel = this.#clock.schedule(sliceMs, () => {
-        slices += 1;
-        // Count timer intervals instead of elapsed time, so that a frozen process is not mistaken
-        // for a stalled disk.
-        const elapsedMs = slices * sliceMs;
-        if (slices % SLICES === 0) this.#observer.onStall?.({ operation, elapsedMs });
-        watch();
-      });
-    };
+  /** Starts to time an operation. Call {@link StallWatch.end} when it has ended. */
+  begin(operation: WriteStall["operation"]): void {
+    this.#since = this.#clock.monotonicMs();
     // Without a listener, the cost of a timer per write is saved.
-    if (this.#observer.onStall !== undefined) watch();
-    try {
-      await run();
-    } finally {
-      cancel();
-      this.#since = undefined;
-    }
-    return this.#clock.monotonicMs() - start;
+    if (this.#observer.onStall !== undefined) this.#awaitSlice(operation, 1);
   }
 
-  /** The blocking version of {@link StallWatch.time}. It can report a stall only afterwards. */
+  end(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+    this.#since = undefined;
+  }
+
+  /** Times a blocking operation. It can report a stall only afterwards. */
   timeSync(operation: WriteStall["operation"], run: () => void): number {
     const start = this.#clock.monotonicMs();
     run();
     const elapsedMs = this.#clock.monotonicMs() - start;
     if (elapsedMs >= this.#stallMs) this.#observer.onStall?.({ operation, elapsedMs });
     return elapsedMs;
+  }
+
+  /**
+   * Counts timer intervals instead of elapsed time, so that a frozen process is not mistaken for a
+   * stalled disk.
+   */
+  #awaitSlice(operation: WriteStall["operation"], slice: number): void {
+    const sliceMs = this.#stallMs / SLICES;
+    this.#cancel = this.#clock.schedule(sliceMs, () => {
+      const elapsedMs = slice * sliceMs;
+      if (slice % SLICES === 0) this.#observer.onStall?.({ operation, elapsedMs });
+      this.#awaitSlice(operation, slice + 1);
+    });
   }
 }

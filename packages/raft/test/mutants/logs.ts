@@ -8,9 +8,8 @@ export const LOGS: readonly Mutant[] = [
     pitfall: 13,
     rig: "host",
     file: "wal/active-segment.ts",
-    before:
-      '      const elapsedMs = await this.#watch.time("sync", () => this.#handle.sync());\n      this.#syncedOffset = offset;',
-    after: "      const elapsedMs = 0;\n      this.#syncedOffset = offset;",
+    before: "      await this.#handle.sync();\n      this.#syncedOffset = offset;",
+    after: "      this.#syncedOffset = offset;",
     bug: "The log never syncs its segment.",
   },
   {
@@ -19,9 +18,9 @@ export const LOGS: readonly Mutant[] = [
     rig: "host",
     file: "wal/active-segment.ts",
     before:
-      '      this.#syncedOffset = offset;\n      return elapsedMs;\n    } catch (error) {\n      throw this.#health.poison("sync", this.#path(), error);',
+      '      this.#syncedOffset = offset;\n      return this.#watch.pendingMs;\n    } catch (error) {\n      throw this.#health.poison("sync", this.#path(), error);',
     after:
-      "      this.#syncedOffset = offset;\n      return elapsedMs;\n    } catch {\n      this.#syncedOffset = offset;\n      return 0;",
+      "      this.#syncedOffset = offset;\n      return this.#watch.pendingMs;\n    } catch {\n      this.#syncedOffset = offset;\n      return 0;",
     bug: "A failed sync is taken for a successful one.",
   },
   {

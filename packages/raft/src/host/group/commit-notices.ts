@@ -49,17 +49,18 @@ export class CommitNotices {
 
   /** Sends a message or defers it. Messages to one peer keep their order. */
   send(message: PeerMessage): void {
-    const deferred = this.#deferred.get(message.to);
-    if (deferred !== undefined && deferred.type !== message.type) this.#runPass(deferred);
+    const { type, to } = message;
+    const deferred = this.#deferred.get(to);
+    if (deferred !== undefined && deferred.type !== type) this.#runPass(deferred);
     if (this.#canWait(message)) {
-      this.#deferred.set(message.to, message);
+      this.#deferred.set(to, message);
       // A deferred acknowledgement needs no timer: the next heartbeat response flushes it.
-      if (message.type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
+      if (type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
       return;
     }
-    if (message.type === "append-request" && this.#splits(message)) return;
-    if (deferred !== undefined) this.#deferred.set(message.to, undefined);
-    if (message.type === "append-response") this.#acknowledged = message;
+    if (type === "append-request" && this.#splits(message)) return;
+    if (deferred !== undefined) this.#deferred.set(to, undefined);
+    if (type === "append-response") this.#acknowledged = message;
     this.#runPass(message);
   }
 
@@ -98,10 +99,11 @@ export class CommitNotices {
   }
 
   #runPass(message: PeerMessage): void {
-    const isAwaited = message.type === "append-request" && this.#isAwaitedAt(message.to);
-    if (message.type === "append-request") this.#indexesOf(message.to).commit = message.commit;
-    if (message.type === "read-response") {
-      const indexes = this.#indexesOf(message.to);
+    const { type, to } = message;
+    const isAwaited = type === "append-request" && this.#isAwaitedAt(to);
+    if (type === "append-request") this.#indexesOf(to).commit = message.commit;
+    if (type === "read-response") {
+      const indexes = this.#indexesOf(to);
       indexes.read = Math.max(indexes.read, message.index);
     }
     this.#group.replicate(message, isAwaited);

@@ -11,6 +11,7 @@
  * The digest of the payload folds the entries' checksums: their data are not summed twice.
  */
 
+import { writeU32 } from "@titan/platform";
 import type { Entry, EntryType } from "../../core/entry.js";
 import { toLogIndex, toTerm } from "../../core/ids.js";
 import { checksum, foldChecksum, readTag, readTaggedValue, writeTagged } from "../byte-layout.js";
@@ -41,11 +42,11 @@ export function encodeEntries(
   let position = at;
   for (const entry of entries) {
     const end = position + storedEntryBytes(entry);
-    buffer.writeUInt32LE(entry.data.length, position + 4);
+    writeU32(buffer, entry.data.length, position + 4);
     writeTagged(buffer, entry.term, TYPES.indexOf(entry.type) + 1, position + 8);
     buffer.set(entry.data, position + ENTRY_HEADER_BYTES);
     const crc = checksum(buffer, position + 4, end, seedOf(group, entry.index));
-    buffer.writeUInt32LE(crc, position);
+    writeU32(buffer, crc, position);
     digest = foldChecksum(digest, crc);
     position = end;
   }
