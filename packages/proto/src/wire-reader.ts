@@ -17,6 +17,9 @@ const SHORT_VARINT_BYTES = 4;
 
 /** Inherited methods throw plain errors, which `decode` converts by {@link WireReader.explain}. */
 export class WireReader extends protobuf.Reader {
+  /** Read once, because this getter is a call into the runtime. */
+  readonly #memory = this.buf.buffer;
+
   /**
    * Reads a varint modulo 2^32, as the format requires for longer varints. `int32` relies on this
    * too.
@@ -47,7 +50,7 @@ export class WireReader extends protobuf.Reader {
     if (length === 0) return EMPTY_BYTES;
     const start = this.pos;
     super.skip(length);
-    return new Uint8Array(this.buf.buffer, this.buf.byteOffset + start, length);
+    return new Uint8Array(this.#memory, this.buf.byteOffset + start, length);
   }
 
   /**

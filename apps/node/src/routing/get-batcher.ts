@@ -106,7 +106,8 @@ export class GetBatcher {
 
   #flush(): void {
     this.#isDue = false;
-    const groups = [...this.#full, ...this.#groups.values()];
+    const groups = this.#full;
+    for (const group of this.#groups.values()) groups.push(group);
     this.#groups = new Map();
     this.#full = [];
     for (const group of groups) void this.#run(group);

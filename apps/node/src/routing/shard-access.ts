@@ -73,11 +73,15 @@ export class ShardAccess {
   }
 
   /** With `scope.memory`, it reads only the first keys that fit in it and in one answer. */
-  async read(node: number, call: ReadCall, scope: RequestScope): Promise<readonly ReadEntry[]> {
+  read(node: number, call: ReadCall, scope: RequestScope): Promise<readonly ReadEntry[]> {
+    if (node !== this.#view.nodeNumber) return this.#readAtPeer(node, call, scope);
     const { shard, keyspace, keys, freshness } = call;
-    if (node === this.#view.nodeNumber) {
-      return replicaOf(this.#view, shard).read(keyspace, keys, freshness, scope);
-    }
+    const replica = this.#view.replica(shard);
+    return replica?.read(keyspace, keys, freshness, scope) ?? Promise.reject(noReplica(shard));
+  }
+
+  async #readAtPeer(node: number, call: ReadCall, scope: RequestScope): Promise<ReadEntry[]> {
+    const { shard, keyspace, keys, freshness } = call;
     const entries: ReadEntry[] = [];
     // One call is usually enough, but large values may need several.
     while (entries.length < keys.length) {

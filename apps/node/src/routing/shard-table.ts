@@ -8,6 +8,8 @@ import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
 import { layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ClusterView } from "./shard-routes.js";
 
+const NO_BOUND = new Uint8Array(0);
+
 /** The shards that can hold keys of a range, in token order: one for a key or a hash tag, or all. */
 export function shardsOfRange(layout: ShardLayout, bounds: KeyBounds): readonly number[] {
   const { start, end } = bounds;
@@ -15,6 +17,12 @@ export function shardsOfRange(layout: ShardLayout, bounds: KeyBounds): readonly 
   if (isOneKey && Buffer.compare(start, end.subarray(0, -1)) === 0) return [layout.shardOf(start)];
   const tagged = hashTagOfRange(bounds);
   return tagged === undefined ? layout.order : [layout.shardOf(tagged)];
+}
+
+/** The shard of all keys that begin with `prefix`; undefined unless it has a hash tag. */
+export function shardOfPrefix(layout: ShardLayout, prefix: Uint8Array): number | undefined {
+  const tagged = hashTagOfRange({ prefix, start: NO_BOUND, end: NO_BOUND });
+  return tagged && layout.shardOf(tagged);
 }
 
 export class ShardTable {

@@ -13,6 +13,7 @@ import {
   either,
   flag,
   join,
+  type Layout,
   list,
   malformed,
   oneOf,
@@ -156,23 +157,59 @@ export type PartName = Pick<Participant, "shard" | "ticket">;
 /**
  * The fields of a `decide` command. Without participants, it is a whole transaction on one shard.
  */
-const DECIDE_FIELDS = struct({
-  type: "decide",
-  id: ID,
-  participants: list(PARTICIPANT, 3),
-  /** The other shards' votes: whether all their conditions hold, and the sums of their `bytes`. */
-  others: struct({ hold: flag, bytesIfTrue: varint, bytesIfFalse: varint }),
-  /** Returned in the result, so that a retry with the write id learns the other shards' results. */
-  memo: sizedBytes,
-  ...PART_FIELDS,
-});
+const PARTICIPANTS = list(PARTICIPANT, 3);
 /** `terms` are those of the participants' votes, in their order. */
 const DECIDE_TRACKING = struct({ ...TRACKED_KEYS, terms: list(varint, 1) });
-export const DECIDE = join(
-  DECIDE_FIELDS,
-  withTracking(DECIDE_TRACKING, struct({ credit: CREDIT })),
-);
-export type Decide = ValueOf<typeof DECIDE>;
+const DECIDE_END = withTracking(DECIDE_TRACKING, struct({ credit: CREDIT }));
+
+export interface Decide
+  extends Pick<Prepare, keyof typeof PART_FIELDS>,
+    ValueOf<typeof DECIDE_END> {
+  readonly type: "decide";
+  readonly id: Uint8Array;
+  readonly participants: readonly ValueOf<typeof PARTICIPANT>[];
+  /** The other shards' votes: whether all their conditions hold, and the sums of their `bytes`. */
+  readonly others: {
+    readonly hold: boolean;
+    readonly bytesIfTrue: number;
+    readonly bytesIfFalse: number;
+  };
+  /** Returned in the result, so that a retry with the write id learns the other shards' results. */
+  readonly memo: Uint8Array;
+}
+
+/** Coded by hand, since every commit has one, and every replica reads it. */
+export const DECIDE: Layout<Decide> = {
+  write(writer, body) {
+    ID.write(writer, body.id);
+    PARTICIPANTS.write(writer, body.participants);
+    writer.flag(body.others.hold);
+    writer.varint(body.others.bytesIfTrue);
+    writer.varint(body.others.bytesIfFalse);
+    writer.sizedBytes(body.memo);
+    writer.varint(body.keyspace);
+    writer.varint(body.responseBytes);
+    PART_FIELDS.compares.write(writer, body.compares);
+    PART_FIELDS.then.write(writer, body.then);
+    PART_FIELDS.otherwise.write(writer, body.otherwise);
+    PART_FIELDS.ranges.write(writer, body.ranges);
+    DECIDE_END.write(writer, { tracking: body.tracking, credit: body.credit });
+  },
+  read: (reader) => ({
+    type: "decide",
+    id: ID.read(reader),
+    participants: PARTICIPANTS.read(reader),
+    others: { hold: reader.flag(), bytesIfTrue: reader.varint(), bytesIfFalse: reader.varint() },
+    memo: reader.sizedBytes(),
+    keyspace: PART_FIELDS.keyspace.read(reader),
+    responseBytes: reader.varint(),
+    compares: PART_FIELDS.compares.read(reader),
+    then: PART_FIELDS.then.read(reader),
+    otherwise: PART_FIELDS.otherwise.read(reader),
+    ranges: PART_FIELDS.ranges.read(reader),
+    ...DECIDE_END.read(reader),
+  }),
+};
 
 export const DECIDE_RESULT = either(
   // Recovery has aborted a part, so this attempt can never commit. Its write id is still unused.

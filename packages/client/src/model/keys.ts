@@ -62,16 +62,20 @@ interface HalfOpenBounds {
 
 /** Converts bounds to the contract's `[start, end)`. @returns undefined if they leave no key */
 export function toKeyRange(bounds: RangeBounds & HalfOpenBounds): KeyRange | undefined {
-  const [prefix = NO_BYTES, gt, gte, lt, lte, start, end] = (
-    ["prefix", "gt", "gte", "lt", "lte", "start", "end"] as const
-  ).map((name) => (bounds[name] === undefined ? undefined : boundToBytes(bounds[name], name)));
+  const prefix = optionalBound(bounds.prefix, "prefix") ?? NO_BYTES;
+  const gt = optionalBound(bounds.gt, "gt");
+  const gte = optionalBound(bounds.gte, "gte");
+  const lt = optionalBound(bounds.lt, "lt");
+  const lte = optionalBound(bounds.lte, "lte");
+  const start = optionalBound(bounds.start, "start");
+  const end = optionalBound(bounds.end, "end");
   if ((gt ?? gte ?? lt ?? lte) === undefined) {
     return { prefix, start: start ?? NO_BYTES, end: end ?? NO_BYTES };
   }
   const afterGt = gt === undefined ? NO_BYTES : successor(gt);
   if (afterGt === undefined) return undefined;
-  const first = sorted([afterGt, gte, start]).at(-1) ?? NO_BYTES;
-  const [behind] = sorted([lt, lte && successor(lte), end?.length === 0 ? undefined : end]);
+  const first = later(later(afterGt, gte), start);
+  const behind = earlier(earlier(lt, lte && successor(lte)), end?.length === 0 ? undefined : end);
   if (behind !== undefined && Buffer.compare(first, behind) >= 0) return undefined;
   return { prefix, start: first, end: behind ?? NO_BYTES };
 }
@@ -95,6 +99,15 @@ function successor(key: Uint8Array): Uint8Array | undefined {
   return next.length > 0 ? next : undefined;
 }
 
-function sorted(bounds: readonly (Uint8Array | undefined)[]): Uint8Array[] {
-  return bounds.filter((bound) => bound !== undefined).toSorted((a, b) => Buffer.compare(a, b));
+function optionalBound(bound: Key | undefined, name: string): Uint8Array | undefined {
+  return bound === undefined ? undefined : boundToBytes(bound, name);
+}
+
+function later(a: Uint8Array, b: Uint8Array | undefined): Uint8Array {
+  return b === undefined || Buffer.compare(a, b) > 0 ? a : b;
+}
+
+function earlier(a: Uint8Array | undefined, b: Uint8Array | undefined): Uint8Array | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return Buffer.compare(a, b) <= 0 ? a : b;
 }

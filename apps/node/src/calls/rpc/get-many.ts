@@ -25,7 +25,9 @@ export async function getMany(
   const keys = gets.map(({ key }) => key);
   const toResults = (reads: readonly Located<ReadEntry>[]): GetManyResponse["results"] => {
     const nowMs = Math.max(reads[0]?.nowMs ?? 0, clusterClock.nowMs());
-    return reads.map((read) => fromRead(read.entry, { ...read, nowMs }));
+    return reads.map(({ entry, shard, shardRevision }) =>
+      fromRead(entry, { shard, shardRevision, nowMs }),
+    );
   };
   if (scan === undefined) {
     const reads = await router.getMany(keyspace, { keys, ranges: ranges.map(toBounds) }, scope);
@@ -35,6 +37,7 @@ export async function getMany(
   const { reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange } = scan;
   if (keysOnly && fetchPrefix !== undefined)
     throw invalidField("scan.keys_only", "cannot be combined with fetch_prefix");
+  const { prefix, start, end } = toBounds(scan.range);
   const request = {
     keys,
     reverse,
@@ -43,7 +46,9 @@ export async function getMany(
     fetchPrefix,
     keysOnly,
     wholeRange,
-    ...toBounds(scan.range),
+    prefix,
+    start,
+    end,
   };
   const found = await router.scanAndFetch(keyspace, request, scope);
   if (typeof found === "string") return { results: [], rangesDiffer: found === "declined" };

@@ -1,5 +1,5 @@
 /** Converts between the protobuf messages of the API and the requests of the router. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { fromTxnResult, toCondition } from "@titan/kv-common";
 import {
   type CommitRequest,
@@ -153,7 +153,7 @@ export function toWriteId(
 function fingerprintOf(method: keyof typeof METHODS, request: object): Uint8Array {
   const codec: Pick<MessageType<object, object>, "encode"> = METHODS[method].requestType;
   const bytes = codec.encode(request).finish();
-  const digest = createHash("sha256").update(`${method}\0`).update(bytes).digest();
+  const digest = hash("sha256", Buffer.concat([Buffer.from(`${method}\0`), bytes]), "buffer");
   return digest.subarray(0, FINGERPRINT_BYTES);
 }
 

@@ -39,7 +39,11 @@ export function fetchedKey(
 ): Uint8Array | undefined {
   if (fetchPrefix === undefined) return undefined;
   const length = fetchPrefix.length + value.length;
-  return length === 0 || length > MAX_KEY_BYTES ? undefined : Buffer.concat([fetchPrefix, value]);
+  if (length === 0 || length > MAX_KEY_BYTES) return undefined;
+  const key = Buffer.allocUnsafe(length);
+  key.set(fetchPrefix);
+  key.set(value, fetchPrefix.length);
+  return key;
 }
 
 /** The limits of the page in a response that already holds `usedBytes`. */

@@ -46,8 +46,9 @@ export function planOf(
   ranges: readonly RangeRead[] = [],
 ): Plan {
   const parts = new Map<number, DraftPart>();
+  const { keyspace, responseBytes } = txn;
   const newPart = (shard: number): DraftPart =>
-    emptyPart({ ...txn, shard, generation: layout.generationOf(shard) });
+    emptyPart({ shard, generation: layout.generationOf(shard), keyspace, responseBytes });
   const partOn = (shard: number): DraftPart => {
     const part = parts.get(shard) ?? newPart(shard);
     parts.set(shard, part);
@@ -108,8 +109,16 @@ export function emptyPart(
   like: Pick<PlannedPart, "shard" | "generation" | "keyspace" | "responseBytes">,
 ): DraftPart {
   const { shard, generation, keyspace, responseBytes } = like;
-  const steps = { compares: [], ranges: [], then: [], otherwise: [] };
-  return { shard, generation, keyspace, responseBytes, ...steps };
+  return {
+    shard,
+    generation,
+    keyspace,
+    responseBytes,
+    compares: [],
+    ranges: [],
+    then: [],
+    otherwise: [],
+  };
 }
 
 export function hasWrites(steps: readonly TxnOperation[]): boolean {

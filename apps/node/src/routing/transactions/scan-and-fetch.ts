@@ -33,7 +33,7 @@ import { enqueue } from "../key-order.js";
 import type { FetchResult, Located } from "../replication.js";
 import { toKeySpan } from "../scan-range.js";
 import { readsLocally } from "../shard-routes.js";
-import { shardsOfRange } from "../shard-table.js";
+import { shardOfPrefix, shardsOfRange } from "../shard-table.js";
 import { SharedBarriers } from "../shared-barriers.js";
 import {
   ATTEMPTS,
@@ -168,6 +168,8 @@ class Reading {
   readonly #query: Query;
   readonly #replicaOf: (shard: number) => CurrentRows;
   readonly #keys: Uint8Array[] = [];
+  /** The shard of all fetched keys, if their prefix has a hash tag. */
+  readonly #fetchShard: number | undefined;
   /** False if the range has a lock, or a key that is due to expire. */
   #isSettled = true;
 
@@ -175,6 +177,7 @@ class Reading {
     const { keyspace, request, onlyKey, range, shards } = query;
     this.#query = query;
     this.#replicaOf = replicaOf;
+    this.#fetchShard = request.fetchPrefix && shardOfPrefix(query.layout, request.fetchPrefix);
     for (const shard of shards) this.#replica(shard);
     this.reads = request.keys.map((key) => {
       const read = this.#get(key);
@@ -234,16 +237,15 @@ class Reading {
   readonly #toRow = ({ key, value }: FetchedRow<Uint8Array>): FetchedRow<Uint8Array> => {
     const referred = fetchedKey(this.#query.request, value);
     if (referred === undefined) return { key, value };
-    return { key, value, fetched: this.#get(referred).entry?.value };
+    return { key, value, fetched: this.#get(referred, this.#fetchShard).entry?.value };
   };
 
-  #get(key: Uint8Array): Located<ReadEntry> {
-    const { keyspace, layout } = this.#query;
-    const shard = layout.shardOf(key);
-    const read = this.#replica(shard).get(keyspace, key);
+  #get(key: Uint8Array, shard: number = this.#query.layout.shardOf(key)): Located<ReadEntry> {
+    const read = this.#replica(shard).get(this.#query.keyspace, key);
     if (read === undefined) throw DECLINED;
     this.#keys.push(key);
-    return { shard, ...read };
+    const { entry, nowMs, shardRevision } = read;
+    return { entry, nowMs, shardRevision, shard };
   }
 
   #replica(shard: number): CurrentRows {

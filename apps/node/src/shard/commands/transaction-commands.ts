@@ -4,6 +4,7 @@
  * a time, and `backup-cut` records the state that the backup chose.
  */
 
+import type { TxnOperation } from "../../model/kv/requests.js";
 import { list, struct, varint } from "../../model/layout.js";
 import * as messages from "../transaction-types.js";
 import { storeCommand } from "./definition.js";
@@ -97,5 +98,6 @@ export function isAbortedResult(bytes: Uint8Array): boolean {
 }
 
 function hasTtl({ then, otherwise }: messages.Part): boolean {
-  return [...then, ...otherwise].some((step) => step.type === "put" && step.ttlMs > 0);
+  const expires = (step: TxnOperation): boolean => step.type === "put" && step.ttlMs > 0;
+  return then.some(expires) || otherwise.some(expires);
 }

@@ -67,12 +67,12 @@ export function sessionIdOf(key: Uint8Array): Uint8Array {
 }
 
 export function answerKey(sessionId: Uint8Array, slot: number): Buffer {
-  return Buffer.concat([
-    ANSWER_PREFIX,
-    Uint8Array.of(sessionId.length),
-    sessionId,
-    Uint8Array.of(slot),
-  ]);
+  const key = Buffer.allocUnsafe(PREFIX_BYTES + sessionId.length + 2);
+  key.set(ANSWER_PREFIX);
+  key[PREFIX_BYTES] = sessionId.length;
+  key.set(sessionId, PREFIX_BYTES + 1);
+  key[key.length - 1] = slot;
+  return key;
 }
 
 /** The parts of a key of {@link answerKey}. */
