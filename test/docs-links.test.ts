@@ -1,8 +1,8 @@
 /** Every relative link in the tracked Markdown files leads to a tracked file, and to a heading in it. */
-import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { expect, test } from "vitest";
+import { listFiles } from "../scripts/files.mjs";
 import { readProject } from "../scripts/project.mjs";
 
 const ROOT = join(import.meta.dirname, "..");
@@ -54,9 +54,7 @@ function brokenLinks(files: readonly string[], read: (file: string) => string): 
 }
 
 test("every relative link and anchor in the Markdown files resolves", () => {
-  const files = execFileSync("git", ["ls-files", "-z"], { cwd: ROOT, encoding: "utf8" }).split(
-    "\0",
-  );
+  const files = listFiles(ROOT);
   expect(files).toContain("README.md");
   expect(brokenLinks(files, (file) => readFileSync(join(ROOT, file), "utf8"))).toEqual([]);
 });

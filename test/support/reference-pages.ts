@@ -2,23 +2,32 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { listFiles } from "../../scripts/files.mjs";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const NOTICE = "<!-- Generated from the source by `npm run docs`. Do not edit. -->";
 const ERROR_CODES = /^(?:export )?(?:type (\w+Error)Code|const CLIENT_ERROR_CODES) =.*?;$/gms;
+const FILES = listFiles(ROOT);
+const SOURCES = FILES.filter((file) => /\/src\/.*\.ts$|^proto\/.*\.proto$/.test(file));
 
 function run(command: string, ...args: string[]): string {
   return execFileSync(command, args, { cwd: ROOT, encoding: "utf8" }).trim();
 }
 
 function help(command: string, ...args: string[]): string {
-  return run(process.execPath, run("git", "ls-files", `*/bin/${command}.js`), ...args, "--help");
+  const script = FILES.find((file) => file.endsWith(`/bin/${command}.js`));
+  if (script === undefined) throw new Error(`no package has the command ${command}`);
+  return run(process.execPath, script, ...args, "--help");
 }
 
 /** Files are found by content, so that moving one needs no change here. Throws if none matches. */
 function sourcesWith(pattern: string): string[] {
-  const files = run("git", "grep", "-lE", pattern, "--", "*/src/*.ts", "proto/*.proto");
-  return files.split("\n").map((file) => join(ROOT, file));
+  const wanted = new RegExp(pattern, "m");
+  const files = SOURCES.map((file) => join(ROOT, file)).filter((file) =>
+    wanted.test(readFileSync(file, "utf8")),
+  );
+  if (files.length === 0) throw new Error(`no source file matches ${pattern}`);
+  return files;
 }
 
 function textOf(pattern: string): string {
