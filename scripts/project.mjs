@@ -2,41 +2,47 @@
  * The project's public names and version, and their copies in other files. The names derive from
  * `repository.url` in the root package.json. The version is the server's; see `version.mjs`.
  */
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { readTextFiles } from "./files.mjs";
+import { withoutNotices } from "./release/notices.mjs";
 import { readManifest } from "./release/published.mjs";
 import { ROOT } from "./toolchain.mjs";
 
 export const PLACEHOLDER = "titan-kv/titan";
+const GITHUB = "github.com";
 const VERSION = String.raw`\d+\.\d+\.\d+(?:-[\w-]+(?:\.[\w-]+)*)?`;
 /** The end of a name, so that `owner/titan` does not match `owner/titan-tools`. */
 const END = String.raw`(?![\w-]|\.(?!git\b)\w)`;
 
 const escape = (text) => text.replaceAll(".", String.raw`\.`);
 
-function repositoryOf(manifest) {
+/** The host and path of the manifest's repository, as in `github.com/owner/name`. */
+function locationOf(manifest) {
   const url = manifest.repository?.url ?? "";
-  return /^(?:git\+)?https:\/\/github\.com\/([\w-]+\/[\w.-]+?)(?:\.git)?\/?$/.exec(url)?.[1];
+  return /^(?:git\+)?https:\/\/([\w.:-]+(?:\/[\w.-]+?){2,}?)(?:\.git)?\/?$/.exec(url)?.[1];
 }
 
-function namesOf(repository) {
+function namesOf(location) {
   // Registries accept only lower case, while provenance needs GitHub's exact spelling.
-  const lower = repository.toLowerCase();
+  const [host, ...path] = location.toLowerCase().split("/");
+  const owner = [host === GITHUB ? "ghcr.io" : host, ...path.slice(0, -1)].join("/");
   return {
-    url: `https://github.com/${repository}`,
-    image: `ghcr.io/${lower}`,
-    charts: `ghcr.io/${lower.split("/")[0]}/charts`,
+    url: `https://${location}`,
+    image: `${owner}/${path.at(-1)}`,
+    charts: `${owner}/charts`,
   };
 }
 
+/** `repository` is `owner/name` on GitHub, and begins with the host elsewhere. */
 export function readProject(root = ROOT) {
-  const repository = repositoryOf(readManifest(root));
-  if (repository === undefined) {
-    throw new Error("package.json: repository.url must be git+https://github.com/OWNER/NAME.git");
+  const location = locationOf(readManifest(root));
+  if (location === undefined) {
+    throw new Error("package.json: repository.url must be git+https://HOST/OWNER/NAME.git");
   }
+  const repository = location.replace(new RegExp(`^${escape(GITHUB)}/`), "");
   const { version } = readManifest(join(root, "apps/node"));
-  return { repository, version, ...namesOf(repository) };
+  return { repository, version, ...namesOf(location) };
 }
 
 /** The releases in the manual's version table, oldest first. */
@@ -59,33 +65,31 @@ function versionPrefixes(file, { image, charts }) {
   return prefixes;
 }
 
-function update(file, original, project, formerRepositories) {
+function update(file, original, project, formerLocations) {
   let text = original;
-  for (const former of formerRepositories) {
+  for (const former of formerLocations) {
     for (const [kind, name] of Object.entries(namesOf(former))) {
-      text = text.replaceAll(new RegExp(escape(name) + END, "g"), project[kind]);
+      // Outside GitHub, the URL ends with the name of the image.
+      const start = kind === "image" ? "(?<!https://)" : "";
+      text = text.replaceAll(new RegExp(start + escape(name) + END, "g"), project[kind]);
     }
   }
   for (const prefix of versionPrefixes(file, project)) {
     const pinned = new RegExp(`(?<prefix>${prefix})${VERSION}`, "gm");
     text = text.replaceAll(pinned, `$<prefix>${project.version}`);
   }
-  return text;
+  return file.endsWith(".md") && project.repository !== PLACEHOLDER ? withoutNotices(text) : text;
 }
 
-/** The correct text of each tracked file whose names or version are out of date. */
+/** The correct text of each file whose names, version or notices are out of date. */
 export function findStaleFiles(root = ROOT) {
   const project = readProject(root);
-  const search = ["grep", "-IlzE", "github.com/|ghcr.io/|kubernetes.io/version|appVersion"];
-  const files = execFileSync("git", search, { cwd: root, encoding: "utf8" })
-    .split("\0")
-    .filter((file) => file !== "" && existsSync(join(root, file)))
-    .map((file) => [file, readFileSync(join(root, file), "utf8")]);
+  const files = readTextFiles(root);
   // After a change in the root, the packages still have the previous name.
   const inPackages = files
     .filter(([file]) => /^(apps|packages)\/[^/]+\/package\.json$/.test(file))
-    .flatMap(([, text]) => repositoryOf(JSON.parse(text)) ?? []);
-  const former = new Set([PLACEHOLDER, ...inPackages]);
+    .flatMap(([, text]) => locationOf(JSON.parse(text)) ?? []);
+  const former = new Set([`${GITHUB}/${PLACEHOLDER}`, ...inPackages]);
   const stale = new Map();
   for (const [file, text] of files) {
     const updated = update(file, text, project, former);

@@ -1,6 +1,7 @@
 /**
  * `npm run metadata`: writes the repository URL, image name and version into the files that repeat
- * them, and prints the values as NAME=VALUE lines for the workflows.
+ * them, and prints the values as NAME=VALUE lines for the workflows. Once the URL is no longer the
+ * placeholder, it also removes the notices about unpublished packages.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,10 +1,11 @@
 /**
- * Publishes the built packages to npm with provenance, dependencies first. It skips versions that
- * the registry has, so a release that failed halfway can be run again.
+ * Publishes the built packages, dependencies first, to the registry that npm's configuration names
+ * for their scope. It skips versions that the registry has, so a release contains only what has
+ * changed, and one that failed halfway can be run again. A GitHub workflow adds provenance on npm.
  *
  *   --check    only check the conditions for a release
- *   --first    publish only the packages that npm does not have yet, by hand and without provenance
- *   --dry-run  report unmet conditions and show what would be published
+ *   --first    publish only the packages of which the registry has no version
+ *   --dry-run  report unmet conditions and missing rights, and show what would be published
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +13,10 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { execute, ROOT } from "../toolchain.mjs";
 import { PUBLISHED, pack, withDependencies } from "./published.mjs";
-import { releaseProblems } from "./release-checks.mjs";
+import { isWorkflow, releaseProblems } from "./release-checks.mjs";
+import { checkRights, isNpm } from "./rights.mjs";
+
+const [SCOPE] = [...PUBLISHED.keys()][0].split("/");
 
 const { values } = parseArgs({
   options: {
@@ -25,40 +29,81 @@ const { values } = parseArgs({
 const isDryRun = values["dry-run"] || process.env.npm_config_dry_run === "true";
 // With the variable set, the packing steps would write nothing.
 delete process.env.npm_config_dry_run;
-const isFirst = values.first === true;
 
-function isPublished(specifier) {
+function fail(problem) {
+  console.error(`cannot publish: ${problem}`);
+  process.exitCode = 1;
+}
+
+function findRegistry() {
+  const setting = (name) => execute("npm", ["config", "get", name], { encoding: "utf8" }).trim();
+  const ofScope = setting(`${SCOPE}:registry`);
+  return ofScope === "undefined" ? setting("registry") : ofScope;
+}
+
+/** Runs npm. Returns what it has printed, or the code of its error. */
+function ask(registry, ...args) {
+  const flags = [`--registry=${registry}`, "--fetch-retries=0", "--prefer-online"];
   try {
-    const options = { encoding: "utf8", stdio: "pipe" };
-    return execute("npm", ["view", specifier, "version"], options).trim() !== "";
+    return {
+      output: execute("npm", [...args, ...flags], { encoding: "utf8", stdio: "pipe" }).trim(),
+    };
   } catch (error) {
-    if (error.stderr?.includes("E404")) return false;
-    throw error;
+    return { code: /\bcode (E\w+)/.exec(error.stderr)?.[1] ?? error.message };
   }
 }
 
-function publish({ name, version }, scratch) {
-  const specifier = isFirst ? name : `${name}@${version}`;
-  if (isPublished(specifier)) {
+/** @returns whether the release can go on */
+function publish({ name, version }, registry, scratch) {
+  const specifier = values.first ? name : `${name}@${version}`;
+  const { output, code } = ask(registry, "view", specifier, "version");
+  if (output) {
     console.log(`${specifier} is already published`);
-    return;
+    return true;
   }
-  const flags = [`--provenance=${!isFirst}`, "--access=public"];
+  if (code !== undefined && code !== "E404") {
+    fail(`${registry} does not say whether it has ${specifier} (${code})`);
+    return false;
+  }
+  const hasProvenance = isWorkflow(process.env) && isNpm(registry);
+  const flags = [`--registry=${registry}`, `--provenance=${hasProvenance}`, "--access=public"];
   if (version.includes("-")) flags.push("--tag=next");
   if (isDryRun) flags.push("--dry-run");
-  execute("npm", ["publish", ...pack(scratch, [name]), ...flags], { stdio: "inherit" });
+  const tarballs = pack(scratch, [name]);
+  try {
+    execute("npm", ["publish", ...tarballs, ...flags], { stdio: "inherit" });
+    return true;
+  } catch {
+    fail(
+      `npm failed for ${name}@${version}. E401, E403 and E404 mean that you lack the rights to ` +
+        `${SCOPE} on ${registry}. Run the release again to publish the remaining packages.`,
+    );
+    return false;
+  }
 }
 
-const problems = releaseProblems(ROOT, process.env, { isFirst });
-for (const problem of problems) console.error(`cannot publish: ${problem}`);
-if (problems.length > 0 && !isDryRun) process.exit(1);
-if (!values.check) {
+function publishAll() {
+  const registry = findRegistry();
+  // A trusted workflow has no user: it gets a token for each package when it publishes.
+  if (!isWorkflow(process.env)) {
+    const { isRefused, message } = checkRights(SCOPE, registry, (...args) =>
+      ask(registry, ...args),
+    );
+    if (isRefused) fail(message);
+    else console.log(message);
+    if (isRefused && !isDryRun) return;
+  }
   const scratch = mkdtempSync(join(tmpdir(), "titan-publish-"));
   try {
     for (const name of new Set([...PUBLISHED.keys()].flatMap(withDependencies))) {
-      publish(PUBLISHED.get(name), scratch);
+      if (!publish(PUBLISHED.get(name), registry, scratch)) return;
     }
   } finally {
     rmSync(scratch, { recursive: true });
   }
 }
+
+const problems = releaseProblems(ROOT, process.env);
+for (const problem of problems) console.error(`cannot publish: ${problem}`);
+if (problems.length > 0 && !isDryRun) process.exit(1);
+if (!values.check) publishAll();

@@ -9,14 +9,23 @@ export function readManifest(folder) {
   return JSON.parse(readFileSync(join(folder, "package.json"), "utf8").trimStart());
 }
 
+/**
+ * The packages and apps of a checkout, including the private ones.
+ * @param {string} root
+ */
+export function readPackages(root) {
+  return ["packages", "apps"]
+    .filter((group) => existsSync(join(root, group)))
+    .flatMap((group) => readdirSync(join(root, group)).map((name) => join(root, group, name)))
+    .filter((folder) => existsSync(join(folder, "package.json")))
+    .map((folder) => ({ folder, manifest: readManifest(folder) }));
+}
+
 /** The manifest of each published package by its name. */
 export const PUBLISHED = new Map(
-  ["packages", "apps"]
-    .flatMap((group) => readdirSync(join(ROOT, group)).map((name) => join(ROOT, group, name)))
-    .filter((folder) => existsSync(join(folder, "package.json")))
-    .map(readManifest)
-    .filter((manifest) => manifest.private !== true)
-    .map((manifest) => [manifest.name, manifest]),
+  readPackages(ROOT)
+    .filter(({ manifest }) => manifest.private !== true)
+    .map(({ manifest }) => [manifest.name, manifest]),
 );
 
 /** All Titan packages that a package needs at run time, each before its users, and then itself. */

@@ -2,7 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { isClone } from "../files.mjs";
 import { findStaleFiles, PLACEHOLDER, readProject } from "../project.mjs";
+import { findChanged, readRecord } from "./contents.mjs";
 
 function pendingChangesets(root) {
   // In prerelease mode, changesets keeps the files that it has applied.
@@ -13,33 +15,60 @@ function pendingChangesets(root) {
   );
 }
 
-/**
- * One message for each reason not to publish. `env` has the variables of GitHub Actions.
- * A first publication is made by hand, because npm trusts a workflow only for an existing package.
- */
-export function releaseProblems(root, env, { isFirst = false } = {}) {
-  const { repository, version } = readProject(root);
+/** @param {Record<string, string | undefined>} env */
+export function isWorkflow(env) {
+  return env.GITHUB_REPOSITORY !== undefined;
+}
+
+function workflowProblems({ repository, version }, env) {
+  if (env.GITHUB_REPOSITORY !== repository) {
+    return [`provenance requires a GitHub workflow in ${repository}`];
+  }
+  if (env.GITHUB_REF === `refs/tags/v${version}`) return [];
+  return [`the workflow must run for the tag v${version}, not ${env.GITHUB_REF}`];
+}
+
+function tagProblems(root, { version }) {
+  const git = (...args) => execFileSync("git", args, { cwd: root, encoding: "utf8" }).split("\n");
   const problems = [];
-  if (repository.toLowerCase() === PLACEHOLDER) {
+  if (!git("tag", "--points-at=HEAD").includes(`v${version}`)) {
+    problems.push(`create or check out the tag v${version}`);
+  }
+  const tags = git("tag");
+  const missing = Object.entries(readRecord(root).released)
+    .map((release) => release.join("@"))
+    .filter((tag) => !tags.includes(tag));
+  if (missing.length > 0)
+    problems.push(`run \`npx changeset tag\` to create ${missing.join(", ")}`);
+  return problems;
+}
+
+/**
+ * One message for each reason not to publish. `env` has the variables of GitHub Actions, if a
+ * workflow publishes. A copy without git has no tags or commits to check.
+ */
+export function releaseProblems(root, env) {
+  const project = readProject(root);
+  const problems = [];
+  if (project.repository.toLowerCase() === PLACEHOLDER) {
     problems.push(
       "repository.url in package.json is the placeholder: set it and run `npm run metadata`",
     );
   }
-  if (isFirst) {
-    const tags = execFileSync("git", ["tag", "--points-at=HEAD"], { cwd: root, encoding: "utf8" });
-    if (!tags.split("\n").includes(`v${version}`)) problems.push(`check out the tag v${version}`);
-  } else if (env.GITHUB_REPOSITORY !== repository) {
-    problems.push(`provenance requires a GitHub workflow in ${repository}`);
-  } else if (env.GITHUB_REF !== `refs/tags/v${version}`) {
-    problems.push(`the workflow must run for the tag v${version}, not ${env.GITHUB_REF}`);
-  }
+  if (isWorkflow(env)) problems.push(...workflowProblems(project, env));
+  else if (isClone(root)) problems.push(...tagProblems(root, project));
   const stale = [...findStaleFiles(root).keys()];
   if (stale.length > 0) problems.push(`run \`npm run metadata\` to update ${stale.join(", ")}`);
   const pending = pendingChangesets(root);
+  const changed = [...findChanged(root).keys()];
   if (pending.length > 0) {
     problems.push(`run \`npm run release:version\` to apply ${pending.join(", ")}`);
+  } else if (changed.length > 0) {
+    problems.push(
+      `run \`npm run release:version\`, because code has changed in ${changed.join(", ")}`,
+    );
   }
-  if (execFileSync("git", ["status", "--porcelain"], { cwd: root }).length > 0) {
+  if (isClone(root) && execFileSync("git", ["status", "--porcelain"], { cwd: root }).length > 0) {
     problems.push("there are uncommitted changes");
   }
   return problems;

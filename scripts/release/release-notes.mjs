@@ -1,11 +1,13 @@
-/** Prints the changelog entries of the current version, by package. */
+/** Prints the changelog entries of the last release, by package. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../toolchain.mjs";
+import { readRecord } from "./contents.mjs";
 import { PUBLISHED } from "./published.mjs";
 
-for (const { name, version, repository } of PUBLISHED.values()) {
-  const changelog = readFileSync(join(ROOT, repository.directory, "CHANGELOG.md"), "utf8");
+for (const [name, version] of Object.entries(readRecord(ROOT).released)) {
+  const { directory } = PUBLISHED.get(name).repository;
+  const changelog = readFileSync(join(ROOT, directory, "CHANGELOG.md"), "utf8");
   const entries = changelog.split(`\n## ${version}\n`)[1]?.split("\n## ")[0].trim();
-  if (entries) console.log(`## ${name}\n\n${entries}\n`);
+  if (entries) console.log(`## ${name} ${version}\n\n${entries}\n`);
 }

@@ -1,42 +1,59 @@
 /**
- * Sets the version of the published packages. Between releases they have the next minor version, so
- * that no build reports the version of an earlier release.
+ * Sets the versions of the published packages. Between releases, the server and the CLI have the next
+ * patch version, so that no build reports the version of an earlier release.
  *
  *   node scripts/release/version.mjs          applies the changesets, for a release
  *   node scripts/release/version.mjs --next   begins the version after the last release
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { readProject, readReleases } from "../project.mjs";
-import { pnpm, ROOT } from "../toolchain.mjs";
-import { PUBLISHED } from "./published.mjs";
-
-function setVersion(version) {
-  for (const manifest of PUBLISHED.values()) {
-    for (const name of Object.keys(manifest.dependencies ?? {})) {
-      if (PUBLISHED.has(name)) manifest.dependencies[name] = `^${version}`;
-    }
-    const file = join(ROOT, manifest.repository.directory, "package.json");
-    writeFileSync(file, `${JSON.stringify({ ...manifest, version }, undefined, 2)}\n`);
-  }
-}
+import { ensureInstalled, pnpm, ROOT } from "../toolchain.mjs";
+import { RECORD, writeRecord } from "./contents.mjs";
+import { prepareRelease, readFixedGroup, releasedVersions, setVersions } from "./plan.mjs";
+import { readManifest, readPackages } from "./published.mjs";
 
 async function run(...args) {
-  const code = await pnpm(...args);
-  if (code !== 0) process.exit(code);
+  if ((await pnpm(...args)) !== 0) throw new Error(`\`pnpm ${args.join(" ")}\` failed`);
+}
+
+/** The files that a release changes, apart from those of `npm run metadata`. */
+function releaseFiles() {
+  const inPackages = readPackages(ROOT).flatMap(({ folder }) =>
+    ["package.json", "CHANGELOG.md"].map((name) => join(folder, name)),
+  );
+  const changesets = readdirSync(join(ROOT, ".changeset")).map((name) => `.changeset/${name}`);
+  const inRoot = ["pnpm-lock.yaml", RECORD, ...changesets].map((file) => join(ROOT, file));
+  return [...inPackages, ...inRoot].filter((file) => existsSync(file));
+}
+
+function beginNext() {
+  const server = join(ROOT, "apps/node");
+  const { version } = readManifest(server);
+  // After a prerelease, changesets goes on counting from its version.
+  if (version.includes("-") || !releasedVersions(server).includes(version)) return;
+  const next = version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
+  setVersions(ROOT, new Map(readFixedGroup(ROOT).map((name) => [name, next])));
+}
+
+async function applyChangesets() {
+  const released = await prepareRelease(ROOT);
+  await run("exec", "changeset", "version");
+  writeRecord(ROOT, released);
+  for (const [name, version] of Object.entries(released)) console.log(`${name}@${version}`);
 }
 
 const { values } = parseArgs({ options: { next: { type: "boolean" } } });
-const last = readReleases().at(-1).version;
-if (values.next) {
-  const [major, minor] = last.split(".").map(Number);
-  setVersion(`${major}.${minor + 1}.0`);
-} else {
-  // Changesets counts from the manifests, so it would skip a version that was never released.
-  const changelog = readFileSync(join(ROOT, "apps/node/CHANGELOG.md"), "utf8");
-  if (!changelog.includes(`\n## ${readProject().version}\n`)) setVersion(last);
-  await run("exec", "changeset", "version");
+await ensureInstalled();
+const original = new Map(releaseFiles().map((file) => [file, readFileSync(file)]));
+try {
+  if (values.next) beginNext();
+  else await applyChangesets();
+  await run("install", "--lockfile-only", "--no-frozen-lockfile", "--prefer-offline");
+} catch (error) {
+  for (const file of releaseFiles()) if (!original.has(file)) rmSync(file);
+  for (const [file, bytes] of original) writeFileSync(file, bytes);
+  console.error(`No version was changed: ${error.message}`);
+  process.exit(1);
 }
-await run("install", "--lockfile-only", "--no-frozen-lockfile", "--prefer-offline");
 await import("./metadata.mjs");
