@@ -2,9 +2,10 @@
  * Installs Titan into empty folders, as the README says and from tarballs and a git URL, with npm, pnpm
  * and Yarn. In each it starts the server and runs the first program of each library's README, as an ES
  * module and as CommonJS. Needs a build, and the registry for third-party dependencies. Clones and the
- * git URL have this checkout's last commit.
+ * git URL have this checkout's last commit. `mixed` combines the packages with those of the last release,
+ * and `registry` installs two trial releases from a registry on loopback.
  *
- *   node scripts/check/install-check.mjs [readme] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
+ *   node scripts/check/install-check.mjs [readme] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [mixed] [registry] [jest]
  */
 import { deepStrictEqual, doesNotMatch, ok, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
@@ -23,12 +24,17 @@ import {
 import { tmpdir } from "node:os";
 import { basename, delimiter, join, resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
-import { pack } from "../release/published.mjs";
+import { stripVTControlCharacters } from "node:util";
+import { buildRelease, canBuildRelease } from "../../test/released/build-release.mjs";
+import { readReleases } from "../project.mjs";
+import { manifestFor, PUBLISHED, pack, withDependencies } from "../release/published.mjs";
 import { execute, pnpmScript, ROOT, TSC } from "../toolchain.mjs";
+import { tryReleases } from "./trial-release.mjs";
 
 const START_TIMEOUT_MS = 240_000;
 const STOP_TIMEOUT_MS = 20_000;
 const COMMAND_TIMEOUT_MS = 1_200_000;
+const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
 const LIBRARIES = ["bitcask", "raft", "ring", "versions", "proto", "client", "collections"];
 /** The compiler that most users have. It is slow, so it checks one of the installations. */
 const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
@@ -69,11 +75,23 @@ function pnpmAdd(folder, settings, ...specifiers) {
   run(folder, process.execPath, pnpmScript(), "add", ...specifiers);
 }
 
+/** The first program of a library's README, and what the README says that it prints. */
 function firstProgram(library) {
   const readme = readFileSync(join(ROOT, "packages", library, "README.md"), "utf8");
-  const fence = /^```ts\n([\s\S]*?)^```$/m.exec(readme);
-  if (fence === null) throw new Error(`${library}: its README has no program`);
-  return fence[1];
+  const fence = /^```ts\n(?<program>.*?)^```\s+```text\n(?<output>.*?)\n```$/ms.exec(readme);
+  if (fence === null) throw new Error(`${library}: its README has no program with output`);
+  return fence.groups;
+}
+
+/** "collections-on-cluster" is the program of the collections, with the SDK instead of the store. */
+function programFor(name) {
+  if (name !== "collections-on-cluster") return firstProgram(name);
+  const { program, output } = firstProgram("collections");
+  const onCluster = program
+    .replace('{ Bitcask } from "@titan/bitcask"', '{ TitanClient } from "@titan/client"')
+    .replace(/await Bitcask\.open\(.*\)/, 'new TitanClient({ endpoints: ["127.0.0.1:7420"] })');
+  doesNotMatch(onCluster, /Bitcask/);
+  return { program: onCluster, output };
 }
 
 /** Writes a program as an ES module and as CommonJS. Returns the names of the two files. */
@@ -127,19 +145,23 @@ async function stopNode(server) {
 /**
  * Tests an installation by running the server, the READMEs' programs and the CLI. `cli` is the npx
  * argument that runs the CLI. `pnp` is for Plug'n'Play: the command that runs Node with its hooks,
- * and the server's script.
+ * and the server's script. `serverOf` is a built checkout whose server runs instead of the installed one.
  */
-async function use(folder, { libraries, cli, pnp, prefix = "@titan/", tsc = TSC }) {
+async function use(folder, { libraries, cli, pnp, serverOf, prefix = "@titan/", tsc = TSC }) {
   const node = pnp?.node ?? [process.execPath];
-  const titanNode = pnp ? [...node, pnp.script] : serverIn(folder);
+  const script = serverOf ? join(serverOf, "apps/node/bin/titan-node.js") : pnp?.script;
+  const titanNode = script ? [...node, script] : serverIn(folder);
   const { server, address } = await startNode(folder, titanNode);
   try {
-    const files = libraries.flatMap((library) => {
-      const program = firstProgram(library)
-        .replaceAll(/\b(127\.0\.0\.1|localhost):7420\b/g, address)
+    const outputs = new Map();
+    for (const library of libraries) {
+      const { program, output } = programFor(library);
+      const adapted = program
+        .replaceAll(DOCUMENTED_ENDPOINT, address)
         .replaceAll('"@titan/', `"${prefix}`);
-      return writeProgram(folder, library, program);
-    });
+      for (const file of writeProgram(folder, library, adapted)) outputs.set(file, output);
+    }
+    const files = [...outputs.keys()];
     const compilerOptions = {
       strict: true,
       module: "NodeNext",
@@ -148,12 +170,15 @@ async function use(folder, { libraries, cli, pnp, prefix = "@titan/", tsc = TSC 
       types: ["node"],
       typeRoots: [join(ROOT, "node_modules", "@types")],
       skipLibCheck: tsc !== USERS_TSC,
-      // The compiler cannot look into Yarn's archives.
-      noCheck: pnp !== undefined,
+      // The compiler cannot look into Yarn's archives, and a release is built without declarations.
+      noCheck: pnp !== undefined || serverOf !== undefined,
     };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
     run(folder, process.execPath, tsc);
-    for (const file of files) run(folder, ...node, file.replace(/ts$/, "js"));
+    for (const [file, output] of outputs) {
+      const printed = run(folder, ...node, file.replace(/ts$/, "js"));
+      strictEqual(stripVTControlCharacters(printed), output);
+    }
     if (cli === undefined) return;
     const titan = ["--offline", "--yes=false", cli, "--endpoint", address, "--timeout", "2m"];
     run(folder, "npx", ...titan, "put", "installed", "yes");
@@ -189,7 +214,7 @@ function pathWithNode20() {
 /** The README's first program, its file name, the commands that follow it and what the last prints. */
 function readmeSteps(clone) {
   const steps =
-    /`(?<file>[\w-]+\.mjs)`[^`]*```js\n(?<program>.*?)```[^`]*```sh\n(?<commands>.*?)\n```\s*```text\n(?<output>.*?)\n```/s.exec(
+    /`(?<file>[\w-]+\.mjs)`[^`]*```js\n(?<program>.*?)```(?:(?!```).)*```sh\n(?<commands>.*?)\n```\s*```text\n(?<output>.*?)\n```/s.exec(
       readFileSync(join(clone, "README.md"), "utf8"),
     );
   if (steps === null) throw new Error("the README has no program with commands and output");
@@ -257,6 +282,84 @@ function followReadme(folder) {
   return use(moved, { libraries: LIBRARIES, cli: "titan" });
 }
 
+/**
+ * Runs one version's collections and server with the other version's store and SDK, both ways round.
+ * These are the packages that meet in a program without a range between them.
+ */
+async function mixWithLastRelease(folder, tarballs) {
+  const { commit } = readReleases().at(-1);
+  if (!canBuildRelease(commit)) return;
+  const stores = ["@titan/bitcask", ...withDependencies("@titan/client")];
+  const released = buildRelease(commit).folder;
+  const filters = ["@titan/collections", ...stores].map((name) => `--filter=${name}`);
+  const flags = ["--config.ignore-scripts=true", "--pack-destination", folder, "--json"];
+  const packed = run(released, process.execPath, pnpmScript(), ...filters, "pack", ...flags);
+  const last = { root: released, files: JSON.parse(packed).map(({ filename }) => filename) };
+  const current = { root: ROOT, files: tarballs };
+  const tarballOf = ({ files }, name) =>
+    files.find((file) => basename(file).split("-")[1] === basename(name));
+  for (const [one, other] of [
+    [current, last],
+    [last, current],
+  ]) {
+    const project = mkdtempSync(join(folder, "project-"));
+    const files = stores.map((name) => tarballOf(other, name));
+    files.push(tarballOf(one, "@titan/collections"));
+    writeFileSync(join(project, "package.json"), manifestFor(files));
+    npmInstall(project);
+    const libraries = ["client", "collections", "collections-on-cluster"];
+    await use(project, { libraries, serverOf: one.root });
+  }
+}
+
+/** Runs each program of the root README, and compares its output with the text below it, if any. */
+async function runReadmePrograms(project, clone) {
+  const readme = readFileSync(join(clone, "README.md"), "utf8");
+  const fences = readme.matchAll(
+    /^```js\n(?<program>.*?)^```$(\s+```text\n(?<output>.*?)\n```$)?/gms,
+  );
+  const first = readmeSteps(clone);
+  const { server, address } = await startNode(project, serverIn(project));
+  try {
+    for (const { program, output } of [
+      first,
+      ...Array.from(fences, ({ groups }) => groups).slice(1),
+    ]) {
+      writeFileSync(join(project, first.file), program.replaceAll(DOCUMENTED_ENDPOINT, address));
+      const printed = stripVTControlCharacters(run(project, process.execPath, first.file));
+      if (output !== undefined) strictEqual(printed, output);
+    }
+  } finally {
+    await stopNode(server);
+  }
+}
+
+/** Installs all packages by name into a new project, and runs the programs of the READMEs. */
+async function installFromRegistry(project, clone, registry) {
+  mkdirSync(project);
+  writeFileSync(join(project, "package.json"), '{ "private": true }\n');
+  writeFileSync(join(project, ".npmrc"), `@titan:registry=${registry}\n`);
+  // npm's cache may have the versions of an earlier release.
+  npmInstall(
+    project,
+    "--prefer-offline=false",
+    `--@titan:registry=${registry}`,
+    ...PUBLISHED.keys(),
+  );
+  for (const name of PUBLISHED.keys()) {
+    const installed = join(project, "node_modules", name);
+    const source = join(clone, PUBLISHED.get(name).repository.directory);
+    for (const file of ["CHANGELOG.md", "README.md"]) {
+      strictEqual(
+        readFileSync(join(installed, file), "utf8"),
+        readFileSync(join(source, file), "utf8"),
+      );
+    }
+  }
+  await runReadmePrograms(project, clone);
+  await use(project, { libraries: LIBRARIES, cli: "titan" });
+}
+
 const WAYS = {
   readme: followReadme,
   "npm-tarballs"(folder, tarballs) {
@@ -302,6 +405,8 @@ const WAYS = {
     pnpmAdd(folder, { onlyBuiltDependencies }, ...urls);
     return use(folder, { libraries: ["bitcask"] });
   },
+  mixed: mixWithLastRelease,
+  registry: (folder) => tryReleases(folder, runWith, installFromRegistry),
   async jest(folder, tarballs) {
     npmInstall(folder, ...(existsSync(join(folder, "node_modules")) ? [] : tarballs), ...JEST);
     copyFileSync(join(ROOT, "scripts/check/in-jest.cjs"), join(folder, "titan.test.js"));

@@ -1,0 +1,139 @@
+/**
+ * Follows docs/internals/releasing.md by hand in a fresh clone, with a registry on loopback: first a
+ * release of all packages, and then a patch to the ring.
+ */
+import { deepStrictEqual, doesNotMatch, match, throws } from "node:assert";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readTextFiles } from "../files.mjs";
+import { readProject } from "../project.mjs";
+import { PUBLISHED, readManifest } from "../release/published.mjs";
+import { ROOT } from "../toolchain.mjs";
+import { startRegistry } from "./loopback-registry.mjs";
+
+const WITH_RING = new Set(["@titan/cli", "@titan/client", "@titan/node", "@titan/ring"]);
+const NOTICE = /\bnot (yet )?(published )?on npm\b/;
+
+/** An owner with a clone, whose npm sends the scope to the registry. */
+class Owner {
+  #run;
+  #registry;
+  #variables;
+
+  constructor(clone, registry, runWith) {
+    this.clone = clone;
+    this.#run = runWith;
+    this.#registry = registry;
+    this.#variables = {
+      "npm_config_@titan:registry": registry.url,
+      // In a workflow, this release is still made by hand.
+      GITHUB_REPOSITORY: undefined,
+    };
+    runWith({}, ROOT, "git", "clone", "--quiet", ROOT, clone);
+    this.type("git config user.name owner");
+    this.type("git config user.email owner@example.com");
+    this.type("git config commit.gpgSign false");
+    this.type("git config tag.gpgSign false");
+    // A shell may drop a variable with such a name, so the project's file names the registry too.
+    appendFileSync(join(clone, ".git/info/exclude"), "/.npmrc\n");
+    appendFileSync(join(clone, ".npmrc"), `\n@titan:registry=${registry.url}\n`);
+  }
+
+  /** @param {string} line a command without quoted words */
+  type(line) {
+    return this.#run(this.#variables, this.clone, ...line.split(" "));
+  }
+
+  logIn() {
+    const { url, token } = this.#registry;
+    appendFileSync(join(this.clone, ".npmrc"), `${url.replace("http:", "")}:_authToken=${token}\n`);
+  }
+
+  commit() {
+    this.type("git add --all");
+    this.type("git commit --quiet --no-verify --message=Trial");
+  }
+
+  addChangeset(name) {
+    writeFileSync(
+      join(this.clone, ".changeset/trial.md"),
+      `---\n"${name}": patch\n---\n\nA trial.\n`,
+    );
+  }
+
+  setVersions() {
+    this.type("npm run release:version");
+    this.commit();
+    this.type(`git tag v${readProject(this.clone).version}`);
+    this.type("npx changeset tag");
+  }
+
+  /** Releases, and returns the names of the packages that have gained a version in the registry. */
+  async release() {
+    const before = await this.published();
+    this.type("npm run release");
+    const added = (await this.published()).filter((one) => !before.includes(one));
+    const tags = this.type("git tag --points-at=HEAD --list @titan/*").split("\n");
+    deepStrictEqual(tags.toSorted(), added.toSorted());
+    console.log(`published ${added.join(", ")}`);
+    return new Set(added.map((one) => one.slice(0, one.lastIndexOf("@"))));
+  }
+
+  /** Each `name@version` in the registry. */
+  async published() {
+    const found = [];
+    for (const name of PUBLISHED.keys()) {
+      // A kept connection would be closed while a command blocks this process.
+      const response = await fetch(this.#registry.url + name, { headers: { connection: "close" } });
+      const { versions = {} } = await response.json();
+      found.push(...Object.keys(versions).map((version) => `${name}@${version}`));
+    }
+    return found;
+  }
+}
+
+/** @param {Owner} owner */
+function setRepository(owner) {
+  const manifest = readManifest(owner.clone);
+  manifest.repository.url = "git+https://git.example.com/owner/titan.git";
+  writeFileSync(join(owner.clone, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
+  owner.type("npm run metadata");
+  for (const [file, text] of readTextFiles(owner.clone)) {
+    if (file.endsWith(".md"))
+      doesNotMatch(text, NOTICE, `${file} says that a package is unpublished`);
+  }
+}
+
+/**
+ * @param {string} folder
+ * @param {(variables: object, cwd: string, ...command: string[]) => string} runWith
+ * @param {(project: string, clone: string, registry: string) => Promise<void>} install tests a release
+ */
+export async function tryReleases(folder, runWith, install) {
+  const registry = await startRegistry(join(folder, "registry"));
+  try {
+    const owner = new Owner(join(folder, "titan"), registry, runWith);
+    // Nothing may be published unless npm would send it to this registry.
+    deepStrictEqual(owner.type("npm config get @titan:registry"), registry.url);
+    setRepository(owner);
+    // Just after a release, there would be nothing to release.
+    owner.addChangeset("@titan/node");
+    owner.setVersions();
+    throws(() => owner.type("node scripts/release/publish.mjs"), /you are not logged in/);
+    owner.logIn();
+    deepStrictEqual(await owner.release(), new Set(PUBLISHED.keys()));
+    await install(join(folder, "first"), owner.clone, registry.url);
+
+    owner.type("npm run release:next");
+    appendFileSync(join(owner.clone, "packages/ring/src/index.ts"), "// A trial.\n");
+    owner.addChangeset("@titan/ring");
+    owner.commit();
+    owner.setVersions();
+    const changelog = readFileSync(join(owner.clone, "apps/node/CHANGELOG.md"), "utf8");
+    match(changelog.split("\n## ")[1], /Includes the changes of .*@titan\/ring/);
+    deepStrictEqual(await owner.release(), WITH_RING);
+    await install(join(folder, "patch"), owner.clone, registry.url);
+  } finally {
+    await registry.stop();
+  }
+}
