@@ -14,11 +14,17 @@ const flags = readFlags({
   shards: 4,
   // Reads from any replica, checked as if they were linearizable: the check has to fail.
   "stale-reads": false,
+  // The absolute path of another release's `titan-node.js`, and how many nodes run it.
+  "other-server": "",
+  "other-nodes": 1,
 });
 
 const isStale = flags["stale-reads"];
 const success = isStale ? "Stale reads were detected, as expected." : "Linearizable, nothing lost.";
-await runTrial(success, { ...flags, isProxied: true, variesPlacement: true }, async (trial) => {
+const otherNodes = flags["other-server"] === "" ? 0 : flags["other-nodes"];
+const firstScripts = Array.from({ length: otherNodes }, () => flags["other-server"]);
+const topology = { ...flags, firstScripts, isProxied: true, variesPlacement: true };
+await runTrial(success, topology, async (trial) => {
   const { random, faults } = trial;
   // One client finds the leaders. The calls of the others are mostly forwarded.
   const options = { timeoutMs: 3_000 };

@@ -25,6 +25,8 @@ interface Topology {
    * If set, runs with an odd seed spread the leaders evenly, so that a fault on any node hits one.
    */
   readonly variesPlacement?: boolean;
+  /** Other programs for the first nodes, such as an earlier release. */
+  readonly firstScripts?: readonly string[];
   /** Further flags of every node. */
   readonly args?: readonly string[];
   /** @default "warn", or "info" with `verbose` */

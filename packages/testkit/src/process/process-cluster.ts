@@ -10,6 +10,8 @@ import { ManagedProcess } from "./managed-process.js";
 export interface ProcessClusterOptions {
   /** The program of a node. */
   readonly script: string;
+  /** Other programs for the first nodes, such as an earlier release. */
+  readonly firstScripts?: readonly string[];
   /** Holds one directory per node. */
   readonly directory: string;
   /** The number of founding nodes. */
@@ -99,11 +101,11 @@ export class ProcessCluster {
     advertised: string | undefined,
     membership: readonly string[],
   ): ClusterNode {
-    const { script, directory, args = [] } = this.#options;
+    const { script, firstScripts = [], directory, args = [] } = this.#options;
     const id = idOf(this.#nodes.length);
     const process = new ManagedProcess({
       name: id,
-      script,
+      script: firstScripts[this.#nodes.length] ?? script,
       args: [
         "--node-id",
         id,
