@@ -59,6 +59,11 @@ export class DiskHealth {
     return this.#host.writer.isShort || this.#spaceOutSinceMs !== undefined;
   }
 
+  /** See `RaftHost.isLogSlow`. */
+  get isLogSlow(): boolean {
+    return this.#isStalled || this.#isSlow();
+  }
+
   /** See `RaftHost.blockedMs`. */
   get blockedMs(): number {
     const { writer, livedMs } = this.#host;
@@ -206,7 +211,7 @@ export class DiskHealth {
 
   #hasBadDisk(): boolean {
     const isShort = this.isShortOfSpace || this.#host.writer.descriptorShortage !== undefined;
-    return this.#isStalled || this.#isSlow() || isShort || this.blockedMs > 0;
+    return this.isLogSlow || isShort || this.blockedMs > 0;
   }
 
   /**

@@ -226,6 +226,11 @@ export class RaftHost {
     return this.#engine.health.isFit;
   }
 
+  /** Whether a write of the log exceeds `diskStallMs`, or two recent ones did. Such a host is not fit. */
+  get isLogSlow(): boolean {
+    return this.#engine.health.isLogSlow;
+  }
+
   /**
    * How long this host has been unable to write, once that is five seconds or more, and else 0. Either
    * a write hangs or is refused, or the disk has no space at all. Such a host is not fit to lead.

@@ -64,6 +64,7 @@ describe("blockedMs", () => {
     expect(world.host(id).isFit).toBe(true);
     await world.run(1_200);
     expect(world.host(id).blockedMs).toBeGreaterThan(5_500);
+    expect(world.host(id)).toMatchObject({ isFit: false, isLogSlow: false });
     expect((await world.leader()).status().id).not.toBe(id);
     fail();
     await world.run(200);

@@ -1,7 +1,7 @@
 /** The JSON report that nodes exchange for clock synchronization, status and balancing. */
 
 import { reasonOf } from "@titan/platform";
-import type { HostStatus } from "@titan/raft";
+import type { HostStatus, RaftHost } from "@titan/raft";
 import { z } from "zod";
 import { encodeJson } from "../../model/json.js";
 import { countsByNode, shardStatusSchema } from "../../shard/shard-replica.js";
@@ -143,7 +143,7 @@ export function troublesOf(
   replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
   keyMemory: Pick<KeyMemory, "isFull">,
   isMapForked = false,
-  isBlocked = false,
+  disk?: Pick<RaftHost, "blockedMs" | "isLogSlow">,
 ): readonly string[] {
   const troubles: string[] = isMapForked ? [`the cluster map ${FORKED}`] : [];
   if (host?.isShortOfSpace === true) {
@@ -154,9 +154,12 @@ export function troublesOf(
     troubles.push("it is out of file descriptors: raise its open file limit (ulimit -n)");
   }
   const isShort = host?.isShortOfSpace === true || host?.isShortOfDescriptors === true;
+  const isBlocked = (disk?.blockedMs ?? 0) > 0;
   // `titan doctor` takes the first trouble of a disk for the cause of the others.
   if (isBlocked) troubles.push("it cannot write, so its replicas store nothing new");
-  if (host?.isFit === false && !isShort && !isMapForked) {
+  // A slow disk makes `titan doctor` fail, but a node that is unfit only for being blocked must not.
+  const isSlow = isBlocked ? disk?.isLogSlow : host?.isFit === false;
+  if (isSlow && !isShort && !isMapForked) {
     troubles.push("its disk is slow, so it leads only groups that have no other leader");
   }
   if (keyMemory.isFull) {

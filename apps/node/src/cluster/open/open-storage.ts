@@ -120,13 +120,12 @@ function findingsOf(
   const { balancer, divergent } = deps.workerFindings();
   const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
   const shardTroubles = shardTroublesOf(replicas);
-  const isBlocked = (deps.host()?.blockedMs ?? 0) > 0;
   const mayLead =
     replicas.canAllLead && !detector.remoteness.avoidsLeading && !starvation.isStarved;
   return {
     balancer,
     shardTroubles: shardTroubles.length > 0 ? shardTroubles : undefined,
-    troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked, isBlocked),
+    troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked, deps.host()),
     keptReplicas: kept.join(", ") || undefined,
     isFit: (deps.host()?.status().isFit ?? true) && mayLead,
     divergent,
