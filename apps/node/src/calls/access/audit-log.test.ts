@@ -40,3 +40,15 @@ test("callers without a user get lines by host, for a limited number of hosts", 
   deny(1, "team");
   expect(lines).toHaveLength(200);
 });
+
+test("a token of Titan's format is hidden even if this node does not know it", () => {
+  const lines: object[] = [];
+  const logger = { ...silentLogger, info: (fields: object) => void lines.push(fields) };
+  const log = new AuditLog(logger, { schedule: () => () => {} }, () => false);
+  const entry = { method: "changeUser", address: "", user: "a", credential: undefined, code: "OK" };
+  for (const name of [`titan_${"x".repeat(43)}`, "titan_shop"]) log.administered(entry, { name });
+  expect(lines).toMatchObject([
+    { request: { name: "(a token)" } },
+    { request: { name: "titan_shop" } },
+  ]);
+});

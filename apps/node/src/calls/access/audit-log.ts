@@ -17,6 +17,8 @@ const MAX_TEXT_LENGTH = 256;
 const MAX_ITEMS = 32;
 const MAX_OPEN_DELETES = 1024;
 const HIDDEN_TOKEN = "(a token)";
+/** The format of the tokens that Titan issues. It also covers revoked ones, and other clusters'. */
+const ISSUED_TOKEN = /^titan_[\w-]{43}$/;
 
 export interface AuditEntry {
   readonly method: string;
@@ -40,7 +42,7 @@ export class AuditLog {
 
   /** @param isToken whether a text is a token that this node knows */
   constructor(logger: Logger, clock: Pick<Clock, "schedule">, isToken: (text: string) => boolean) {
-    this.#isToken = isToken;
+    this.#isToken = (text) => ISSUED_TOKEN.test(text) || isToken(text);
     this.#logger = logger;
     this.#clock = clock;
   }
