@@ -1,5 +1,6 @@
 /** Users' text stays text in the output of every command, and in both formats of the node's log. */
-import { expect, test } from "vitest";
+import { readFileSync } from "node:fs";
+import { expect, test, vi } from "vitest";
 import { startNode } from "./every-command.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
@@ -35,14 +36,38 @@ test("a command's own line breaks and colours stay", SLOW, async () => {
   expect((await run(["scna"])).stderr).toContain("\n(Did you mean scan?)\n");
 });
 
-test("a pipe gets the exact value, and JSON that parses to it", async () => {
+test("a pipe gets the exact value, and JSON without further escapes", async () => {
   const client = testClient();
   await client.seed(TEXT, TEXT);
   expect((await titan(["get", TEXT], { client })).stdout).toBe(TEXT);
   for (const words of [["get", TEXT, "--json"], ["scan", "--json"], ["export"]]) {
     const { stdout } = await titan(words, { client });
     expect(JSON.parse(stdout)).toMatchObject({ key: TEXT, value: TEXT });
+    expect(stdout).toBe(`${JSON.stringify(JSON.parse(stdout))}\n`);
   }
+});
+
+test("an export to a file has no further escapes, even from a terminal", SLOW, async () => {
+  const { client, run, directory } = await startNode();
+  await client.put("text", Buffer.from(TEXT));
+  await run(["export", "text", "--output", `${directory}/export`]);
+  const line = `${JSON.stringify({ key: "text", value: TEXT })}\n`;
+  expect(readFileSync(`${directory}/export`, "utf8")).toBe(line);
+});
+
+test("listings in a pipe escape the same characters as in 0.6.0", SLOW, async () => {
+  const { client, bury } = await startNode();
+  const text = "\u061c\u200f\u202e";
+  const listed = "\u061c\\xe2\\x80\\x8f\\xe2\\x80\\xae";
+  await client.put("text", Buffer.from(text));
+  await bury(1, "1", text);
+  // A command closes its client, but the next one needs it too.
+  vi.spyOn(client, "close").mockResolvedValueOnce().mockResolvedValueOnce().mockResolvedValueOnce();
+  const ports = { openClient: async () => client };
+  const piped = async (line: string) => (await titan(line.split(" "), { ports })).stdout;
+  for (const line of ["scan text", "mget text", "queue dead q"])
+    expect(await piped(line), line).toContain(`\t${listed}`);
+  expect(await piped("queue dead q --json")).toContain('"\u061c\u200f\\u202e"');
 });
 
 test("a row that cannot be printed as usual does not hide the others", SLOW, async () => {

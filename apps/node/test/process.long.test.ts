@@ -29,10 +29,11 @@ test("--help, --version and --print-config print their output and exit with code
   expect(await endOf(["--help"])).toMatchObject({ code: 0, stdout: /Usage: titan-node/ });
   expect(await endOf(["--version"])).toMatchObject({ code: 0, stdout: /^\d+\.\d+\.\d+\n$/ });
   const printed = await endOf(["--print-config", "--sync", "never"], {
-    env: { TITAN_DATA_DIR: "/somewhere" },
+    env: { TITAN_DATA_DIR: "/somewhere\u200f" },
   });
   expect(printed.code).toBe(0);
-  expect(JSON.parse(printed.stdout)).toMatchObject({ sync: "never", dataDir: "/somewhere" });
+  expect(JSON.parse(printed.stdout)).toMatchObject({ sync: "never", dataDir: "/somewhere\u200f" });
+  expect(printed.stdout).toContain("/somewhere\u200f");
 });
 
 test("an unknown flag exits with code 2 and suggests a correction", async () => {

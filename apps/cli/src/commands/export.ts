@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { formatSize, keyCount } from "../output/format.js";
-import { type ExportedEntry, formatEntryLine } from "../output/json.js";
+import { type ExportedEntry, formatEntryLine, shownJson } from "../output/json.js";
 import { printable } from "../output/printable.js";
 import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
@@ -68,8 +68,7 @@ async function run(
     await print.warn("an export is uncompressed JSON lines, whatever the name of the file");
   }
   const file = path === undefined ? undefined : await ports.createFile(path);
-  // On a terminal that shows the lines themselves, progress would be in their way.
-  const showsProgress = file !== undefined || !streams.isTerminal;
+  const isOnTerminal = file === undefined && streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
   const hasDeadlines = flags.ttl !== "remaining";
   const write = async (entries: Entries, levels: ReadLevels = {}): Promise<void> => {
@@ -79,13 +78,14 @@ async function run(
           ? await siblingsOf(context, entry, levels, hasDeadlines)
           : [entry];
       for (const value of values) {
-        const line = formatEntryLine(value, undefined, encodings);
+        const line = shownJson(formatEntryLine(value, undefined, encodings), isOnTerminal);
         await (file ?? streams).write(line);
         meter.bytes += Buffer.byteLength(line);
       }
       if (values.length > 0) meter.entries += 1;
       const progress = meter.update();
-      if (progress !== undefined && showsProgress) await print.status(progress);
+      // On a terminal that shows the lines themselves, progress would be in their way.
+      if (progress !== undefined && !isOnTerminal) await print.status(progress);
     }
   };
   try {
@@ -115,7 +115,7 @@ async function run(
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
   if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   // A script gets the lines and nothing else, unless it asks for the summary with --json.
-  if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.summary(text, json);
+  if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
 }
 
 /**

@@ -124,7 +124,7 @@ async function printValue(value: Uint8Array, context: CommandContext): Promise<v
   const { isShell, encodings, print } = context;
   const { streams } = print;
   const encoded = encodings.value === "utf8" ? undefined : printable(value, encodings.value);
-  if (isShell) return streams.write(`Value: ${encoded ?? terminalText(value).text}\n`);
+  if (isShell) return streams.write(`Value: ${encoded ?? terminalText(value, print.kept).text}\n`);
   if (encoded !== undefined) return streams.write(`${encoded}\n`);
   if (!streams.isTerminal) return streams.write(value);
   const { text, isExact } = terminalText(value);

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { DeadLetter, StoredQueue } from "@titan/collections/queue";
+import { escapeControls } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
@@ -14,6 +15,9 @@ type Action = (typeof ACTIONS)[number];
 
 /** With this hidden option, `openQueue` writes nothing, and refuses a queue that does not exist. */
 const EXISTING_QUEUE = { [Symbol.for("titan.existingQueue")]: true };
+
+/** The characters that `dead --json` escapes in a pipe too, as it always has. */
+const ALWAYS_ESCAPED = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
 
 const QUEUE_HELP = `
 'dead' prints a line for each dead letter, with its ID, time, attempts, error and job separated by tabs.
@@ -94,21 +98,26 @@ async function printDeadLetters({ call, print }: CommandContext, queue: StoredQu
     isEmpty = false;
     const { id, failedAt, attempts, error, json } = letter;
     const time = formatTime(failedAt.getTime());
-    const fields = [time, attempts, escaped(error), escaped(json)].join("\t");
+    const texts = [error, json].map((text) => print.field(Buffer.from(text)));
+    const fields = [time, attempts, ...texts].join("\t");
     await print.streams.write(
-      print.isJson ? letterJson(letter) : print.render(({ cyan }) => `${cyan(id)}\t${fields}\n`),
+      print.isJson
+        ? letterJson(letter, print.streams.isTerminal)
+        : print.render(({ cyan }) => `${cyan(id)}\t${fields}\n`),
     );
   }
   if (isEmpty) await print.hint("no dead letters");
 }
 
 /** A job that is nested too deeply to be written as JSON is left out. Its text is still in `json`. */
-function letterJson(letter: DeadLetter<unknown>): string {
+function letterJson(letter: DeadLetter<unknown>, isTerminal: boolean): string {
+  let line: string;
   try {
-    return jsonLine(letter);
+    line = jsonLine(letter, isTerminal);
   } catch {
-    return jsonLine({ ...letter, job: undefined });
+    line = jsonLine({ ...letter, job: undefined }, isTerminal);
   }
+  return line.replace(ALWAYS_ESCAPED, (character) => escapeControls(character));
 }
 
 function escaped(text: string): string {

@@ -13,8 +13,16 @@ export interface ShownEntry {
   readonly ttlMs?: number | undefined;
 }
 
-export function jsonLine(object: object): string {
-  return `${escapeControls(JSON.stringify(object))}\n`;
+export function jsonLine(object: object, isTerminal: boolean): string {
+  return shownJson(`${JSON.stringify(object)}\n`, isTerminal);
+}
+
+/**
+ * Escapes lines of JSON for a terminal. A pipe or file gets them unchanged, because programs compare
+ * and search those bytes.
+ */
+export function shownJson(lines: string, isTerminal: boolean): string {
+  return isTerminal ? escapeControls(lines, "\n") : lines;
 }
 
 export function jsonEntry({ key, value, revision, ttlMs }: ShownEntry): object {

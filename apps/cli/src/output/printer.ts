@@ -2,16 +2,16 @@
  * Prints a command's output. A command supplies each result both as text and as an object, and
  * `--json` selects which is printed. Results go to standard output, and everything else to standard
  * error. All text passes through `escapeControls` here, so a command need not know which parts of it
- * come from users.
+ * come from users. JSON is escaped only for a terminal.
  */
 
 import { escapeControls } from "@titan/platform";
 import picocolors from "picocolors";
-import type { Encodings } from "../encoding.js";
+import type { Encoding, Encodings } from "../encoding.js";
 import type { Failure } from "../failure.js";
 import type { Environment } from "../ports.js";
 import { jsonEntry, jsonLine, type ShownEntry } from "./json.js";
-import { printable } from "./printable.js";
+import { KEPT_IN_PIPES, printable } from "./printable.js";
 import type { Streams } from "./streams.js";
 
 export type Colors = ReturnType<typeof picocolors.createColors>;
@@ -30,6 +30,8 @@ export interface OutputSettings {
 export class Printer {
   readonly isJson: boolean;
   readonly streams: Streams;
+  /** The unsafe characters that text on standard output may hold. */
+  readonly kept: string;
   /** The colours for standard output. They leave text as it is when colour is off. */
   readonly #colors: Colors;
   readonly #errorColors: Colors;
@@ -40,6 +42,7 @@ export class Printer {
     const { env, isTerminal, isErrorTerminal } = streams;
     this.isJson = json;
     this.streams = streams;
+    this.kept = isTerminal ? "" : KEPT_IN_PIPES;
     this.#colors = picocolors.createColors(color ?? wantsColor(env, isTerminal));
     this.#errorColors = picocolors.createColors(color ?? wantsColor(env, isErrorTerminal));
     this.#encodings = encodings;
@@ -47,7 +50,7 @@ export class Printer {
   }
 
   json(object: object): Promise<void> {
-    return this.streams.write(jsonLine(object));
+    return this.streams.write(jsonLine(object, this.streams.isTerminal));
   }
 
   answer(json: object, text: (colors: Colors) => string): Promise<void> {
@@ -60,7 +63,7 @@ export class Printer {
    */
   render(text: (colors: Colors) => string): string {
     const plain = text(NO_COLORS);
-    const escaped = escapeControls(plain, "\n\t");
+    const escaped = escapeControls(plain, `\n\t${this.kept}`);
     return escaped === plain ? text(this.#colors) : escaped;
   }
 
@@ -86,7 +89,9 @@ export class Printer {
 
   /** Prints a result on standard error, for commands whose standard output carries data. */
   aside(text: string, json: object): Promise<void> {
-    return this.streams.note(this.isJson ? jsonLine(json) : `titan: ${escapeResult(text)}\n`);
+    return this.streams.note(
+      this.isJson ? this.#errorJson(json) : `titan: ${escapeResult(text)}\n`,
+    );
   }
 
   /** Like {@link Printer.aside}, for the last output. As JSON it includes the warnings. */
@@ -107,8 +112,12 @@ export class Printer {
   async flushWarnings(isSuccess: boolean): Promise<void> {
     const deferred = this.streams.deferredWarnings.splice(0);
     for (const warning of isSuccess || deferred.length === 0 ? deferred : [deferred.join("; ")]) {
-      await this.streams.note(jsonLine({ warning }));
+      await this.streams.note(this.#errorJson({ warning }));
     }
+  }
+
+  #errorJson(json: object): string {
+    return jsonLine(json, this.streams.isErrorTerminal);
   }
 
   #withWarnings(json: object): object {
@@ -133,7 +142,7 @@ export class Printer {
 
   failure(failure: Failure): Promise<void> {
     const text = this.isJson
-      ? jsonLine(this.#withWarnings({ error: failure }))
+      ? this.#errorJson(this.#withWarnings({ error: failure }))
       : this.failureText(failure);
     return this.streams.note(text);
   }
@@ -144,15 +153,20 @@ export class Printer {
     return `${lead} ${lines.map((line) => escapeControls(line)).join("\n")}\n`;
   }
 
+  /** Formats a key or value for a line on standard output. */
+  field(bytes: Uint8Array, encoding?: Encoding): string {
+    return printable(bytes, encoding, this.kept);
+  }
+
   entryLine({ key, value }: Pick<ShownEntry, "key" | "value">): string {
-    const name = this.#colors.cyan(printable(key, this.#encodings.key));
+    const name = this.#colors.cyan(this.field(key, this.#encodings.key));
     if (value === undefined) return `${name}\n`;
-    return `${name}\t${printable(value, this.#encodings.value)}\n`;
+    return `${name}\t${this.field(value, this.#encodings.value)}\n`;
   }
 
   /** Formats a key in single quotes, for use in a message. */
   quoted(key: Uint8Array): string {
-    return `'${printable(key, this.#encodings.key)}'`;
+    return `'${this.field(key, this.#encodings.key)}'`;
   }
 }
 

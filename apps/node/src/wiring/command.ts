@@ -1,6 +1,6 @@
 /** The command line: settings, start, signals and exit code. */
 
-import { type Clock, escapeControls } from "@titan/platform";
+import type { Clock } from "@titan/platform";
 import { hostLookups } from "@titan/platform/host-lookups";
 import { logGrpcTo } from "../frontends/grpc/grpc-server.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
@@ -45,7 +45,7 @@ type StopSignal = keyof typeof SIGNAL_NUMBERS;
 
 export interface ProcessIo {
   readonly environment: Environment;
-  readonly stdout: LogSink;
+  readonly stdout: LogSink & { readonly isTTY?: boolean };
   readonly stderr: LogSink;
   /** Calls back for each signal that asks to stop. */
   onSignal(callback: (name: StopSignal) => void): void;
@@ -105,7 +105,8 @@ export async function runCommand(
 
 /** Standard output is a valid config file; everything else goes to standard error. */
 function printConfig({ settings, sources, warnings }: Config, io: ProcessIo): void {
-  io.stdout.write(`${escapeControls(JSON.stringify(settings, undefined, 2), "\n")}\n`);
+  const output = io.stdout.isTTY ? escaping(io.stdout) : io.stdout;
+  output.write(`${JSON.stringify(settings, undefined, 2)}\n`);
   for (const [name, origin] of Object.entries(describeSources(sources))) {
     io.stderr.write(`${name} = ${origin}\n`);
   }

@@ -1,6 +1,6 @@
 /** Reads and writes the records in a backup's frames, and counts what they hold. */
 
-import { escapeControls, throwIfAborted } from "@titan/platform";
+import { throwIfAborted } from "@titan/platform";
 import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import { hasValues, sizeOf } from "../model/entries.js";
@@ -208,9 +208,7 @@ export class BackupWriter {
   async finish(plan: BackupPlan): Promise<BackupManifest> {
     const manifest = this.tally.manifest ?? this.#manifest(plan);
     if (this.tally.manifest === undefined) await this.append({ type: "end", manifest });
-    const lines = this.tally.doubts
-      .map((doubt) => `${escapeControls(JSON.stringify(doubt))}\n`)
-      .join("");
+    const lines = this.tally.doubts.map((doubt) => `${JSON.stringify(doubt)}\n`).join("");
     // An encrypted backup lists its transactions in doubt only inside the encrypted data.
     const isListed = lines !== "" && !manifest.encrypted;
     await this.#sink.finish(manifest, isListed ? { [IN_DOUBT_FILE]: lines } : {});

@@ -125,10 +125,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       for await (const { key, value, expiresAtMs } of db.entries({ prefix, limit })) {
         output += formatEntryLine({ key, value, expiresAtMs }, MAX_RECORD_LENGTH - "\n".length);
         if (output.length < OUTPUT_CHARACTERS) continue;
-        await ports.write(output);
+        await writeText(output, ports);
         output = "";
       }
-      await ports.write(output);
+      await writeText(output, ports);
     });
     return EXIT.ok;
   },
@@ -236,6 +236,11 @@ async function loadEntries(
   }
 }
 
+/** A pipe or file gets the text unchanged, because programs compare and search those bytes. */
+function writeText(text: string, ports: CliPorts): Promise<void> {
+  return ports.write(ports.isTerminal ? escapeControls(text, "\n") : text);
+}
+
 function warn(warnings: readonly string[], ports: CliPorts): void {
   for (const warning of warnings)
     ports.writeError(`bitcask: warning: ${escapeControls(warning)}\n`);
@@ -310,7 +315,7 @@ async function print(
   text: string,
 ): Promise<ExitCode> {
   try {
-    await ports.write(escapeControls(line.isJson ? toJson(result) : text, "\n"));
+    await writeText(line.isJson ? toJson(result) : text, ports);
   } catch (error) {
     // The command's exit code holds even if nobody reads its report.
     if (!(error instanceof OutputClosed)) throw error;

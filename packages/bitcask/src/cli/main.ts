@@ -36,6 +36,7 @@ function showStatus(text: string): void {
 const ports = {
   stdin: process.stdin,
   write,
+  isTerminal: process.stdout.isTTY,
   writeError: (text: string) => void process.stderr.write(text),
   showStatus: process.stderr.isTTY && process.env["TERM"] !== "dumb" ? showStatus : undefined,
   openInput,

@@ -10,6 +10,8 @@ export interface CliPorts {
   readonly stdin: AsyncIterable<Uint8Array>;
   /** Resolves once there is room for more. @throws OutputClosed */
   readonly write: (output: Uint8Array | string) => Promise<void>;
+  /** Whether `write` goes to a terminal. @default false */
+  readonly isTerminal?: boolean | undefined;
   readonly writeError: (text: string) => void;
   /** Replaces the progress line; `""` removes it. Absent without a terminal. */
   readonly showStatus?: ((text: string) => void) | undefined;

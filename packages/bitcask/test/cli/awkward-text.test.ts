@@ -21,7 +21,7 @@ const LINES = {
   restore: "restore - /$",
 };
 
-async function runAll(flags: readonly string[]) {
+async function runAll(flags: readonly string[], isTerminal = true) {
   expect(Object.keys(LINES).toSorted()).toEqual(
     HELP.match(/(?<=^ {2})[a-z]+(?= [A-Z]{3})/gm)?.toSorted(),
   );
@@ -32,6 +32,7 @@ async function runAll(flags: readonly string[]) {
     await runCli([...line.replaceAll("$", TEXT).split(" "), ...flags], {
       stdin: Readable.from([Buffer.from(JSON.stringify({ key: TEXT, value: TEXT }))]),
       write: async (text) => void (output += Buffer.from(text).toString()),
+      isTerminal,
       writeError: (text) => void (output += text),
       openInput: (path) => {
         throw new Error(`ENOENT: no such file or directory, open '${path}'`);
@@ -45,11 +46,17 @@ async function runAll(flags: readonly string[]) {
   return outputs;
 }
 
-test("users' text is escaped, and a dump parses to the same entry", async () => {
+test("users' text is escaped on a terminal, and a dump parses to the same entry", async () => {
   const outputs = await runAll([]);
   expect(JSON.parse(outputs["dump"] ?? "")).toEqual({ key: TEXT, value: TEXT });
   const all = [...Object.values(outputs), ...Object.values(await runAll(["--json"]))];
   expect(all.filter((output) => RAW.test(output))).toEqual([]);
+});
+
+test("a pipe gets a dump and a report without further escapes", async () => {
+  const outputs = await runAll(["--json"], false);
+  expect(outputs["dump"]).toBe(`${JSON.stringify({ key: TEXT, value: TEXT })}\n`);
+  expect(outputs["backup"]).toBe(`${JSON.stringify({ file: TEXT })}\n`);
 });
 
 test("a key in place of its file is hidden, whatever it looks like", async () => {

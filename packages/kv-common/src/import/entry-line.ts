@@ -1,7 +1,6 @@
 /** Writes entries as lines of JSON. Bytes that are not UTF-8 are written as base64. */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import { escapeControls } from "@titan/platform";
 import { MAX_RECORD_LENGTH } from "./record-limit.js";
 import type { ByteEncoding } from "./records.js";
 
@@ -49,7 +48,7 @@ export function formatEntryLine(
   };
   // The longest escape, such as `\u0000`, takes six bytes for one.
   const isSurelyShort = 6 * (key.length + value.length) + 100 <= maxBytes;
-  const line = escapeControls(JSON.stringify(json));
+  const line = JSON.stringify(json);
   if (isSurelyShort || Buffer.byteLength(line) <= maxBytes) return `${line}\n`;
-  return `${escapeControls(JSON.stringify({ ...json, value: jsonBytes(value, "base64") }))}\n`;
+  return `${JSON.stringify({ ...json, value: jsonBytes(value, "base64") })}\n`;
 }
