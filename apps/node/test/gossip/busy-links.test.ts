@@ -34,7 +34,8 @@ const REPORT = Buffer.from(
 /** Runs before each write to a stream, and may delay it or make it fail. */
 type BeforeWrite = (from: number, bytes: number, to: number) => Promise<void> | undefined;
 
-async function startCluster(size: number) {
+/** @param older the nodes without a failure detector, which refuse its calls like an old release */
+async function startCluster(size: number, older: readonly number[] = []) {
   const network = new MemoryNetwork();
   const clock = new ManualClock();
   const numbers = Array.from({ length: size }, (_, index) => index + 1);
@@ -60,7 +61,8 @@ async function startCluster(size: number) {
     const onAvoidance = () => void avoiding.add(self);
     const leading = { lateMs: 500, leadsAllShards: () => false, onAvoidance };
     calls.serve({ ...NODE_STATUS, answer: BYTES }, () => REPORT);
-    new FailureDetector({ ...shared, ...leading, self, map, calls }, OPTIONS).start();
+    if (!older.includes(self))
+      new FailureDetector({ ...shared, ...leading, self, map, calls }, OPTIONS).start();
     for (const peer of numbers) if (peer !== self) calls.transport.setPeer(toNodeId(peer), "");
     const ignore = () => undefined;
     await calls.transport.start({ onFrame: ignore, onPeerState: ignore, onStream: async () => {} });
@@ -107,6 +109,13 @@ test("both ends of one slow link avoid leading, and the third node does not", as
   faults.beforeWrite = (from, _bytes, to) => (from + to === 3 ? sleep(clock, 400) : undefined);
   await run(8);
   expect(avoiding).toEqual(new Set([1, 2]));
+});
+
+test("a distant cluster keeps its leaders while its other nodes run an older release", async () => {
+  const { clock, faults, avoiding, run } = await startCluster(3, [2, 3]);
+  faults.beforeWrite = () => sleep(clock, 350);
+  await run(10);
+  expect([...avoiding]).toEqual([]);
 });
 
 test("in a large cluster, one lost probe is no broken link", async () => {

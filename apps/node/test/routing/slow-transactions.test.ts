@@ -66,6 +66,11 @@ test("on slow disks, no retry begins that would leave its locks to the next tran
   });
 });
 
+test("on ordinary disks, a retry begins however little time is left", async () => {
+  const options = { syncMs: 10, timeoutMs: 100, prepareMs: 10 };
+  expect(await patiencesOf([50, 10], (round) => round === 0, options)).toHaveLength(2);
+});
+
 test("a transaction commits although each attempt takes over eight seconds", async () => {
   expect(await patiencesOf([10_000], () => false)).toEqual([1_000, 8_000, 16_000]);
 });

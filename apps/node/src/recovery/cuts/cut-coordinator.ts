@@ -27,10 +27,11 @@ const SPACING = { perOpenCutMs: 10, maxMs: 100 };
 /** After a cut has delayed writes, the next cut waits for this multiple of the delay. */
 const REST_PER_DELAY = 3;
 /**
- * A long rest ends if the slow link that caused it is no longer in the way. Probes test that at this
- * interval, and must be this many times quicker than those before the freeze, which took at least `slowMs`.
+ * A long rest ends if the slow link that caused it is no longer in the way. A link counts as the cause
+ * if the delay was at most `delayPerProbe` times as long as the probes. They are then repeated at this
+ * interval, until they are `speedUp` times as quick.
  */
-const RECOVERY = { intervalMs: 1_000, speedUp: 4, slowMs: 100 };
+const RECOVERY = { delayPerProbe: 8, intervalMs: 1_000, speedUp: 4 };
 /**
  * A rate limit that keeps cuts from delaying writes for more than a tenth of the time. Each cut is
  * charged ten times its delay. Once the charges exceed the elapsed time by `creditMs`, the next cut
@@ -80,7 +81,7 @@ export class CutCoordinator {
   #nextStartMs = -Infinity;
   #paidUntilMs = -Infinity;
   #freezeMs = MIN_FREEZE_MS;
-  /** How long the probes of the last attempt took. */
+  /** How long the probes of the last attempt took, if that explains its delay, and otherwise 0. */
   #probeMs = 0;
   #failures = 0;
   #last: TakenCut | undefined;
@@ -152,7 +153,7 @@ export class CutCoordinator {
 
   async #rest(): Promise<void> {
     const { clock } = this.#deps;
-    while (this.#probeMs >= RECOVERY.slowMs && this.#restMs > RECOVERY.intervalMs) {
+    while (this.#probeMs > 0 && this.#restMs > RECOVERY.intervalMs) {
       await sleep(clock, RECOVERY.intervalMs);
       const probing = probeLeaders(this.#deps, this.#onlyShard, this.#probeMs / RECOVERY.speedUp);
       if (await probing.catch(() => undefined)) return;
@@ -176,8 +177,8 @@ export class CutCoordinator {
       last: forBackup || startedMs >= this.#reuseUntilMs ? undefined : this.#last,
     });
     const result = await attempt.run().catch((error: unknown) => error as Error);
-    const { frozenMs, delayMs, unmarked } = attempt;
-    this.#probeMs = attempt.probeMs;
+    const { frozenMs, delayMs, probeMs, unmarked } = attempt;
+    this.#probeMs = delayMs <= RECOVERY.delayPerProbe * probeMs ? probeMs : 0;
     const hasFailed = result instanceof Error;
     this.#failures = hasFailed ? this.#failures + 1 : 0;
     const lastAtMs = this.#last?.atMs ?? 0;

@@ -112,6 +112,8 @@ const FIRST_PATIENCE_MS = 1_000;
 const USUAL_MAX_PATIENCE_MS = 8_000;
 /** A command waits for the sync in progress and then for its own. The rest is a margin. */
 const SYNCS_PER_COMMAND = 2.5;
+/** The locks of a quicker attempt are soon cleared, so it is made however little time is left. */
+const SLOW_ATTEMPT_MS = 1_000;
 const BACKOFF = { baseMs: 5, maxMs: 100 };
 const QUOTA_RETRY = { rounds: 10, baseMs: 20, maxMs: 500 };
 
@@ -170,12 +172,16 @@ export class TwoPhaseCommit {
   /**
    * Whether a further attempt can prepare, decide and finish before the deadline. On slow disks, one
    * that cannot would leave locks that take the caller's next transaction several syncs to clear.
-   * This node's disk may be the only slow one, so the first half of the time is always used.
+   * The estimate may be too high, so the first half of the time is always used.
    */
   #hasTimeForRetry(): boolean {
+    const { home, others } = this.#plan;
+    const leads = ({ shard }: PlannedPart) => this.#deps.view.replica(shard)?.isLeader === true;
+    // Without a vote, this node's disk says something only about the shards that it leads.
+    if (this.#prepareMs === undefined && ![home, ...others].some(leads)) return true;
+    const neededMs = 3 * Math.min(this.#commandMs, 2 * (this.#prepareMs ?? Infinity));
     const { leftMs, timeoutMs } = this.#call.deadline;
-    const roundMs = Math.min(this.#commandMs, 2 * (this.#prepareMs ?? Infinity));
-    return leftMs >= Math.min(3 * roundMs, timeoutMs / 2);
+    return neededMs < SLOW_ATTEMPT_MS || leftMs >= Math.min(neededMs, timeoutMs / 2);
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Runs the SWIM failure detector (`swim.ts`) over peer calls. It needs no leader. */
 import type { Random } from "@titan/platform";
-import { flag, list, struct, varint } from "../../../model/layout.js";
+import { KvError } from "../../../model/kv/kv-error.js";
+import { list, struct, varint } from "../../../model/layout.js";
 import type { Logger } from "../../../model/logger.js";
 import { type ClusterMap, nodeOf, presentNodes } from "../../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
@@ -10,7 +11,7 @@ import { EMPTY_BODY, json, peerCall } from "../../../peer/peer-call.js";
 import type { PeerNetwork } from "../../../peer/peer-network.js";
 import { NODE_STATUS } from "../report-calls.js";
 import { type Message, messageSchema, refutationOf } from "./messages.js";
-import { Remoteness, type RemotenessDeps, SAMPLE } from "./remoteness.js";
+import { Remoteness, type RemotenessDeps } from "./remoteness.js";
 import { type Health, type MemberView, Swim, type SwimOptions } from "./swim.js";
 
 interface FailureDetectorDeps
@@ -37,7 +38,7 @@ const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MES
   decode: (body) => (body.length === 0 ? undefined : MESSAGE.decode(body)),
 });
 const WITNESS = struct({ withinMs: varint, peers: list(varint, 1) });
-const REACHES_ANY = peerCall(84, "reachesAny", "plain", WITNESS, flag);
+const COUNT_NEAR = peerCall(84, "countNear", "plain", WITNESS, varint);
 
 export class FailureDetector {
   readonly remoteness: Remoteness;
@@ -59,10 +60,7 @@ export class FailureDetector {
     this.remoteness = new Remoteness({
       ...deps,
       pingAll: () => new Map([...this.#swim.peers.keys()].map((peer) => [peer, this.#ping(peer)])),
-      reachesAny: (witness, peers, withinMs) =>
-        deps.calls
-          .call(witness, REACHES_ANY, { peers, withinMs }, { timeoutMs: this.#callTimeoutMs })
-          .catch(() => undefined),
+      countNear: (witness, peers, withinMs) => this.#countNear(witness, peers, withinMs),
       lastHeardMs: (peer) => deps.calls.lastHeardMs(peer),
       movedBytes: () => deps.calls.stats.movedBytes,
       hasBrokenLink: () => [...this.#swim.peers.values()].some(answersOnlyIndirectly),
@@ -80,11 +78,11 @@ export class FailureDetector {
       this.#canGossip = true;
       return this.#receive(from, message);
     });
-    deps.calls.serve(REACHES_ANY, async ({ peers, withinMs }) => {
-      const pings = peers
-        .slice(0, SAMPLE)
-        .map((peer) => this.#ping(peer, Math.min(withinMs, this.#callTimeoutMs)));
-      return (await Promise.all(pings)).includes(true);
+    deps.calls.serve(COUNT_NEAR, async ({ peers, withinMs }) => {
+      const timeoutMs = Math.min(withinMs, this.#callTimeoutMs);
+      const members = [...this.#swim.peers.keys()].filter((peer) => peers.includes(peer));
+      const answered = await Promise.all(members.map((peer) => this.#ping(peer, timeoutMs)));
+      return answered.filter(Boolean).length;
     });
   }
 
@@ -187,6 +185,16 @@ export class FailureDetector {
       () => true,
       () => false,
     );
+  }
+
+  async #countNear(witness: number, peers: readonly number[], withinMs: number) {
+    const scope = { timeoutMs: this.#callTimeoutMs };
+    try {
+      return await this.#deps.calls.call(witness, COUNT_NEAR, { peers, withinMs }, scope);
+    } catch (error) {
+      // An older release has answered in time, but cannot testify against this node.
+      return error instanceof KvError && error.code === "NOT_IMPLEMENTED" ? 0 : undefined;
+    }
   }
 
   async #exchange(to: number, message: Message): Promise<Message | undefined> {

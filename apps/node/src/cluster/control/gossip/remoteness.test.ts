@@ -29,8 +29,10 @@ function nodeWith(peers: Peer[], between = (_witness: number, _peer: number): nu
       counts.surveys += 1;
       return new Map(peers.map((_, peer) => [peer, ping(peer)]));
     },
-    reachesAny: async (witness, others, withinMs) =>
-      (await ping(witness)) ? others.some((peer) => between(witness, peer) <= withinMs) : undefined,
+    countNear: async (witness, others, withinMs) => {
+      if (!(await ping(witness))) return undefined;
+      return others.filter((peer) => between(witness, peer) <= withinMs).length;
+    },
     lastHeardMs: (peer) => heardMs[peer] ?? -Infinity,
     movedBytes: () => 0,
     hasBrokenLink: () => false,
@@ -85,6 +87,7 @@ test.each<[string, Peer[], string[]]>([
   ["one remote peer", [1_200, 1], ["there", "here"]],
   ["a late peer and one that is down", [1_200, "down"], ["here", "here"]],
   ["a cluster with two distant halves", [1_200, 1_200, 1], ["there", "there", "here"]],
+  ["a cluster in three places", [700, 700, 700, 700], ["east", "east", "west", "west"]],
   ["a cluster whose nodes are all far apart", [700, 700], ["east", "west"]],
 ])("%s does not make a node avoid leading", async (_, peers, places) => {
   const { changes, counts, run } = nodeWith(peers, (a, b) => (places[a] === places[b] ? 1 : 700));

@@ -12,9 +12,9 @@
  * peers are pinged at once. A peer that is merely silent starts none. Pings queue behind other calls,
  * so lateness does not count at a node that moves much data.
  *
- * A survey then asks other nodes, the *witnesses*, whether they reach the late peers quickly. If they
- * do not, the cluster is spread over distant places, or the peer is remote itself, and this node would
- * gain nothing by giving up its leaders.
+ * A survey then asks other nodes, the *witnesses*, how many of the late peers they reach quickly. A
+ * node is remote only if a majority is close together, and a link is bad only if the peer is close to
+ * others. In a cluster that is spread over distant places, a handover would gain nothing.
  */
 import { within } from "@titan/platform";
 import type { Timers } from "../../../model/waiting.js";
@@ -26,14 +26,14 @@ export interface RemotenessDeps {
   /** Pings all peers. Each promise tells whether its peer has answered, and never rejects. */
   readonly pingAll: () => ReadonlyMap<number, Promise<boolean>>;
   /**
-   * Asks a witness whether any of `peers` answers it within `withinMs`. The result is undefined if the
-   * witness does not say.
+   * Asks a witness how many of `peers` answer it within `withinMs`. The result is undefined if the
+   * witness does not answer.
    */
-  readonly reachesAny: (
+  readonly countNear: (
     witness: number,
     peers: readonly number[],
     withinMs: number,
-  ) => Promise<boolean | undefined>;
+  ) => Promise<number | undefined>;
   readonly lastHeardMs: (peer: number) => number;
   /** The bytes of all calls and answers so far, in both directions. */
   readonly movedBytes: () => number;
@@ -50,13 +50,14 @@ const MEMORY_MS = 30_000;
 const CLIENT_MEMORY_MS = 3_000;
 /** A link is bad after this many ticks. A peer that has just started may reach others first. */
 const BAD_TICKS = 3;
-/** A survey asks at most this many witnesses, about at most this many peers. */
-export const SAMPLE = 3;
+const MAX_WITNESSES = 3;
 /** The longest round trip that is quick, and the time for the witnesses, as multiples of `lateMs`. */
 const QUICK = 1 / 5;
 const TESTIMONY = 4;
 /** This many bytes within this many ticks can explain late answers. */
 const BULK = { bytes: 1024 * 1024, ticks: 10 };
+
+type Finding = "remote" | "late link" | undefined;
 
 export class Remoteness {
   avoidsLeading = false;
@@ -66,7 +67,7 @@ export class Remoteness {
   /** The value of `movedBytes` at each of the latest ticks, oldest first. */
   readonly #movedBytes: number[] = [];
   /** The result of the latest survey. */
-  #finding: "remote" | "late link" | undefined;
+  #finding: Finding;
   /** When this node last had a cause to avoid leading. */
   #causeMs = -Infinity;
   #badTicks = 0;
@@ -116,14 +117,24 @@ export class Remoteness {
     this.#isSurveying = true;
     const { timely, late } = await this.#timePeers();
     const isBusy = this.#deps.movedBytes() - (this.#movedBytes[0] ?? 0) >= BULK.bytes;
-    if (isBusy || late.length === 0) this.#finding = undefined;
-    // This node counts as timely.
-    else if (late.length > timely.length + 1) {
-      // Witnesses that are too late to say anything show that this node is remote.
-      this.#finding = (await this.#askWitnesses(late, late)) === false ? undefined : "remote";
-    } else this.#finding = (await this.#askWitnesses(timely, late)) ? "late link" : undefined;
+    this.#finding = isBusy || late.length === 0 ? undefined : await this.#explain(timely, late);
     this.#isSurveying = false;
     if (this.#finding === "remote") this.#avoid(true);
+  }
+
+  async #explain(timely: number[], late: number[]): Promise<Finding> {
+    const running = timely.length + late.length + 1;
+    if (2 * late.length > running) {
+      const near = await this.#askWitnesses(late, late);
+      // Witnesses that are too late to say anything show that this node is remote.
+      return near === undefined || 2 * (near + 1) > running ? "remote" : undefined;
+    }
+    // A peer that was only paused now answers this node as quickly as the witnesses.
+    const [near = 0, now] = await Promise.all([
+      this.#askWitnesses(timely, late),
+      this.#timePeers(),
+    ]);
+    return near > 0 && late.every((peer) => now.late.includes(peer)) ? "late link" : undefined;
   }
 
   /** Pings all peers. One that is down is neither timely nor late. */
@@ -144,16 +155,17 @@ export class Remoteness {
     return { timely: [...timely], late: [...late] };
   }
 
-  /** @returns whether a witness reaches one of the peers quickly, or undefined if none has said */
-  async #askWitnesses(witnesses: number[], peers: number[]): Promise<boolean | undefined> {
-    const { clock, lateMs, reachesAny } = this.#deps;
-    const answers = new Set<boolean | undefined>();
-    const asked = witnesses.slice(0, SAMPLE).map(async (witness) => {
-      const others = peers.filter((peer) => peer !== witness).slice(0, SAMPLE);
-      answers.add(await reachesAny(witness, others, Math.ceil(QUICK * lateMs)));
+  /** @returns the most peers that one witness reaches quickly, or undefined if none has answered */
+  async #askWitnesses(witnesses: number[], peers: number[]): Promise<number | undefined> {
+    const { clock, lateMs, countNear } = this.#deps;
+    let most: number | undefined;
+    const asked = witnesses.slice(0, MAX_WITNESSES).map(async (witness) => {
+      const others = peers.filter((peer) => peer !== witness);
+      const near = await countNear(witness, others, Math.ceil(QUICK * lateMs));
+      if (near !== undefined) most = Math.max(most ?? 0, near);
     });
     await within(clock, TESTIMONY * lateMs, Promise.all(asked));
-    return [true, false].find((answer) => answers.has(answer));
+    return most;
   }
 
   #avoid(avoidsLeading: boolean): void {
