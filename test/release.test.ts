@@ -37,6 +37,7 @@ function archive(repository: string, files: Record<string, string> = {}): string
   for (const [file, text] of Object.entries({
     "package.json": manifest(repository),
     "apps/node/package.json": manifest(repository),
+    "apps/node/CHANGELOG.md": "# @titan/node\n\n## 1.2.0\n",
     ".changeset/config.json": "{}",
     ...files,
   })) {
@@ -173,6 +174,14 @@ test("a copy without git can be released, unless its code has changed since it g
   writeFileSync(join(root, "apps/node/src/main.ts"), "serve();");
   expect(releaseProblems(root, {})).toEqual([
     "run `npm run release:version`, because code has changed in @titan/node",
+  ]);
+});
+
+test("the version that `npm run release:next` begins cannot be published", () => {
+  const next = manifest("Example/kv", "1.2.1");
+  const root = archive("Example/kv", { "package.json": next, "apps/node/package.json": next });
+  expect(releaseProblems(root, {})).toEqual([
+    "no changelog has @titan/node@1.2.1: add a changeset and run `npm run release:version`",
   ]);
 });
 

@@ -29,7 +29,9 @@ class Owner {
       // In a workflow, this release is still made by hand.
       GITHUB_REPOSITORY: undefined,
     };
-    runWith({}, ROOT, "git", "clone", "--quiet", ROOT, clone);
+    // The registry is empty, so no real tag may count. Changesets also looks for tags in the origin.
+    runWith({}, ROOT, "git", "clone", "--quiet", "--no-tags", ROOT, clone);
+    this.type("git remote remove origin");
     this.type("git config user.name owner");
     this.type("git config user.email owner@example.com");
     this.type("git config commit.gpgSign false");

@@ -5,6 +5,8 @@ import { basename, join } from "node:path";
 import { isClone } from "../files.mjs";
 import { findStaleFiles, PLACEHOLDER, readProject } from "../project.mjs";
 import { findChanged, readRecord } from "./contents.mjs";
+import { releasedVersions } from "./plan.mjs";
+import { readPackages } from "./published.mjs";
 
 function pendingChangesets(root) {
   // In prerelease mode, changesets keeps the files that it has applied.
@@ -13,6 +15,18 @@ function pendingChangesets(root) {
   return readdirSync(join(root, ".changeset")).filter(
     (file) => file.endsWith(".md") && !["README", ...applied].includes(basename(file, ".md")),
   );
+}
+
+/**
+ * Versions that `release:version` has not set, such as those of `release:next`. If one were published,
+ * the release that later gets its number would be skipped.
+ * @param {string} root
+ */
+function unreleasedVersions(root) {
+  return readPackages(root)
+    .filter(({ manifest }) => manifest.private !== true)
+    .filter(({ folder, manifest }) => !releasedVersions(folder).includes(manifest.version))
+    .map(({ manifest }) => `${manifest.name}@${manifest.version}`);
 }
 
 /** @param {Record<string, string | undefined>} env */
@@ -61,11 +75,16 @@ export function releaseProblems(root, env) {
   if (stale.length > 0) problems.push(`run \`npm run metadata\` to update ${stale.join(", ")}`);
   const pending = pendingChangesets(root);
   const changed = [...findChanged(root).keys()];
+  const unreleased = unreleasedVersions(root);
   if (pending.length > 0) {
     problems.push(`run \`npm run release:version\` to apply ${pending.join(", ")}`);
   } else if (changed.length > 0) {
     problems.push(
       `run \`npm run release:version\`, because code has changed in ${changed.join(", ")}`,
+    );
+  } else if (unreleased.length > 0) {
+    problems.push(
+      `no changelog has ${unreleased.join(", ")}: add a changeset and run \`npm run release:version\``,
     );
   }
   if (isClone(root) && execFileSync("git", ["status", "--porcelain"], { cwd: root }).length > 0) {
