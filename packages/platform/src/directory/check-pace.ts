@@ -20,9 +20,9 @@ const PAUSE_MS = 0.1;
 const GAP_WEIGHT = 1 / 8;
 
 /**
- * A brief check skips the tests that can wait for the next full check. A recheck follows a write
- * that was checked before it began. It also skips the outer directory, whose names do not affect
- * that write, and are checked before the next one.
+ * A brief check skips the tests that can wait for the next full check. A recheck follows a slow
+ * write. It also skips the outer directory, whose names do not affect that write, and are covered by
+ * the next full check.
  */
 export type CheckDepth = "full" | "brief" | "recheck";
 

@@ -24,7 +24,9 @@ test.each(Array.from({ length: RUNS }, (_, at) => FIRST + at))(
     };
     const { violation } = await runSeed(seed, { settings });
     expect(violation).toBeUndefined();
-    const asked = hear.mock.calls.filter(([message]) => "terms" in message && message.round > 0);
-    expect(asked.length).toBeGreaterThan(0);
+    const confirmed = hear.mock.calls.filter(
+      ([message]) => message.type === "terms-response" && message.isFollowing && message.round > 0,
+    );
+    expect(confirmed.length).toBeGreaterThan(0);
   },
 );
