@@ -50,16 +50,16 @@ function nodeWith(peers: Peer[], between = (_witness: number, _peer: number): nu
   return { remoteness, changes, counts, run };
 }
 
-test("a node to which most peers are late is remote, and avoids leading for 30 s more", async () => {
+test("a node to which most peers are late is remote, and avoids leading and clients for 30 s more", async () => {
   const peers = [1_200, 1_200];
   const { remoteness, changes, run } = nodeWith(peers);
   await run(4);
   expect([remoteness.repelsClients, changes]).toEqual([true, [true]]);
   peers.fill(1);
   await run(28);
-  expect([remoteness.repelsClients, changes]).toEqual([false, [true]]);
+  expect([remoteness.repelsClients, changes]).toEqual([true, [true]]);
   await run(5);
-  expect(changes).toEqual([true, false]);
+  expect([remoteness.repelsClients, changes]).toEqual([false, [true, false]]);
 });
 
 test.each<[string, Peer[]]>([
@@ -78,9 +78,13 @@ test("a node is remote if its witnesses are too late to answer", async () => {
 });
 
 test("a late link with a quick detour makes a node avoid leading", async () => {
-  const { changes, run } = nodeWith([1_200, 1]);
+  const peers = [1_200, 1];
+  const { remoteness, changes, run } = nodeWith(peers);
   await run(5);
-  expect(changes).toEqual([true]);
+  expect([remoteness.repelsClients, changes]).toEqual([true, [true]]);
+  peers.fill(1);
+  await run(6);
+  expect([remoteness.repelsClients, changes]).toEqual([false, [true]]);
 });
 
 test.each<[string, Peer[], string[]]>([

@@ -46,8 +46,8 @@ export interface RemotenessDeps {
 
 /** How long a node avoids leading after the cause has gone, so that leaders do not move back and forth. */
 const MEMORY_MS = 30_000;
-/** The same for clients, which can return to a node at little cost. */
-const CLIENT_MEMORY_MS = 3_000;
+/** Clients avoid a remote node for as long, but one with a bad link only for this long. */
+const LINK_MEMORY_MS = 3_000;
 /** A link is bad after this many ticks. A peer that has just started may reach others first. */
 const BAD_TICKS = 3;
 const MAX_WITNESSES = 3;
@@ -68,8 +68,9 @@ export class Remoteness {
   readonly #movedBytes: number[] = [];
   /** The result of the latest survey. */
   #finding: Finding;
-  /** When this node last had a cause to avoid leading. */
+  /** When this node last had a cause to avoid leading, and when it was last remote. */
   #causeMs = -Infinity;
+  #remoteMs = -Infinity;
   #badTicks = 0;
   #isSurveying = false;
 
@@ -79,7 +80,8 @@ export class Remoteness {
 
   /** Whether clients are better served by other nodes. */
   get repelsClients(): boolean {
-    return this.#deps.clock.monotonicMs() < this.#causeMs + CLIENT_MEMORY_MS;
+    const untilMs = Math.max(this.#remoteMs + MEMORY_MS, this.#causeMs + LINK_MEMORY_MS);
+    return this.#deps.clock.monotonicMs() < untilMs;
   }
 
   /** Begins to time an exchange. @returns a function to call when it has ended */
@@ -119,7 +121,9 @@ export class Remoteness {
     const isBusy = this.#deps.movedBytes() - (this.#movedBytes[0] ?? 0) >= BULK.bytes;
     this.#finding = isBusy || late.length === 0 ? undefined : await this.#explain(timely, late);
     this.#isSurveying = false;
-    if (this.#finding === "remote") this.#avoid(true);
+    if (this.#finding !== "remote") return;
+    this.#remoteMs = this.#deps.clock.monotonicMs();
+    this.#avoid(true);
   }
 
   async #explain(timely: number[], late: number[]): Promise<Finding> {
