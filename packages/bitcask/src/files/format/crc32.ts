@@ -23,20 +23,21 @@ export function crc32Of(source: ByteView, from: number, to: number, seed: number
   const { bytes, view } = source;
   let sum = ~seed;
   let at = from;
-  for (; at + 8 <= to; at += 8) {
+  // The lookups are not in a function, because V8 would check its identity at each inlined call.
+  for (const last = to - 8; at <= last; at += 8) {
     const low = view.getInt32(at, true) ^ sum;
     const high = view.getInt32(at + 4, true);
     sum =
-      entry(1792 | (low & 255)) ^
-      entry(1536 | ((low >>> 8) & 255)) ^
-      entry(1280 | ((low >>> 16) & 255)) ^
-      entry(1024 | (low >>> 24)) ^
-      entry(768 | (high & 255)) ^
-      entry(512 | ((high >>> 8) & 255)) ^
-      entry(256 | ((high >>> 16) & 255)) ^
-      entry(high >>> 24);
+      (TABLES[1792 | (low & 255)] as number) ^
+      (TABLES[1536 | ((low >>> 8) & 255)] as number) ^
+      (TABLES[1280 | ((low >>> 16) & 255)] as number) ^
+      (TABLES[1024 | (low >>> 24)] as number) ^
+      (TABLES[768 | (high & 255)] as number) ^
+      (TABLES[512 | ((high >>> 8) & 255)] as number) ^
+      (TABLES[256 | ((high >>> 16) & 255)] as number) ^
+      (TABLES[high >>> 24] as number);
   }
-  for (; at < to; at++) sum = (sum >>> 8) ^ entry((sum ^ (bytes[at] as number)) & 255);
+  for (; at < to; at++) sum = (sum >>> 8) ^ (TABLES[(sum ^ (bytes[at] as number)) & 255] as number);
   return ~sum >>> 0;
 }
 
@@ -65,10 +66,6 @@ export function crc32Joiner(pieceBytes: number): (sums: Float64Array) => number 
     (table[512 | ((seed >>> 16) & 255)] as number) ^
     (table[768 | (seed >>> 24)] as number);
   return (sums) => sums.reduce(append, 0) >>> 0;
-}
-
-function entry(index: number): number {
-  return TABLES[index] as number;
 }
 
 function buildTables(): Int32Array {
