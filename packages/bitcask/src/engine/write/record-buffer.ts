@@ -29,7 +29,9 @@ import type { QueuedRecord } from "./write-backlog.js";
 
 const TWO_32 = 2 ** 32;
 /** Longer strings go to the native encoder, which is fast but has a high cost per call. */
-const SHORT_STRING = 48;
+const SHORT_STRING = 32;
+/** Up to this size, a loop copies bytes faster than making a view to copy from. */
+const LOOPED_BYTES = 48;
 
 export class RecordBuffer {
   #memory: ByteView;
@@ -113,7 +115,7 @@ export class RecordBuffer {
     for (let at = from; at < to; ) {
       const end = at + this.#recordSizeAt(at);
       const distance = unsynced + (at - from);
-      view.setUint32(at + 12, distance < MAX_UINT32 ? distance : MAX_UINT32, true);
+      view.setUint32(at + 12, Math.min(distance, MAX_UINT32), true);
       view.setUint32(at + 16, sequence, true);
       view.setUint32(at + 20, sequence / TWO_32, true);
       if (this.#isEncrypted) this.#encrypt(file, at, end);
@@ -137,7 +139,7 @@ export class RecordBuffer {
   }
 
   copyOf(from: number, size: number): Uint8Array {
-    if (size > SHORT_STRING) return new Uint8Array(this.viewOf(from, size));
+    if (size > LOOPED_BYTES) return new Uint8Array(this.viewOf(from, size));
     const { bytes } = this.#memory;
     const copy = new Uint8Array(size);
     for (let at = 0; at < size; at++) copy[at] = bytes[from + at] as number;
