@@ -25,8 +25,10 @@ export function halfSipHash(
   // One loop hashes the words, then the length, then runs the three finishing rounds.
   const rounds = wordCount + 4;
   for (let i = 0; i < rounds; i++) {
-    const m = i < wordCount ? (words[i] as number) : i === wordCount ? byteLength : 0;
-    if (i === wordCount + 1) v2 ^= 0xff;
+    let m = 0;
+    if (i < wordCount) m = words[i] as number;
+    else if (i === wordCount) m = byteLength;
+    else if (i === wordCount + 1) v2 ^= 0xff;
     v3 ^= m;
     v0 = (v0 + v1) | 0;
     v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;
