@@ -16,11 +16,13 @@ const LONE_SURROGATE = /\p{Cs}/u;
  */
 const LENGTHS = "abcdefghijklmnopqrstuvwxyz";
 const NEGATIVE_LENGTHS = "ZYXWVUTSRQPONMLKJIHGFEDCBA";
+/** What precedes the digits of a positive number, by the index of its letter. */
+const POSITIVE_HEADS = /* @__PURE__ */ Array.from(LENGTHS, (letter) => `#n:${letter}`);
 
 /** @returns `undefined` unless the value is a well-formed string, a finite number or a boolean */
 export function encodeScalar(value: unknown): string | undefined {
   if (typeof value === "string") return encodeString(value);
-  if (typeof value === "number" && Number.isFinite(value)) return `#n:${encodeNumber(value)}`;
+  if (typeof value === "number" && Number.isFinite(value)) return encodeNumber(value);
   return typeof value === "boolean" ? `#b:${value}` : undefined;
 }
 
@@ -43,7 +45,7 @@ function encodeString(text: string): string | undefined {
 function encodeNumber(value: number): string {
   if (value >= 0 && Number.isSafeInteger(value)) {
     const integer = `${value}`;
-    return LENGTHS[integer.length - 1] + integer;
+    return POSITIVE_HEADS[integer.length - 1] + integer;
   }
   const digits = plainDecimal(Math.abs(value));
   const point = digits.indexOf(".");
@@ -51,7 +53,8 @@ function encodeNumber(value: number): string {
   const letter = Math.min(length, LENGTHS.length) - 1;
   const rest = length < LENGTHS.length ? digits : `${String(length).padStart(3, "0")}${digits}`;
   // The final "~" makes -1 sort after -1.5.
-  return value < 0 ? `${NEGATIVE_LENGTHS[letter]}${invert(rest)}~` : `${LENGTHS[letter]}${rest}`;
+  if (value < 0) return `#n:${NEGATIVE_LENGTHS[letter]}${invert(rest)}~`;
+  return POSITIVE_HEADS[letter] + rest;
 }
 
 /** The shortest digits that identify a positive number, without an exponent. */
