@@ -70,7 +70,8 @@ export class HostEngine implements GroupHost {
   /** Received frames that wait for the next pass; at most `maxInboxBytes`. */
   #inbox: { readonly from: NodeId; readonly frame: Uint8Array }[] = [];
   readonly #ticker: Ticker;
-  #dirty = new Set<HostedGroup>();
+  /** The groups whose `isDirty` is set, in the order in which they will run. */
+  #dirty: HostedGroup[] = [];
   #isScheduled = false;
   #isInPass = false;
   #isRunning = true;
@@ -140,7 +141,8 @@ export class HostEngine implements GroupHost {
     this.probeTimer.flush();
     this.minority.flush();
     if (this.groups.get(group.id) === group) this.groups.delete(group.id);
-    this.#dirty.delete(group);
+    this.#dirty = this.#dirty.filter((other) => other !== group);
+    group.isDirty = false;
     this.writer.drop(group.id);
   }
 
@@ -197,7 +199,7 @@ export class HostEngine implements GroupHost {
 
   /** Schedules the group's work for the current pass, or for the next one if none is running. */
   markDirty(group: HostedGroup): void {
-    this.#dirty.add(group);
+    this.#enqueue(group);
     if (!this.#isInPass) this.wake();
   }
 
@@ -211,6 +213,12 @@ export class HostEngine implements GroupHost {
     });
   }
 
+  #enqueue(group: HostedGroup): void {
+    if (group.isDirty) return;
+    group.isDirty = true;
+    this.#dirty.push(group);
+  }
+
   #runPass(): void {
     if (!this.#isRunning || this.failure !== undefined) return;
     this.#isInPass = true;
@@ -221,12 +229,10 @@ export class HostEngine implements GroupHost {
     const nowMs = this.ports.clock.monotonicMs();
     this.sharedProbes.send(nowMs);
     // A group that gets more work during this loop is visited again at its end.
-    for (const group of this.#dirty) {
-      this.#dirty.delete(group);
+    for (let group = this.#dirty.shift(); group !== undefined; group = this.#dirty.shift()) {
+      group.isDirty = false;
       group.work(nowMs);
     }
-    // A long-lived set with many deletions is costly for V8's garbage collector; see `ChurnMap`.
-    this.#dirty = new Set();
     this.#isInPass = false;
     this.minority.endTurn(nowMs);
     this.outbox.flush();
@@ -262,7 +268,7 @@ export class HostEngine implements GroupHost {
         continue;
       }
       group.step(message, history);
-      this.#dirty.add(group);
+      this.#enqueue(group);
     }
   }
 
@@ -272,7 +278,7 @@ export class HostEngine implements GroupHost {
     for (const group of this.groups.values()) {
       if (group.quiescence.isAsleep) continue;
       group.tick(nowMs);
-      if (group.hasWork) this.#dirty.add(group);
+      if (group.hasWork) this.#enqueue(group);
     }
     this.sharedProbes.tick(nowMs);
     this.#runPass();

@@ -3,7 +3,6 @@
  * host flushes the outbox at the end of each *pass*, its round of work over all groups.
  */
 
-import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
 import type { History } from "../core/storage.js";
 import type { Transport } from "../transport/transport.js";
@@ -29,9 +28,10 @@ const HOST: SendingGroup = {
 };
 
 interface OpenFrame {
-  builder: FrameBuilder;
-  /** The groups whose messages are in the frame. */
-  readonly groups: Set<SendingGroup>;
+  readonly to: NodeId;
+  readonly builder: FrameBuilder;
+  /** The group of each message in the frame. */
+  readonly groups: SendingGroup[];
 }
 
 const MAX_SPARES = 4;
@@ -40,7 +40,8 @@ export class Outbox {
   readonly #transport: Transport;
   readonly #maxFrameBytes: number;
   readonly #meter: HostMeter;
-  readonly #frames = new ChurnMap<NodeId, OpenFrame>();
+  /** At most one for each peer, in the order of their first messages. */
+  #frames: OpenFrame[] = [];
   /** Builders are used again, since growing a buffer for each frame makes much garbage. */
   readonly #spares: FrameBuilder[] = [];
 
@@ -53,14 +54,14 @@ export class Outbox {
   /** Puts a message into the peer's frame of this pass. */
   add(group: SendingGroup, message: WireMessage): void {
     const { to } = message;
-    const frame = this.#frames.get(to) ?? this.#open(to);
+    const frame = this.#frames.find((open) => open.to === to) ?? this.#open(to);
     const { builder, groups } = frame;
     const before = builder.length;
     builder.add({ group: group.id, message, history: group.identity.stateFor(message) });
-    if (builder.length > this.#transport.maxFrameBytes && groups.size > 0) {
+    if (builder.length > this.#transport.maxFrameBytes && groups.length > 0) {
       // The transport would refuse the whole frame, so this message starts a new one.
       builder.cutTo(before);
-      this.#close(to, frame);
+      this.#close(frame);
       this.add(group, message);
       return;
     }
@@ -69,8 +70,8 @@ export class Outbox {
       builder.cutTo(before);
       builder.add({ group: group.id, message, history: group.identity.own });
     }
-    groups.add(group);
-    if (builder.length >= this.#maxFrameBytes) this.#close(to, frame);
+    groups.push(group);
+    if (builder.length >= this.#maxFrameBytes) this.#close(frame);
   }
 
   /** Like `add`, for a message that belongs to no single group. */
@@ -79,32 +80,32 @@ export class Outbox {
   }
 
   flush(): void {
-    if (this.#frames.size === 0) return;
-    const frames = this.#frames.entries();
-    this.#frames.clear();
-    for (const [to, frame] of frames) this.#send(to, frame);
+    if (this.#frames.length === 0) return;
+    const frames = this.#frames;
+    this.#frames = [];
+    for (const frame of frames) this.#send(frame);
   }
 
   #open(to: NodeId): OpenFrame {
     const builder = this.#spares.pop() ?? new FrameBuilder();
-    const frame = { builder, groups: new Set<SendingGroup>() };
-    this.#frames.set(to, frame);
+    const frame = { to, builder, groups: [] };
+    this.#frames.push(frame);
     return frame;
   }
 
-  #close(to: NodeId, frame: OpenFrame): void {
-    this.#frames.delete(to);
-    this.#send(to, frame);
+  #close(frame: OpenFrame): void {
+    this.#frames = this.#frames.filter((open) => open !== frame);
+    this.#send(frame);
   }
 
-  #send(to: NodeId, { builder, groups }: OpenFrame): void {
+  #send({ to, builder, groups }: OpenFrame): void {
     const frame = builder.finish();
     if (this.#spares.length < MAX_SPARES) this.#spares.push(builder);
     const isTaken = this.#transport.send(to, frame);
     this.#meter.onFrameSent?.(to, frame.length, isTaken);
     if (isTaken) return;
     // Otherwise a leader would wait for an answer to what was never sent.
-    for (const group of groups) group.reportUnreachable(to);
+    for (const group of new Set(groups)) group.reportUnreachable(to);
   }
 }
 

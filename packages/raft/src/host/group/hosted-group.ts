@@ -93,6 +93,8 @@ export class HostedGroup implements GroupState {
   applied: LogPosition;
   /** Set when a member needs a newer snapshot than the existing one. The next pass requests it. */
   isSnapshotWanted = false;
+  /** Whether the group is in the host's queue of groups with pending work. */
+  isDirty = false;
   readonly #notices: CommitNotices | undefined;
   readonly #probes: ReadProbes | undefined;
   readonly #deferred: DeferredAppends | undefined;
