@@ -9,6 +9,7 @@
  * described in docs/formats/raft-transport.md.
  */
 
+import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
 import { writeU32 } from "@titan/platform";
 import type { TcpFault } from "./tcp-faults.js";

@@ -3,6 +3,8 @@
  * the user's key, so each keyspace is one range. Number 0 holds the server's own records.
  */
 
+import { Buffer } from "node:buffer";
+
 export const DEFAULT_KEYSPACE = "default";
 /** Bytes before the user's key in a stored key. */
 export const KEYSPACE_PREFIX_BYTES = 2;

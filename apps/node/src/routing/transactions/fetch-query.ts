@@ -3,6 +3,7 @@
  * values refer to, as in an index lookup. `scan-and-fetch.ts` and `remote-fetch.ts` share them.
  */
 
+import { Buffer } from "node:buffer";
 import type { ScanAndFetch } from "../../model/kv/commit.js";
 import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";

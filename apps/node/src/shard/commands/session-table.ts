@@ -34,6 +34,7 @@
  * take is kept whatever its size, since it may be the only copy of its entries.
  */
 
+import { Buffer } from "node:buffer";
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError, reusedWriteId } from "../../model/kv/kv-error.js";

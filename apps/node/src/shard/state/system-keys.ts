@@ -17,6 +17,7 @@
  * *hold* reserves a key for a `take` call, and a *ticket* identifies a prepared transaction.
  */
 
+import { Buffer } from "node:buffer";
 import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { decode, encode, struct, varint, versioned } from "../../model/layout.js";
 import type { StoreReader } from "../store/shard-store.js";
