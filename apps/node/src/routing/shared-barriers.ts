@@ -17,7 +17,7 @@ interface Gathering {
 }
 
 export class SharedBarriers {
-  readonly #gathering = new Set<Gathering>();
+  #gathering: Gathering[] = [];
 
   /**
    * Joins or schedules read barriers on `replicas`. They begin only after all their reads have
@@ -34,13 +34,13 @@ export class SharedBarriers {
     }
     const revisions = new Promise<number[]>((resolve) => {
       process.nextTick(() => {
-        this.#gathering.delete(shared);
+        this.#gathering = this.#gathering.filter((other) => other !== shared);
         const scope = { timeoutMs: shared.timeoutMs };
         resolve(Promise.all(replicas.map((rows) => rows.confirm(LINEARIZABLE, scope))));
       });
     });
     const shared: Gathering = { replicas, timeoutMs, revisions };
-    this.#gathering.add(shared);
+    this.#gathering.push(shared);
     return revisions;
   }
 }
