@@ -220,7 +220,7 @@ class NodeFileHandle implements FileHandle {
   /** Writes in the thread pool that use that descriptor, which must stay open for them. */
   #durableWrites = 0;
   #canWriteThrough: boolean;
-  /** The file's inode number when it was last read. No other file gets it while this one is open. */
+  /** The file's inode number when it was last read. */
   #inode: bigint | undefined;
 
   constructor(descriptor: number, mode: OpenMode) {

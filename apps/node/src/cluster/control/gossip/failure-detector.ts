@@ -135,7 +135,7 @@ export class FailureDetector {
   /** Whether a peer answers only through other nodes, and that has been confirmed. */
   isLinkBroken(node: number): boolean {
     const peer = this.#swim.peers.get(node);
-    return peer !== undefined && answersOnlyIndirectly(peer) && this.remoteness.repelsClients;
+    return peer !== undefined && answersOnlyIndirectly(peer) && this.remoteness.hasBadLink;
   }
 
   #elapsedSince(atMs: number | undefined): number | undefined {
