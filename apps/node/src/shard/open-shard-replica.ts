@@ -5,8 +5,15 @@ import { OpenShardReplica, type ShardReplicaInit } from "./running-replica.js";
 import { ShardMachine } from "./shard-machine.js";
 import { resolveShardOptions } from "./shard-options.js";
 
-/** A checkpoint costs a sync of the store, and bounds the entries replayed at startup. */
-const CHECKPOINTS = { checkpointEntries: 2048, checkpointBytes: 8 * 1024 * 1024 } as const;
+/**
+ * A checkpoint costs a sync of the store, and bounds the entries replayed at startup. `keepBytes`
+ * bounds the log while a member is down.
+ */
+const COMPACTION = {
+  checkpointEntries: 2048,
+  checkpointBytes: 8 * 1024 * 1024,
+  keepBytes: 64 * 1024 * 1024,
+} as const;
 
 /** @throws what `RaftHost.openGroup` and the store throw */
 export async function openShardReplica(
@@ -27,7 +34,7 @@ export async function openShardReplica(
       stateMachine: machine,
       successors: init.successors,
       ...(init.founders && { founders: { voters: init.founders } }),
-      options: { compaction: CHECKPOINTS, ...init.group },
+      options: { compaction: COMPACTION, ...init.group },
     });
   } catch (error) {
     // The host closes only state machines whose group it has opened, so close this one here.

@@ -37,6 +37,10 @@ export function agingPlanOf(
     },
     log: { segmentBytes: SEGMENT_BYTES, maxBatchBytes: 8_192 },
     store: { dataFileMaxBytes: DATA_FILE_BYTES, ...(index === "disk" && { memtableEntries: 64 }) },
-    compaction: { everyBytes: COMPACT_EVERY_BYTES, checkpointBytes: COMPACT_EVERY_BYTES / 2 },
+    compaction: {
+      everyBytes: COMPACT_EVERY_BYTES,
+      keepBytes: COMPACT_EVERY_BYTES,
+      checkpointBytes: COMPACT_EVERY_BYTES / 2,
+    },
   };
 }

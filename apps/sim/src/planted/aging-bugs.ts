@@ -11,9 +11,9 @@ export const AGING_BUGS: readonly PlantedBug[] = inPart("aging", [
   },
   {
     name: "kept-entries-have-no-byte-limit",
-    file: "packages/raft/src/host/options.ts",
-    before: "if (options.keepEntries !== undefined) return resolved;",
-    after: "return resolved;",
+    file: "packages/raft/src/host/group/compaction.ts",
+    before: "if (keepBytes === Infinity) return INDEX_ZERO;",
+    after: "return INDEX_ZERO;",
     appliesTo: ({ aging }) => aging?.hasAbsentMember === true && aging.valueBytes > 200,
     wasReal: true,
   },

@@ -84,11 +84,13 @@ export interface CompactionOptions {
   readonly everyBytes?: number;
   /** Entries applied between two snapshots. @default 100_000 */
   readonly everyEntries?: number;
-  /**
-   * Entries before the snapshot that stay in the log, whatever their size. Without this option,
-   * fewer stay if they exceed `everyBytes` and no responding member needs them. @default 5_000
-   */
+  /** Entries before the snapshot that stay in the log. @default 5_000 */
   readonly keepEntries?: number;
+  /**
+   * The most bytes that the entries of `keepEntries` may take, apart from those that a responding
+   * member needs. @default Infinity
+   */
+  readonly keepBytes?: number;
   /**
    * Entries after which a state machine on disk is synced, so that a start skips them; `closeGroup`
    * then does the same. A checkpoint also compacts the log, unless a member is unreachable or known
@@ -100,11 +102,6 @@ export interface CompactionOptions {
    * as many bytes in the log, if those are fewer than `keepEntries` entries. @default Infinity
    */
   readonly checkpointBytes?: number;
-}
-
-export interface ResolvedCompaction extends Required<CompactionOptions> {
-  /** The most bytes that the kept entries may take. It is not set beside a given `keepEntries`. */
-  readonly keepBytes?: number;
 }
 
 export interface GroupOptions {
@@ -166,13 +163,7 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
       `maxEntryBytes is ${maxEntryBytes}, but a log batch holds at most ${room}: raise the log's maxBatchBytes`,
     );
   }
-  return { compaction: resolveCompaction(compaction), limits };
-}
-
-function resolveCompaction(options: CompactionOptions): ResolvedCompaction {
-  const resolved: Required<CompactionOptions> = resolveTable(COMPACTION_OPTIONS, options);
-  if (options.keepEntries !== undefined) return resolved;
-  return { ...resolved, keepBytes: resolved.everyBytes };
+  return { compaction: resolveTable(COMPACTION_OPTIONS, compaction), limits };
 }
 
 const SET_BY_HOST = new Set(["electionTicks", "heartbeatTicks", "applied", "forwardProposals"]);
@@ -204,6 +195,7 @@ export const COMPACTION_OPTIONS = {
   everyBytes: { default: 64 * MIB, check: atLeast(1) },
   everyEntries: { default: 100_000, check: atLeast(1) },
   keepEntries: { default: 5_000, check: atLeast(0) },
+  keepBytes: { default: Infinity, check: atLeast(0, Infinity) },
   checkpointEntries: { default: Infinity, check: atLeast(1, Infinity) },
   checkpointBytes: { default: Infinity, check: atLeast(1, Infinity) },
 } satisfies OptionTable<CompactionOptions>;

@@ -9,7 +9,7 @@ import { bytes, DiskJournalMachine, JournalMachine } from "./support/journal-mac
 
 const COMMAND = bytes("x".repeat(1_000));
 /** Ten commands are applied between two compactions, and nine fit with their headers. */
-const BY_BYTES = { everyBytes: 10 * COMMAND.length };
+const BY_BYTES = { everyBytes: 10 * COMMAND.length, keepBytes: 10 * COMMAND.length };
 const WITH_CHECKPOINTS = { ...BY_BYTES, checkpointEntries: 100, checkpointBytes: 2_000 };
 
 let world = new HostWorld();
@@ -50,16 +50,13 @@ async function write(leader: RaftGroup, count: number): Promise<number[]> {
 test.each([
   ["in memory", BY_BYTES, () => new JournalMachine()],
   ["on disk", WITH_CHECKPOINTS, () => new DiskJournalMachine()],
-])(
-  "a compaction keeps everyBytes for a member that is down (%s)",
-  async (_, options, machineOf) => {
-    world = new HostWorld();
-    const { leader } = await startWithAbsentMember(options, machineOf);
-    const lengths = (await write(leader, 100)).slice(20);
-    expect(Math.min(...lengths)).toBe(9);
-    expect(Math.max(...lengths)).toBeLessThanOrEqual(20);
-  },
-);
+])("a compaction keeps keepBytes for a member that is down (%s)", async (_, options, machineOf) => {
+  world = new HostWorld();
+  const { leader } = await startWithAbsentMember(options, machineOf);
+  const lengths = (await write(leader, 100)).slice(20);
+  expect(Math.min(...lengths)).toBe(9);
+  expect(Math.max(...lengths)).toBeLessThanOrEqual(20);
+});
 
 test("a member that is connected but has fallen silent does not hold the log", async () => {
   world = new HostWorld({ host: { tickMs: 10 } });
@@ -71,9 +68,12 @@ test("a member that is connected but has fallen silent does not hold the log", a
   expect(Math.max(...(await write(leader, 60)))).toBeLessThanOrEqual(23);
 });
 
-test.each([50, 5_000])("a given keepEntries of %i applies whatever its bytes", async (count) => {
+test.each([
+  [50, { keepEntries: 50 }],
+  [5_000, {}],
+])("without keepBytes, %i entries stay whatever their size", async (count, options) => {
   world = new HostWorld();
-  const compaction = { ...BY_BYTES, keepEntries: count };
+  const compaction = { everyBytes: BY_BYTES.everyBytes, ...options };
   const { leader } = await startWithAbsentMember(compaction, () => new JournalMachine());
   const lengths = (await write(leader, 100)).slice(70);
   expect(Math.min(...lengths)).toBeGreaterThanOrEqual(Math.min(count, 70));
@@ -103,7 +103,7 @@ test("the log stays bounded if members restart more often than they compact", as
 test("a log that is already too long is compacted after a start, without a write", async () => {
   world = new HostWorld();
   const machines = [1, 2, 3].map(() => new DiskJournalMachine());
-  const unbounded = { ...WITH_CHECKPOINTS, keepEntries: 5_000 };
+  const unbounded = { ...WITH_CHECKPOINTS, keepBytes: Infinity };
   const { leader, absent } = await startWithAbsentMember(unbounded, (id) => machines[id - 1]!);
   expect((await write(leader, 60)).at(-1)).toBeGreaterThan(60);
   const restarted = await restart(machines, absent, WITH_CHECKPOINTS);

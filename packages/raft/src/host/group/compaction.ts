@@ -14,7 +14,7 @@ import type { MemberStatus } from "../../core/status.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { checkIndex } from "../machine-results.js";
-import type { ResolvedCompaction } from "../options.js";
+import type { CompactionOptions } from "../options.js";
 import { encodeSessions } from "../session/session-codec.js";
 import { encodeChunks, joinState } from "../snapshot/snapshot-format.js";
 import { durableData, fileData, snapshotFile } from "../snapshot/snapshot-pointer.js";
@@ -34,7 +34,7 @@ const SILENT_TIMEOUTS = 10;
 export class Compaction {
   readonly #group: HostedGroup;
   readonly #storage: LogStorage;
-  readonly #options: ResolvedCompaction;
+  readonly #options: Required<CompactionOptions>;
   #bytes = 0;
   #entries = 0;
   /** About how many bytes of commands stay in the log for members that get a snapshot. */
@@ -62,7 +62,7 @@ export class Compaction {
   /** When each member last answered a heartbeat. */
   readonly #heardMs = new Map<NodeId, number>();
 
-  constructor(group: HostedGroup, storage: LogStorage, options: ResolvedCompaction) {
+  constructor(group: HostedGroup, storage: LogStorage, options: Required<CompactionOptions>) {
     this.#group = group;
     this.#storage = storage;
     this.#options = options;
@@ -74,7 +74,7 @@ export class Compaction {
     // Entries that checkpoints left for absent members still count after a restart.
     this.#entries = Math.max(0, index - this.#storage.firstIndex() - options.keepEntries);
     const { keepBytes, everyBytes } = options;
-    if (keepBytes === undefined) return;
+    if (keepBytes === Infinity) return;
     const { bytes } = measureBack(storage, index, keepBytes + everyBytes);
     this.#bytes = Math.max(0, bytes - keepBytes);
   }
@@ -350,7 +350,7 @@ export class Compaction {
    */
   #cutByBytes(index: LogIndex): LogIndex {
     const { keepBytes } = this.#options;
-    if (keepBytes === undefined) return INDEX_ZERO;
+    if (keepBytes === Infinity) return INDEX_ZERO;
     const { firstIndex, members } = this.#group.core.status();
     let cut = measureBack(this.#storage, index, keepBytes).excluded;
     for (const member of members) {

@@ -22,7 +22,7 @@ import type { LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
 import { GroupIdentity } from "../identity/group-identity.js";
-import type { GroupLimits, ResolvedCompaction } from "../options.js";
+import type { CompactionOptions, GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { SessionTable } from "../session/session-table.js";
 import { durableCommand, stateFile } from "../snapshot/snapshot-pointer.js";
@@ -64,7 +64,7 @@ export interface GroupParts extends Omit<GroupState, "host"> {
   /** Commands up to this index are in the state machine already. */
   readonly skipThrough: number;
   readonly limits: GroupLimits;
-  readonly compaction: ResolvedCompaction;
+  readonly compaction: Required<CompactionOptions>;
 }
 
 export class HostedGroup implements GroupState {
