@@ -1,6 +1,8 @@
 /** Users' text stays text in the output of every command, and in both formats of the node's log. */
 import { readFileSync } from "node:fs";
+import type { NodeStatus } from "@titan/client";
 import { expect, test, vi } from "vitest";
+import { answerOf, withNodes } from "./cluster-of-three.js";
 import { startNode } from "./every-command.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
@@ -68,6 +70,30 @@ test("listings in a pipe escape the same characters as in 0.6.0", SLOW, async ()
   for (const line of ["scan text", "mget text", "queue dead q"])
     expect(await piped(line), line).toContain(`\t${listed}`);
   expect(await piped("queue dead q --json")).toContain('"\u061c\u200f\\u202e"');
+});
+
+test("contention in a pipe is escaped as in 0.6.0", async () => {
+  const { status } = answerOf("n1", withNodes({})) as { status: NodeStatus };
+  const spot = { shard: 0, keyspace: "", collection: "c\u061c", conflicts: 1, waits: 1 };
+  const keys = [{ ...spot, key: Buffer.from("k\u061c\u200f") }];
+  const client = testClient();
+  client.status = async () => ({
+    ...status,
+    contention: { spots: [spot], keys, missingNodes: [] },
+  });
+  const { stdout } = await titan(["status", "--hot-keys"], { client });
+  expect(stdout).toContain("collection c\u061c\n");
+  expect(stdout).toContain("collection c\u061c: k\u061c\\xe2\\x80\\x8f\n");
+});
+
+test("results and tables in a pipe keep marks, but no control characters", SLOW, async () => {
+  const { client, directory } = await startNode();
+  vi.spyOn(client, "close").mockResolvedValueOnce().mockResolvedValueOnce().mockResolvedValueOnce();
+  const ports = { openClient: async () => client };
+  const piped = async (...words: string[]) => (await titan(words, { ports })).stdout;
+  expect(await piped("put", "k\u061c", "v")).toBe("OK: Stored key 'k\u061c'\n");
+  expect(await piped("export", "--output", `${directory}/\u061c`)).toMatch(/\u061c\n$/);
+  expect(await piped("settings", "--tls-server-name", "a\u200f\u009b")).toContain("a\u200f\\u009b");
 });
 
 test("a row that cannot be printed as usual does not hide the others", SLOW, async () => {

@@ -11,15 +11,18 @@ type HotSpot = NonNullable<NodeStatus["contention"]>["spots"][number];
 
 const MAX_SPOTS = 3;
 
-export function contentionRows({ contention }: NodeStatus, withKeys: boolean): Row[] {
+/** @param kept unsafe characters that are not escaped */
+export function contentionRows({ contention }: NodeStatus, withKeys: boolean, kept = ""): Row[] {
   if (contention === undefined) {
     return withKeys
       ? [["hot keys", "unknown: this node is starting or runs an older release"]]
       : [];
   }
   const { spots, keys, missingNodes } = contention;
-  const rows = spots.slice(0, MAX_SPOTS).map((spot): Row => ["contention", spotText(spot)]);
-  for (const spot of keys) rows.push(["hot key", `${spotText(spot)}: ${printable(spot.key)}`]);
+  const shown = (bytes: Uint8Array): string => printable(bytes, "utf8", kept);
+  const textOf = (spot: HotSpot): string => shown(Buffer.from(spotText(spot)));
+  const rows = spots.slice(0, MAX_SPOTS).map((spot): Row => ["contention", textOf(spot)]);
+  for (const spot of keys) rows.push(["hot key", `${textOf(spot)}: ${shown(spot.key)}`]);
   if (withKeys && keys.length === 0) rows.push(["hot keys", "none in the last minute"]);
   if (rows.length > 0 && missingNodes.length > 0) {
     rows.push(["", `without the counts of ${missingNodes.join(", ")}`]);
@@ -38,5 +41,5 @@ function spotText({ shard, keyspace, collection, conflicts, waits }: HotSpot): s
   if (keyspace !== "") place.push(`keyspace ${keyspace}`);
   if (collection !== "") place.push(`collection ${collection}`);
   const counts = `${counted(conflicts, "conflict")}, ${counted(waits, "wait")}`;
-  return `${counts} on ${printable(Buffer.from(place.join(", ")))}`;
+  return `${counts} on ${place.join(", ")}`;
 }

@@ -222,7 +222,7 @@ export function registerCas(program: CliCommand): void {
         return print.done(`Changed key ${name}`, { ...json, revision: result.revision });
       }
       const { current } = result;
-      const text = `Key ${name} ${currentText(current, encodings.value)}; nothing was changed`;
+      const text = `Key ${name} ${currentText(current, encodings.value, print.kept)}; nothing was changed`;
       await print.remark(text, { ...json, current: current ? jsonEntry(current) : null });
       return EXIT.conditionNotMet;
     });
@@ -279,9 +279,9 @@ async function toCasRequest(
   return { expected, remove };
 }
 
-function currentText(current: ByteEntry | undefined, encoding: Encoding): string {
+function currentText(current: ByteEntry | undefined, encoding: Encoding, kept: string): string {
   if (current === undefined) return "does not exist";
-  const shown = printable(current.value.subarray(0, 60), encoding);
+  const shown = printable(current.value.subarray(0, 60), encoding, kept);
   const more = current.value.length > 60 ? "…" : "";
   return `has revision ${current.revision} and value '${shown}${more}'`;
 }

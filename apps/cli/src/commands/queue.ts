@@ -56,7 +56,10 @@ function planQueue(action: Action, name: string, id: string | undefined): Work {
     const [field, verb] = action === "retry" ? ["retried", "Retried"] : ["discarded", "Discarded"];
     const result = { queue: name, id, [field]: isFound };
     if (isFound) return print.done(`${verb} the dead letter ${id}`, result);
-    await print.remark(`Queue '${name}' has no dead letter '${escaped(id)}'`, result);
+    await print.remark(
+      `Queue '${name}' has no dead letter '${print.field(Buffer.from(id))}'`,
+      result,
+    );
     return EXIT.notFound;
   });
 }
@@ -73,7 +76,7 @@ function withQueue(
     try {
       queue = await openQueue(client, name, { ...call, ...EXISTING_QUEUE });
     } catch (error) {
-      if (error instanceof TypeError) throw new UsageError(escaped(error.message));
+      if (error instanceof TypeError) throw new UsageError(printable(Buffer.from(error.message)));
       if ((error as { code?: string }).code !== "COLLECTION_DEFINITION_CHANGED") throw error;
       const text = `Queue '${name}' not found; check its {tag} and --keyspace`;
       await print.remark(text, { queue: name, found: false });
@@ -118,8 +121,4 @@ function letterJson(letter: DeadLetter<unknown>, isTerminal: boolean): string {
     line = jsonLine({ ...letter, job: undefined }, isTerminal);
   }
   return line.replace(ALWAYS_ESCAPED, (character) => escapeControls(character));
-}
-
-function escaped(text: string): string {
-  return printable(Buffer.from(text));
 }

@@ -102,7 +102,7 @@ async function showStatus(context: CommandContext, hotKeys: boolean): Ending {
     const answer = await ask(endpoint, context, hotKeys, endpoints.length === 1);
     if (answer.kind === "status") {
       await print.answer(answerJson(answer), (colors) =>
-        statusText(answer.status, colors, hotKeys),
+        statusText(answer.status, colors, hotKeys, print.kept),
       );
       continue;
     }
@@ -122,7 +122,7 @@ async function watchStatus(context: CommandContext, intervalMs: number, hotKeys:
     const atMs = ports.clock.wallMs();
     const textOf = (answer: StatusAnswer): string =>
       answer.kind === "status"
-        ? print.render((colors) => statusText(answer.status, colors, hotKeys))
+        ? print.render((colors) => statusText(answer.status, colors, hotKeys, print.kept))
         : print.failureText(answer.failure);
     if (print.isJson) {
       const time = new Date(atMs).toISOString();
@@ -147,7 +147,7 @@ function answerJson(answer: StatusAnswer): object {
     : { available: false, endpoint: answer.endpoint, error: answer.failure };
 }
 
-function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean): string {
+function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean, kept: string): string {
   const { store, limits, cluster, activity } = status;
   const most = limits === undefined ? "" : `, at most ${formatCount(limits.concurrentRequests)}`;
   const rows: Row[] = [
@@ -166,7 +166,7 @@ function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean): stri
     rows.push(["quorum", `${keyCount(quorum.keys)}, ${pending}`]);
   }
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
-  rows.push(...contentionRows(status, hotKeys));
+  rows.push(...contentionRows(status, hotKeys, kept));
   if (limits !== undefined) {
     const entry = `key ${formatCount(limits.keyBytes)} bytes; value ${formatSize(limits.valueBytes)}`;
     const batch = `${formatCount(limits.batchOperations)} operations, ${formatSize(limits.batchBytes)}`;

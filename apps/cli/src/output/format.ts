@@ -2,6 +2,7 @@
 
 import { stripVTControlCharacters } from "node:util";
 import { escapeControls, formatCount } from "@titan/platform";
+import { MARKS } from "./printable.js";
 import type { Colors } from "./printer.js";
 
 export { counted, formatCount, formatDuration, formatSize } from "@titan/platform";
@@ -30,8 +31,9 @@ export function table(
   { dim }: Colors,
 ): string {
   const widthOf = (text: string): number => stripVTControlCharacters(text).length;
-  // Escape sequences stay, since they may be colours. The printer escapes those of users.
-  const lines = rows.map((row) => row.map((cell) => escapeControls(cell, "\u001b")));
+  // Escape sequences stay, since they may be colours. The printer escapes those of users, and for a
+  // terminal the marks.
+  const lines = rows.map((row) => row.map((cell) => escapeControls(cell, `\u001b${MARKS}`)));
   const widths = head.map((title, at) =>
     Math.max(title.length, ...lines.map((row) => widthOf(row[at] ?? ""))),
   );

@@ -16,6 +16,13 @@ const NAMED: Readonly<Record<string, string>> = {
 export const KEPT_IN_PIPES = "\u061c";
 
 /**
+ * The bidirectional marks and the byte order mark. They cannot break a line or a column, so results
+ * and tables in a pipe or file keep them.
+ */
+export const MARKS =
+  "\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069\ufeff";
+
+/**
  * One line of text for `bytes`. With `"utf8"`, backslash, tab and line ends become `\\ \t \n \r` and
  * every other unsafe or non-UTF-8 byte `\xNN`; the shell's double quotes read all of that back.
  * @param kept unsafe characters that are not escaped

@@ -11,7 +11,7 @@ import type { Encoding, Encodings } from "../encoding.js";
 import type { Failure } from "../failure.js";
 import type { Environment } from "../ports.js";
 import { jsonEntry, jsonLine, type ShownEntry } from "./json.js";
-import { KEPT_IN_PIPES, printable } from "./printable.js";
+import { KEPT_IN_PIPES, MARKS, printable } from "./printable.js";
 import type { Streams } from "./streams.js";
 
 export type Colors = ReturnType<typeof picocolors.createColors>;
@@ -30,8 +30,10 @@ export interface OutputSettings {
 export class Printer {
   readonly isJson: boolean;
   readonly streams: Streams;
-  /** The unsafe characters that text on standard output may hold. */
+  /** The unsafe characters that a key or value on standard output may hold. */
   readonly kept: string;
+  /** The unsafe characters that other text on standard output may hold. */
+  readonly #marks: string;
   /** The colours for standard output. They leave text as it is when colour is off. */
   readonly #colors: Colors;
   readonly #errorColors: Colors;
@@ -43,6 +45,7 @@ export class Printer {
     this.isJson = json;
     this.streams = streams;
     this.kept = isTerminal ? "" : KEPT_IN_PIPES;
+    this.#marks = isTerminal ? "" : MARKS;
     this.#colors = picocolors.createColors(color ?? wantsColor(env, isTerminal));
     this.#errorColors = picocolors.createColors(color ?? wantsColor(env, isErrorTerminal));
     this.#encodings = encodings;
@@ -63,13 +66,13 @@ export class Printer {
    */
   render(text: (colors: Colors) => string): string {
     const plain = text(NO_COLORS);
-    const escaped = escapeControls(plain, `\n\t${this.kept}`);
+    const escaped = escapeControls(plain, `\n\t${this.#marks}`);
     return escaped === plain ? text(this.#colors) : escaped;
   }
 
   /** Confirms a change with a line that begins with `OK:`. */
   done(text: string, json: object): Promise<void> {
-    return this.answer(json, ({ green }) => `${green("OK:")} ${escapeResult(text)}\n`);
+    return this.answer(json, ({ green }) => `${green("OK:")} ${escapeResult(text, this.#marks)}\n`);
   }
 
   /**
@@ -78,8 +81,8 @@ export class Printer {
    */
   async remark(text: string, json?: object): Promise<void> {
     if (this.isJson) return json && this.json(json);
-    const line = `${escapeControls(text)}\n`;
-    await (this.#isShell ? this.streams.write(line) : this.streams.note(`titan: ${line}`));
+    if (this.#isShell) return this.streams.write(`${escapeControls(text, this.#marks)}\n`);
+    return this.note(`titan: ${text}`);
   }
 
   /** Prints a line on standard error, without a prefix. */
@@ -171,8 +174,8 @@ export class Printer {
 }
 
 /** A result is one line, which indented lines with details may follow. */
-function escapeResult(text: string): string {
-  const lines = text.split("\n  ").map((line) => escapeControls(line));
+function escapeResult(text: string, kept = ""): string {
+  const lines = text.split("\n  ").map((line) => escapeControls(line, kept));
   return lines.join("\n  ");
 }
 
