@@ -43,7 +43,7 @@ jobs:
       - name: Keep the builds of releases
         uses: actions/cache@v5
         with:
-          path: ~/.cache/titan-releases-1
+          path: ~/.cache/titan-releases-2
           key: releases-${{ hashFiles('titan/test/released/*.json.gz', 'titan/test/released/build-release.mjs') }}
       - uses: mamba-org/setup-micromamba@v3
         with:

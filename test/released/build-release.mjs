@@ -9,10 +9,11 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { readReleases } from "../../scripts/project.mjs";
 import { pnpmScript, ROOT } from "../../scripts/toolchain.mjs";
 
 /** Raise the number when `build` changes what it produces, because builds outlive the checkout. */
-const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "titan-releases-1");
+const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "titan-releases-2");
 /** Written last, so that an interrupted build is not used. It lists the files of the commit. */
 const FILE_LIST = ".release-files";
 const LOCK_WAIT_MS = 1_200_000;
@@ -80,7 +81,7 @@ function extract(commit, folder) {
 }
 
 /** Runs the release's own build of each package, except for the declarations, which no test needs. */
-function build(folder, files) {
+function build(commit, folder, files) {
   const pnpm = (...args) => {
     const run = spawnSync(process.execPath, [pnpmScript(), ...args], { ...OUTPUT, cwd: folder });
     if (run.status === 0) return;
@@ -88,6 +89,9 @@ function build(folder, files) {
   };
   if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(folder, ".npmrc"));
   const packages = ["--filter=./packages/*", "--filter=@titan/node..."];
+  // No test runs the command line of a release before the last.
+  const superseded = readReleases().slice(0, -1);
+  if (!superseded.some((one) => one.commit === commit)) packages.push("--filter=@titan/cli");
   pnpm("install", "--frozen-lockfile", "--prefer-offline", "--ignore-scripts", ...packages);
   for (const script of files.match(/^(.*\/)?scripts\/.*declarations\.mjs$/gm)) {
     writeFileSync(join(folder, script), "");
@@ -116,7 +120,7 @@ export function buildRelease(name) {
         rmSync(folder, { recursive: true, force: true });
         mkdirSync(folder);
         const files = extract(commit, folder);
-        build(folder, files);
+        build(commit, folder, files);
         writeFileSync(join(folder, FILE_LIST), files);
       }
     } finally {
