@@ -1,6 +1,12 @@
 import type * as Sdk from "@titan/client";
 import type * as Backups from "@titan/client/backup";
 
+/** @returns its commit */
+export function lastRelease(): string;
+
+/** @returns the folder of its build, which has the command line only for the last release */
+export function checkoutOf(release: string): string;
+
 export function installRelease(
   release: string,
   folder: string,

@@ -2,9 +2,14 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { readReleases } from "../../../../scripts/project.mjs";
 import { buildRelease } from "../../../../test/released/build-release.mjs";
 
 export { canBuildRelease as canInstallRelease } from "../../../../test/released/build-release.mjs";
+
+export const lastRelease = () => readReleases().at(-1).commit;
+
+export const checkoutOf = (release) => buildRelease(release).folder;
 
 /** @returns the paths of its server, its SDK and its store */
 export function installRelease(release, folder) {
@@ -26,7 +31,7 @@ export function installRelease(release, folder) {
 
 /** Imports the release's SDK and its backup functions, which the first release lacks. */
 export async function importSdk(release) {
-  const dist = join(buildRelease(release).folder, "packages/client/dist");
+  const dist = join(checkoutOf(release), "packages/client/dist");
   const load = (path) => import(pathToFileURL(join(dist, path)).href);
   return {
     ...(await load("index.js")),
