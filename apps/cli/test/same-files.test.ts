@@ -19,7 +19,7 @@ test.each<[string, string | Buffer, string[]?]>([
   ["indented records", RECORDS.map((record) => JSON.stringify(record, null, 2)).join("\n")],
   ["CR line ends", `${LINES.join("\r")}\r`],
   ["joined files with byte order marks", LINES.map((line) => `\uFEFF${line}\n`).join("")],
-  ["an object", '{"a":"é","b":2}'],
+  ["an object", '{"a":"é","b":2}', ["--format", "object"]],
   ["CSV", "Key;Value\r\na;é\r\nb;2\r\n"],
   [
     "Consul's export",
@@ -51,6 +51,8 @@ test.each([
   ['{"type":"delete","key":"a","value":"1"}', 'a "delete" has no field "value"'],
   ["type,key,value\ndelete,a,1", 'line 2: a "delete" has no field "value"'],
   ["type,key,value\nremove,a,", 'line 2: "type" must be "put" or "delete"'],
+  ['{"error":"rate limited"}', "use --format object"],
+  ['{"k":"a","v":"1"}', "use --format object"],
   ['{"then":[{"type":"put","key":"a","value":"1"}]}', 'inside "then"'],
 ])("a batch refuses %j", async (stdin, message) => {
   const stderr = expect.stringContaining(message);

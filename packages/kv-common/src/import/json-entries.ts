@@ -74,7 +74,10 @@ async function layoutOf(json: JsonScanner, decoder: RecordDecoder): Promise<Layo
   if (first !== "{" || decoder.selectsFields || format === "consul") return "records";
   decoder.formatAdvice = OBJECT_ADVICE;
   const layout = await json.lookAhead(() => inspectObject(json, decoder.options));
-  return layout === "object" && format === "etcd" ? "etcd" : layout;
+  if (layout !== "object") return layout;
+  if (format === "etcd") return "etcd";
+  // A batch refuses a mistyped record or an error message, instead of storing its fields as keys.
+  return decoder.options.isBatch ? "records" : layout;
 }
 
 async function inspectObject(json: JsonScanner, options: ImportOptions): Promise<Layout> {
