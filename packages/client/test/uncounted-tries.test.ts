@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, expectTypeOf, test } from "vitest";
+import type { RetryOptions } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 
 test.each([
@@ -15,4 +16,9 @@ test.each([
   const failure = { method: "get", reason: reason as "OVERLOADED" } as const;
   for (let time = 0; time < 3; time += 1) server.failNext(failure);
   expect(await client.get("k").catch((error) => error.reason)).toBe(row.result);
+});
+
+// The type check verifies this test.
+test("all fields of RetryOptions are numbers, as in 0.6.0", () => {
+  expectTypeOf<RetryOptions[keyof RetryOptions]>().toEqualTypeOf<number | undefined>();
 });

@@ -24,8 +24,6 @@ import type { WriteOptions } from "./requests.js";
 export interface RetryOptions {
   /** The most tries of a call, with the first; at least 1. @default as its deadline allows */
   readonly maxAttempts?: number | undefined;
-  /** Whether a try that a rate limit refuses counts toward `maxAttempts`. @default true */
-  readonly countsRateLimited?: boolean | undefined;
   /** Upper bound of the first random wait in milliseconds; doubles with each try. @default 25 */
   readonly baseDelayMs?: number | undefined;
   /** Most milliseconds between two tries, unless the server asks for more. @default 1_000 */
@@ -99,7 +97,12 @@ export interface ClientOptions<
   readonly exactlyOnce?: boolean | undefined;
   /** Milliseconds without traffic after which the connection is probed. @default 10_000 */
   readonly keepaliveMs?: number | undefined;
-  readonly retry?: RetryOptions | undefined;
+  readonly retry?:
+    | (RetryOptions & {
+        /** Whether a try that a rate limit refuses counts toward `maxAttempts`. @default true */
+        readonly countsRateLimited?: boolean | undefined;
+      })
+    | undefined;
   /** These run around each call, the first one outermost. @default none */
   readonly interceptors?: readonly Interceptor[] | undefined;
   /** Receives events of connections and retries. It must return at once. @default none */
@@ -204,7 +207,7 @@ function checkFlag(name: string, value: boolean): void {
   if (typeof value !== "boolean") throw new TypeError(`${name} must be true or false`);
 }
 
-function resolveRetry(given: RetryOptions): ResolvedOptions["retry"] {
+function resolveRetry(given: NonNullable<ClientOptions["retry"]>): ResolvedOptions["retry"] {
   checkOptions(given, { ...RETRY_DEFAULTS, countsRateLimited: true }, "retry");
   const { countsRateLimited } = given;
   checkFlag("retry.countsRateLimited", countsRateLimited ?? true);
