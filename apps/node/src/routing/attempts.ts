@@ -57,8 +57,6 @@ interface Progress {
   awaitsElection: boolean;
   /** The nodes that responded in this round, but know no leader or have no replica yet. */
   readonly leaderless: Set<number>;
-  /** The node that a replica last named as its leader in this round. */
-  namedLeader: number | undefined;
   /** The latest refusal because of a split in this round. */
   split: { readonly node: number; readonly error: KvError } | undefined;
 }
@@ -98,8 +96,6 @@ const SPLIT_BACKOFF = { baseMs: 10, maxMs: 40, rounds: 50 };
 const SPLIT_RESERVE = { maxMs: 2_000, share: 0.25 };
 /** With less time left, do not wait for a lock again: a timeout could make the outcome unknown. */
 const MIN_LOCK_WAIT_MS = 300;
-/** How long a request waits for a leader behind a broken link, which may be about to hand over. */
-const BROKEN_LINK_MS = 1_000;
 
 /**
  * Runs a request until a node serves it, an error is final, or the time runs out.
@@ -122,7 +118,6 @@ export async function runAttempts<Answer>(
     stale: undefined,
     awaitsElection: false,
     leaderless: new Set(),
-    namedLeader: undefined,
     split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
@@ -140,7 +135,6 @@ export async function runAttempts<Answer>(
         if (state.stale !== undefined && !isElecting(view, shard, state)) throw state.stale;
         state.awaitsElection = state.stale !== undefined;
         if (!state.awaitsElection && isDamage(state.last)) throw state.last;
-        if (isLeaderOutOfReach(view, state)) throw leaderOutOfReach(shard, state);
         const nowMs = clock.monotonicMs();
         endWait ??= routes.waits.begin(shard, request.calls ?? 1, nowMs);
         const blocksOthers = deadline.memory?.isContended === true;
@@ -153,7 +147,6 @@ export async function runAttempts<Answer>(
         tried.nodes.clear();
         tried.hint = undefined;
         state.split = undefined;
-        state.namedLeader = undefined;
         state.leaderless.clear();
         continue;
       }
@@ -181,18 +174,6 @@ export async function runAttempts<Answer>(
 function isElecting(view: ClusterView, shard: number, { leaderless }: Progress): boolean {
   const voters = view.map.shards[shard]?.replicas ?? [];
   return 2 * voters.filter((node) => leaderless.has(node)).length > voters.length;
-}
-
-/** Whether only other nodes can serve the request, so that the client should turn to them. */
-function isLeaderOutOfReach(view: ClusterView, { namedLeader, deadline }: Progress): boolean {
-  if (namedLeader === undefined || view.isLinkBroken?.(namedLeader) !== true) return false;
-  return deadline.timeoutMs - deadline.leftMs >= BROKEN_LINK_MS;
-}
-
-function leaderOutOfReach(shard: number, { namedLeader, last, mayBeApplied }: Progress): KvError {
-  const message = `node ${namedLeader} leads shard ${shard}, but this node's link to it is broken; see titan doctor`;
-  const error = new KvError({ code: "NO_LEADER", message }, { cause: last });
-  return mayBeApplied ? withUnknownOutcome(error) : error;
 }
 
 function splitReserveMs({ timeoutMs }: Deadline): number {
@@ -264,7 +245,6 @@ function recordFailure(
   const named = Number(error.metadata["leader"] ?? 0);
   // If the named node was asked already, the next round asks it again.
   state.tried.hint = Number.isSafeInteger(named) && named > 0 ? named : undefined;
-  state.namedLeader = state.tried.hint ?? state.namedLeader;
 }
 
 function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progress): KvError {

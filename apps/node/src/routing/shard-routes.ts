@@ -12,8 +12,6 @@ export interface ClusterView {
   readonly electionMs?: number;
   /** How long the latest sync of this node's log took. @default 0 */
   syncMs?(): number;
-  /** Whether a peer is running, but has for a while answered only through other nodes. */
-  isLinkBroken?(peer: number): boolean;
   /** How many requests the node admits at once. @default no limit */
   readonly concurrentRequests?: number;
   readonly map: ClusterMap;

@@ -116,7 +116,6 @@ export class ClientSide {
       nodeNumber: parts.self,
       electionMs: settings.electionTimeout,
       syncMs: () => parts.latestSync.ms,
-      isLinkBroken: (peer: number) => parts.detector.isLinkBroken(peer),
       concurrentRequests: settings.maxConcurrentRequests,
       get map() {
         return parts.map.current;

@@ -100,7 +100,7 @@ test("a node with a broken link avoids leading, unless it leads all shards", asy
   link.leadsAllShards = false;
   await run(1);
   expect(detector.remoteness.avoidsLeading).toBe(true);
-  expect([2, 3].map((peer) => detector.isLinkBroken(peer))).toEqual([true, false]);
+  expect(detector.remoteness.repelsClients).toBe(true);
   link.isBroken = false;
   await run(35);
   expect(detector.remoteness.avoidsLeading).toBe(false);
@@ -112,7 +112,7 @@ test("a peer that is down is no broken link", async () => {
   handlers.delete(2);
   await run(10);
   expect(detector.statusOf(2)?.health).toBe("dead");
-  expect(detector.isLinkBroken(2)).toBe(false);
+  expect(detector.remoteness.repelsClients).toBe(false);
   expect(detector.remoteness.avoidsLeading).toBe(false);
 });
 

@@ -132,12 +132,6 @@ export class FailureDetector {
     return silences;
   }
 
-  /** Whether a peer answers only through other nodes, and that has been confirmed. */
-  isLinkBroken(node: number): boolean {
-    const peer = this.#swim.peers.get(node);
-    return peer !== undefined && answersOnlyIndirectly(peer) && this.remoteness.hasBadLink;
-  }
-
   #elapsedSince(atMs: number | undefined): number | undefined {
     if (atMs === undefined) return undefined;
     return Math.max(0, Math.floor(this.#deps.clock.monotonicMs() - atMs));

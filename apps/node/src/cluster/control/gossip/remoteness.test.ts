@@ -57,7 +57,6 @@ test("a node to which most peers are late is remote, and avoids leading and clie
   expect([remoteness.repelsClients, changes]).toEqual([true, [true]]);
   peers.fill(1);
   await run(28);
-  expect(remoteness.hasBadLink).toBe(false);
   expect([remoteness.repelsClients, changes]).toEqual([true, [true]]);
   await run(5);
   expect([remoteness.repelsClients, changes]).toEqual([false, [true, false]]);

@@ -78,14 +78,10 @@ export class Remoteness {
     this.#deps = deps;
   }
 
-  /** Whether a bad link, or remoteness, was confirmed in the last seconds. */
-  get hasBadLink(): boolean {
-    return this.#deps.clock.monotonicMs() < this.#causeMs + LINK_MEMORY_MS;
-  }
-
   /** Whether clients are better served by other nodes. */
   get repelsClients(): boolean {
-    return this.hasBadLink || this.#deps.clock.monotonicMs() < this.#remoteMs + MEMORY_MS;
+    const untilMs = Math.max(this.#remoteMs + MEMORY_MS, this.#causeMs + LINK_MEMORY_MS);
+    return this.#deps.clock.monotonicMs() < untilMs;
   }
 
   /** Begins to time an exchange. @returns a function to call when it has ended */
