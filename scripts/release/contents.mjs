@@ -7,7 +7,7 @@ import { readPackages } from "./published.mjs";
 
 export const RECORD = ".changeset/last-release.json";
 /** The files of a package from which its published code is built. */
-const BUILT_FROM = ["bin", "public", "src", "static", "tsup.config.ts"];
+const BUILT_FROM = ["bin", "examples/tracing.mjs", "public", "src", "static", "tsup.config.ts"];
 /** An import on a line that is no comment. */
 const IMPORT = /^(?! *(?:\*|\/[/*])).*\b(?:from |import[ (]\s*)"@titan\/([\w-]+)/gm;
 /** A build configuration reaches into another package by a relative path. */
