@@ -16,6 +16,8 @@ import { pnpmScript, ROOT } from "../../scripts/toolchain.mjs";
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "titan-releases-2");
 /** Written last, so that an interrupted build is not used. It lists the files of the commit. */
 const FILE_LIST = ".release-files";
+/** No test runs the command line of a release before this one, 0.6.0. */
+const FIRST_WITH_CLI = "aeb374e7";
 const LOCK_WAIT_MS = 1_200_000;
 const OUTPUT = { encoding: "utf8", maxBuffer: 64 * 1024 * 1024 };
 
@@ -89,9 +91,9 @@ function build(commit, folder, files) {
   };
   if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(folder, ".npmrc"));
   const packages = ["--filter=./packages/*", "--filter=@titan/node..."];
-  // No test runs the command line of a release before the last.
-  const superseded = readReleases().slice(0, -1);
-  if (!superseded.some((one) => one.commit === commit)) packages.push("--filter=@titan/cli");
+  const releases = readReleases().map((release) => release.commit);
+  const withoutCli = releases.slice(0, releases.indexOf(FIRST_WITH_CLI));
+  if (!withoutCli.includes(commit)) packages.push("--filter=@titan/cli");
   pnpm("install", "--frozen-lockfile", "--prefer-offline", "--ignore-scripts", ...packages);
   for (const script of files.match(/^(.*\/)?scripts\/.*declarations\.mjs$/gm)) {
     writeFileSync(join(folder, script), "");
