@@ -17,7 +17,7 @@ export const KEPT_IN_PIPES = "\u061c";
 
 /**
  * The bidirectional marks and the byte order mark. They cannot break a line or a column, so results
- * and tables in a pipe or file keep them.
+ * and tables in a pipe or file keep them outside keys and values.
  */
 export const MARKS =
   "\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069\ufeff";
