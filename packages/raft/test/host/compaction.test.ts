@@ -45,6 +45,7 @@ async function openCompaction() {
     everyBytes: 1,
     everyEntries: 1,
     keepEntries: 0,
+    keepBytes: Infinity,
     checkpointEntries: Infinity,
     checkpointBytes: Infinity,
   };
