@@ -17,8 +17,9 @@ const HEADLINES: readonly Headline[] = [
   ["Embedded scan of 50,000 documents of 2 KiB, ms", "documents", "Scan of all", "lmdb"],
   ["Three nodes, put, 1 caller", "client", "put | 1 |", "etcd, Go"],
   ["Three nodes, put, 64 callers", "client", "put | 64 |", "etcd, Go"],
-  ["Three nodes, online shop, 32 callers", "shop", "Mixed | 32 |", "MongoDB"],
+  ["Three nodes, online shop, 1 caller", "shop", "Mixed | 1 |", "PostgreSQL"],
   ["Three nodes, online shop, 32 callers", "shop", "Mixed | 32 |", "PostgreSQL"],
+  ["Three nodes, online shop, 32 callers", "shop", "Mixed | 32 |", "MongoDB"],
 ];
 
 export function blocksOf(page: string): string[] {
