@@ -5,6 +5,7 @@ import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { ROOT } from "../../scripts/toolchain.mjs";
@@ -119,6 +120,8 @@ test("a Vite app keeps its stored counter across hot reloads", async () => {
     ["Visits", "Views"],
     ["Views", "Hits"],
   ] as const) {
+    // The watcher of Vite ignores a change within 50 ms of the last one that it reported.
+    await sleep(500);
     await app.edit("src/visits.ts", from, to);
     await expect.poll(label).toEqual({ word: to, isExact: true });
   }
