@@ -392,22 +392,22 @@ importers:
         specifier: ^1.9.0
         version: 1.10.0
       '@titan/bitcask':
-        specifier: ^0.8.0
+        specifier: ^0.9.0
         version: link:../../packages/bitcask
       '@titan/client':
-        specifier: ^0.8.0
+        specifier: ^0.9.0
         version: link:../../packages/client
       '@titan/proto':
-        specifier: ^0.8.0
+        specifier: ^0.9.0
         version: link:../../packages/proto
       '@titan/raft':
-        specifier: ^0.8.0
+        specifier: ^0.9.0
         version: link:../../packages/raft
       '@titan/ring':
-        specifier: ^0.7.0
+        specifier: ^0.8.0
         version: link:../../packages/ring
       '@titan/versions':
-        specifier: ^0.7.0
+        specifier: ^0.8.0
         version: link:../../packages/versions
       jsonc-parser:
         specifier: ^3.3.1
@@ -729,13 +729,13 @@ importers:
         specifier: ^4.2.1
         version: 4.2.3
       '@titan/proto':
-        specifier: ^0.8.0
+        specifier: ^0.9.0
         version: link:../proto
       '@titan/ring':
-        specifier: ^0.7.0
+        specifier: ^0.8.0
         version: link:../ring
       '@titan/versions':
-        specifier: ^0.7.0
+        specifier: ^0.8.0
         version: link:../versions
       aws4fetch:
         specifier: ^1.0.20

@@ -168,7 +168,7 @@ spec:
           value: $(TITAN_NODE_ID).titan-peers.titan.svc.cluster.local:7421
         - name: TITAN_ENDPOINTS
           value: $(TITAN_NODE_ID).titan-peers.titan.svc.cluster.local:7420
-        image: ghcr.io/titan-kv/titan:0.8.0
+        image: ghcr.io/titan-kv/titan:0.9.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
