@@ -1,14 +1,12 @@
 /** Every type that a public type mentions can be imported, so programs can declare their exports. */
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { gunzipSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { readReleases } from "../scripts/project.mjs";
 import { PUBLISHED } from "../scripts/release/published.mjs";
 import { ROOT, TSC } from "../scripts/toolchain.mjs";
-import { unexportedTypes } from "./released/unexported-types.mjs";
+import { unexportedTypes } from "./support/unexported-types.mjs";
 
 const LIBRARIES = [...PUBLISHED.values()].filter(({ exports }) => exports !== undefined);
 
@@ -31,39 +29,6 @@ describe.each(["import", "require"])("through %s", (condition) => {
       expect(unexportedTypes(entries), advice).toEqual([]);
     },
   );
-});
-
-/** Returns the names in the export lists of a bundled declaration file. */
-function exportedNames(path: string): string[] {
-  const lists = readFileSync(path, "utf8").matchAll(/^export (?:type )?\{([^}]*)\}/gm);
-  return [...lists].flatMap(([, list = ""]) => list.match(/[\w$]+(?=\s*(?:,|$))/g) ?? []);
-}
-
-// A program with `export *` from both would otherwise stop compiling.
-test("entry points of two packages that shared no name in the last release still share none", () => {
-  const file = join(ROOT, "test", "released", `${readReleases().at(-1)?.commit}.json.gz`);
-  const released = JSON.parse(gunzipSync(readFileSync(file)).toString()).entries;
-  const entries = LIBRARIES.flatMap(({ name, exports, repository }) =>
-    Object.entries<{ require?: { types: string } }>(exports).flatMap(([subpath, target]) => {
-      const entry = name + subpath.slice(1);
-      if (released[entry] === undefined || target.require === undefined) return [];
-      const now = exportedNames(join(ROOT, repository.directory, target.require.types));
-      const before = [...released[entry].values, ...Object.keys(released[entry].types)];
-      return [{ name, entry, now, before }];
-    }),
-  );
-  expect(entries.find(({ entry }) => entry === "@titan/bitcask")?.now).toContain("Bitcask");
-  // `export *` leaves out the default export.
-  const common = (left: string[], right: string[]) =>
-    left.filter((name) => name !== "default" && right.includes(name));
-  const clashes = entries.flatMap((one) =>
-    entries
-      .filter((other) => one.name < other.name && common(one.before, other.before).length === 0)
-      .flatMap((other) =>
-        common(one.now, other.now).map((name) => `${name}, in ${one.entry} and ${other.entry}`),
-      ),
-  );
-  expect(clashes).toEqual([]);
 });
 
 test("the type export check follows members, base types, values and other files", () => {

@@ -27,8 +27,8 @@ test("the titles and errors of failed tests are kept, however much is printed af
 
 test("errors that later tests print do not displace the title of a failed test", () => {
   const output = new FailedOutput();
-  output.add("//:test:released:  FAIL  a.test.ts > puts");
-  for (let n = 0; n < 10; n += 1) output.add(`//:test:released: Error: expected error ${n}`);
-  output.add("Failed:    //#test:released");
+  output.add("//:test:docs:long:  FAIL  a.test.ts > puts");
+  for (let n = 0; n < 10; n += 1) output.add(`//:test:docs:long: Error: expected error ${n}`);
+  output.add("Failed:    //#test:docs:long");
   expect(output.causes()).toContain("FAIL  a.test.ts > puts");
 });

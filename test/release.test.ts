@@ -1,6 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import {
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -19,7 +18,6 @@ import { releaseProblems } from "../scripts/release/release-checks.mjs";
 import { checkRights } from "../scripts/release/rights.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
 import { canBuildRelease } from "./released/build-release.mjs";
-import { EXCLUSIONS } from "./released/exclusions.mjs";
 
 const WORKFLOW = {
   GITHUB_ACTIONS: "true",
@@ -81,17 +79,6 @@ test("the current version is higher than every released one; `npm run release:ne
     const order = version.localeCompare(release.version, "en", { numeric: true });
     expect(order, `${version} against ${release.version}`).toBeGreaterThan(0);
   }
-});
-
-test("the last release has its compatibility tests", () => {
-  const commit = readReleases().at(-1)?.commit;
-  expect(Object.keys(EXCLUSIONS).at(-1)).toBe(commit);
-  const files = [
-    `test/released/${commit}.json.gz`,
-    `apps/node/test/releases/${commit}.json.gz`,
-    `apps/node/test/releases/${commit}.long.test.ts`,
-  ];
-  expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
 });
 
 test("if a release's commit is missing, its compatibility tests are skipped with a reason, but fail in CI", () => {

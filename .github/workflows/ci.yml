@@ -40,11 +40,11 @@ jobs:
           ref: cdfbeed3149e6dd1c7881853d8ed5993ffcd6be2
           path: shared/conformance/etcd-raft
           persist-credentials: false
-      - name: Keep the builds of releases
+      - name: Keep the build of the last release
         uses: actions/cache@v5
         with:
           path: ~/.cache/titan-releases-2
-          key: releases-${{ hashFiles('titan/test/released/*.json.gz', 'titan/test/released/build-release.mjs') }}
+          key: releases-${{ hashFiles('titan/docs/operate/upgrade.md', 'titan/test/released/build-release.mjs') }}
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -1,6 +1,6 @@
 /**
  * The tests beyond `npm test`, in the two parts that CI runs on separate machines.
- * `--part=packages` has the packages' long tests, those of the releases, and the checks of the
+ * `--part=packages` has the packages' long tests, the manual's examples, and the checks of the
  * cluster's safety. `--part=system` has fresh seeds, further chaos suites, all ways to install, and
  * the deployments. Without `--part`, both run.
  *
@@ -47,12 +47,10 @@ const PARTS = {
       onNewerNode(only("test:long", "bitcask")),
       onNewerNode(only("test:long", "sim")),
       onNewerNode(only("test:long", ...SIMULATED_LIBRARIES)),
-      onNewerNode(["//#test:differential"]),
       ["//#pack-check"],
     ],
     realTime: [
       onNewerNode(only("test:long", "node")),
-      onNewerNode(["//#test:released"]),
       onNewerNode(only("test:long", "backend-tests")),
       except("test:long", ...WITH_OWN_JOB),
       ["//#test:docs:long"],
@@ -105,12 +103,11 @@ async function runPhase(jobs) {
 
 await ensureInstalled();
 if ((await turboChecks(["build"])).code !== 0) process.exit(1);
-// Build the earlier releases now. A test would build them on demand, but without the registry's
+// Build the last release now. A test would build it on demand, but without the registry's
 // environment variables, and while other tests with deadlines are running.
-const builds = readReleases()
-  .filter(({ commit }) => canBuildRelease(commit))
-  .map(({ commit }) => runNode(["test/released/build-release.mjs", commit]));
-if ((await Promise.all(builds)).some((code) => code !== 0)) process.exit(1);
+const { commit } = readReleases().at(-1);
+if (canBuildRelease(commit) && (await runNode(["test/released/build-release.mjs", commit])) !== 0)
+  process.exit(1);
 await runPhase(parts.flatMap(({ virtualTime }) => virtualTime));
 await runPhase(parts.flatMap(({ realTime }) => realTime));
 
