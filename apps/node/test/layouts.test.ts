@@ -9,7 +9,6 @@ import { expect, test } from "vitest";
 import { KvError } from "../src/model/kv/kv-error.js";
 import { toRevision } from "../src/model/kv/requests.js";
 import { decode, decodeStart, encode } from "../src/model/layout.js";
-import { WRITE_LEVELS } from "../src/model/map/feature-level.js";
 import { decodeError, encodeError } from "../src/peer/peer-record.js";
 import { WRITE_REQUEST } from "../src/quorum/replication/write-routing.js";
 import * as peer from "../src/routing/peer-bodies.js";
@@ -265,27 +264,3 @@ test.each(Object.keys(KEY_WRITES))(
     expect(RESULTS.map((result) => result.type)).toContain(type);
   },
 );
-
-test("a new kind of write must require a feature level above that of every release", () => {
-  const versions = readFileSync(
-    new URL("../../../docs/operate/upgrade.md", import.meta.url),
-    "utf8",
-  );
-  const levels = Array.from(versions.matchAll(/^\| [\d.]+ \| `\w+` \| (\d+) \|$/gm), ([, level]) =>
-    Number(level),
-  );
-  const lastReleased = Math.max(...levels);
-  // After a release, add the writes that it has brought.
-  expect(
-    Object.fromEntries(Object.entries(WRITE_LEVELS).filter(([, level]) => level <= lastReleased)),
-  ).toEqual({
-    put: 0,
-    delete: 0,
-    batch: 0,
-    "compare-and-set": 0,
-    increment: 0,
-    txn: 0,
-    "set-ttl": 2,
-    "restore-write": 7,
-  });
-});

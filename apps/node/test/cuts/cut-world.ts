@@ -179,7 +179,6 @@ export class CutWorld {
         return currentMap();
       },
       replica,
-      raiseFeatureLevel: () => Promise.resolve(),
       peers: fakePeers(
         {
           serve: (method, handler) => this.#handlers.set(`${method}@${node}`, handler),

@@ -8,9 +8,7 @@ import {
 import { TitanClient } from "@titan/client";
 import { openTelemetry } from "@titan/client/opentelemetry";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
-import { partsOf } from "../../src/wiring/running-node.js";
 import { needPromtool, promtool } from "./support/deployed.js";
 import { recordedLog } from "./support/recorded-log.js";
 
@@ -33,10 +31,6 @@ beforeAll(async () => {
     logger,
   });
   await cluster.settled();
-  const levelOf = (id: string) => partsOf(cluster.node(id)).cluster.map.current.featureLevel ?? 0;
-  await cluster.until("peers take traces", () =>
-    cluster.nodes.every((id) => levelOf(id) >= FEATURE_LEVELS.operations),
-  );
 }, 60_000);
 
 beforeEach(async () => {

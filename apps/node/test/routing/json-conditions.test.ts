@@ -12,19 +12,12 @@ function txnWith(fields: Partial<Compare>) {
   return toTxn({ compares, then: [], otherwise: [], keyspace: "", writeId: undefined });
 }
 
-test("a JSON comparison enters the log only at feature level 4", async () => {
-  const { router, call, controls } = await openMachineRouter();
-  Object.assign(controls, { level: 3, commonLevel: 3 });
+test("a JSON comparison compares numbers, and a comparison of values their bytes", async () => {
+  const { router, call } = await openMachineRouter();
   const asJson = txnWith({ jsonValue: thirty });
-  await expect(router.txn(asJson, call)).rejects.toMatchObject({
-    code: "CLUSTER_STATE",
-    outcome: "not-applied",
-  });
-  expect(controls.asked).toEqual([]);
   await router.put({ key, value: Buffer.from("9"), ttlMs: 0 }, call);
   const asBytes = txnWith({ target: { $case: "value", value: thirty } });
   expect((await router.txn(asBytes, call)).succeeded).toBe(false);
-  controls.level = 4;
   expect((await router.txn(asJson, call)).succeeded).toBe(true);
 });
 
@@ -40,13 +33,10 @@ test.each<[string, Partial<Compare>]>([
   expect(() => txnWith(fields)).toThrow(message);
 });
 
-test("JSON numbers compare exactly from feature level 8, and long numbers are refused below that level", async () => {
-  const { router, call, controls } = await openMachineRouter();
+test("JSON numbers compare exactly, however long they are", async () => {
+  const { router, call } = await openMachineRouter();
   await router.put({ key, value: Buffer.from("1790000000000000001"), ttlMs: 0 }, call);
   const txn = txnWith({ jsonValue: Buffer.from("1790000000000000002") });
-  Object.assign(controls, { level: 7, commonLevel: 7 });
-  await expect(router.txn(txn, call)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
-  controls.level = 8;
   expect((await router.txn(txn, call)).succeeded).toBe(true);
   const then = "abcdefgh"
     .split("")
@@ -70,15 +60,13 @@ test("a JSON comparison uses the precision and the parse limit that its log entr
   await expect(run([key, thirty], exact)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
 });
 
-test("JSON comparisons round fractions from feature level 9", async () => {
-  const { router, call, controls } = await openMachineRouter();
+test("JSON comparisons round fractions on request", async () => {
+  const { router, call } = await openMachineRouter();
   await router.put({ key, value: Buffer.from("19.989999999999998"), ttlMs: 0 }, call);
   const fields = { operator: CompareOperator.EQUAL, jsonValue: Buffer.from("19.99") };
   const txn = txnWith({ ...fields, roundFractions: true });
   expect((await router.txn(txn, call)).succeeded).toBe(true);
   expect((await router.txn(txnWith(fields), call)).succeeded).toBe(false);
-  Object.assign(controls, { level: 8, commonLevel: 8 });
-  expect((await router.txn(txn, call)).succeeded).toBe(false);
 });
 
 test("a precomputed comparison result is used only while the key's revision is unchanged", async () => {

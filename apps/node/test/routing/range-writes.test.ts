@@ -159,26 +159,3 @@ test("a range deletion that fails on one shard says that others may have deleted
   const step = rig.router.deleteRange({ ...under("q"), cursor: NOTHING }, rig.call);
   await expect(step).rejects.toMatchObject({ code: "OVERLOADED", outcome: "unknown" });
 });
-
-test("at feature level 1, take and deleteRange are refused, and compare-and-set uses ttlMs despite keepTtl", async () => {
-  const { router, call, controls, clock } = rig;
-  controls.level = 1;
-  controls.commonLevel = 1;
-  const [name = ""] = await fill("q", 1);
-  const write = { key: Buffer.from(name), ttlMs: 50, keepTtl: true };
-  for (const make of [
-    () => take("q", 1),
-    () => router.deleteRange({ ...under("q"), cursor: NOTHING }, call),
-    () => router.expire(write, call),
-    () => router.increment({ ...write, delta: 1 }, call),
-  ]) {
-    await expect(make()).rejects.toMatchObject({ code: "CLUSTER_STATE", outcome: "not-applied" });
-  }
-  expect(controls.asked).toEqual([]);
-  const expected = { type: "absent", absent: false } as const;
-  await router.compareAndSet({ ...write, expected, newValue: NOTHING }, call);
-  controls.commonLevel = 2;
-  clock.advance(3_000);
-  const request = { ...under("q"), reverse: false, limit: 1, holdMs: 0 };
-  expect(await router.take(request, call)).toMatchObject([{ expiresAtMs: 50 }]);
-});

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { STAMP_LIMIT, stampOf, withStamp } from "../../src/shard/commands/session-id.js";
 import { SessionTable } from "../../src/shard/commands/session-table.js";
 import { openMachineRouter } from "../support/machine-router.js";
@@ -64,22 +63,10 @@ test("a session ID with an impossible timestamp is replaced, so that it cannot b
   expect(await add(await open())).toBe(1);
 });
 
-test("timestamped session IDs are not written to a log that an older release applies", async () => {
-  const { controls, open, extend } = await setUp();
-  const stamped = await open();
-  controls.level = FEATURE_LEVELS.transactions;
-  const ids = [stamped, await open(), (await extend(stamped)).sessionId];
-  expect(ids.map(stampOf)).toEqual([expect.any(Number), undefined, undefined]);
-});
-
-test("shards evict sessions by expiry only from feature level 9", async () => {
-  const { controls, open } = await setUp();
+test("shards evict sessions by expiry", async () => {
+  const { open } = await setUp();
   const reported = vi.spyOn(SessionTable.prototype, "startEvictingByExpiry");
   onTestFinished(() => reported.mockRestore());
-  controls.level = FEATURE_LEVELS.exactRequests;
-  await open();
-  expect(reported).not.toHaveBeenCalled();
-  controls.level = FEATURE_LEVELS.evictionByExpiry;
   await open();
   expect(reported).toHaveBeenCalledTimes(4);
 });

@@ -46,7 +46,7 @@ async function commit(commandMs: number, obstacle: "a lock" | "recovery") {
     stats: new TransactionStats(),
     view: { map: {}, replica: () => ({ isLeader: true }) },
     requests: { write },
-    finisher: new Finisher({ write } as never, { has: () => false } as never),
+    finisher: new Finisher({ write } as never),
   };
   const part = (shard: number) =>
     emptyPart({ shard, generation: 0, keyspace: 1, responseBytes: 100 });

@@ -1,14 +1,8 @@
-import { SystemClock } from "@titan/bitcask";
-import { SeededRandom } from "@titan/bitcask/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
-import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
-import { Router } from "../../src/routing/router.js";
 import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js";
-import { partsOf } from "../../src/wiring/running-node.js";
 import { keyOn, preparePuts } from "../support/half-done.js";
-import { KV_LIMITS } from "../support/kv-limits.js";
 import { useSteadyTime } from "../support/steady-time.js";
 import { put, TransactionRig } from "../support/transaction-rig.js";
 
@@ -260,36 +254,3 @@ test.each([
     expect((await waiting).map(({ key }) => key)).toEqual(keys.slice(5));
   },
 );
-
-test("below feature level 7, take() removes nothing if it finds an overdue lock while selecting keys", async () => {
-  const rig = await start({ nodes: 1 });
-  const client = rig.cluster.client();
-  const keys = Array.from({ length: 30 }, (_, at) => `jobs/${10 + at}`);
-  await Promise.all(keys.map((key) => client.put(key, "job")));
-  rig.setRecovery(false);
-  const locked = "jobs/99";
-  const other = keyOn(rig.cluster, (rig.cluster.shardOf(locked) + 1) % 4);
-  await preparePuts(rig.cluster, [locked, other], { patienceMs: 1 });
-  await rig.cluster.until("the part is overdue", () =>
-    rig.replicas.some((replica) => replica.preparedParts().some(({ ageMs }) => ageMs > 1)),
-  );
-  const { current } = partsOf(rig.cluster.node(rig.cluster.running[0]!)).cluster.map;
-  const view = {
-    nodeNumber: 1,
-    map: { ...current, featureLevel: FEATURE_LEVELS.transactions },
-    replica: (shard: number) => rig.replicas.find((one) => one.shard === shard),
-    peers: { isReachable: () => false, call: () => Promise.reject(new Error("no peers")) },
-    raiseFeatureLevel: () => Promise.resolve(),
-  };
-  const deps = { view, clock: new SystemClock(), random: new SeededRandom(1) };
-  const none = new Uint8Array(0);
-  const range = { prefix: Buffer.from("jobs/"), start: none, end: none, reverse: false };
-  const call = await rig.callWithId();
-  const taking = new Router(deps, KV_LIMITS).take(
-    { ...range, limit: 100, holdMs: 0 },
-    { ...call, limits: { timeoutMs: 1_000 } },
-  );
-  await expect(taking).rejects.toMatchObject({ code: "TIMED_OUT" });
-  const left = await Promise.all(keys.map((key) => client.get(key)));
-  expect(left.filter((value) => value !== undefined)).toHaveLength(keys.length);
-});

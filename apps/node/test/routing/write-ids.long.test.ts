@@ -3,7 +3,6 @@ import { METHODS } from "@titan/proto";
 import { expect, test, vi } from "vitest";
 import { KvCalls } from "../../src/calls/rpc/kv-calls.js";
 import { toWriteId } from "../../src/calls/rpc/kv-codec.js";
-import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { Deadline } from "../../src/model/request-scope.js";
 import type { Router } from "../../src/routing/router.js";
 import { RoutingRig } from "../splits/routing-rig.js";
@@ -90,19 +89,6 @@ test("a write with a reserved ID succeeds while an unrelated shard is down", asy
     const other = KEYS.find((one) => router.shardOf(one) !== shard);
     expect(await add(shard + 1, other, true)).toHaveProperty("value");
   }
-});
-
-test("a retry is deduplicated whether or not the receiving node knows that feature level 8 is active", async () => {
-  const { controls, add, pass } = await setUp();
-  const first = await add(1);
-  controls.level = FEATURE_LEVELS.sessionStamps;
-  await pass(IDLE_MS / 2);
-  controls.asked = [];
-  const second = await add(2, key, true);
-  expect(controls.asked).toHaveLength(1);
-  expect(await add(1)).toEqual(first);
-  controls.level = FEATURE_LEVELS.exactRequests;
-  expect(await add(2, key, true)).toEqual(second);
 });
 
 test("writes to one shard keep a session and its results alive on all shards", async () => {

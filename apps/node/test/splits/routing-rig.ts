@@ -6,9 +6,7 @@
 import { SystemClock } from "@titan/bitcask";
 import { SeededRandom } from "@titan/bitcask/testing";
 import { onTestFinished } from "vitest";
-import { raiseFeatureLevel } from "../../src/cluster/admin/raise-feature-level.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
-import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import type { PeerCalls } from "../../src/peer/peer-calls.js";
 import { PROPOSE } from "../../src/routing/peer-bodies.js";
@@ -38,12 +36,7 @@ export class RoutingRig extends TransactionRig {
       ...options,
     });
     onTestFinished(() => cluster.shutdown());
-    const rig = new RoutingRig(cluster);
-    await cluster.until("all nodes can split", async () => {
-      await raiseFeatureLevel(rig.first);
-      return rig.first.map.current.featureLevel === FEATURE_LEVEL;
-    });
-    return rig;
+    return new RoutingRig(cluster);
   }
 
   get first() {
@@ -114,7 +107,6 @@ export class RoutingRig extends TransactionRig {
       map: source.current,
       replica: () => undefined,
       peers: { isReachable: () => true, call },
-      raiseFeatureLevel: () => Promise.resolve(),
       fetchMap,
       syncMap: () => intercept("syncMap", async () => NOTHING).then(fetchMap),
     };

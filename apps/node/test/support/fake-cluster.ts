@@ -396,7 +396,6 @@ export function routerOf(
   const view: ClusterView = {
     nodeNumber: 1,
     peers: fakePeers({ isReachable: () => false }),
-    raiseFeatureLevel: () => Promise.resolve(),
     ...parts,
     get map() {
       return currentMap();

@@ -1,7 +1,6 @@
 /** A router over real shard states without Raft, whose proposals a test can count and fail. */
 
 import { KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
-import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { WriteCall } from "../../src/routing/replication.js";
 import { stampCommand } from "../../src/shard/commands/command-codec.js";
 import { readKeys, readPage } from "../../src/shard/shard-reads.js";
@@ -19,27 +18,13 @@ interface Controls {
   /** The shard that applies proposals and loses their answers. */
   losing?: number | undefined;
   nowMs: number;
-  level: number;
-  /** The feature level that `raiseFeatureLevel` reaches. */
-  commonLevel: number;
 }
 
 export async function openMachineRouter() {
   const { map, clock } = new FakeCluster({ nodes: 1, shards: 4 });
-  const controls: Controls = {
-    asked: [],
-    nowMs: 0,
-    level: FEATURE_LEVEL,
-    commonLevel: FEATURE_LEVEL,
-  };
+  const controls: Controls = { asked: [], nowMs: 0 };
   const replicas = await Promise.all(map.shards.map(({ shard }) => openReplica(shard, controls)));
-  const view = {
-    replica: (shard: number) => replicas[shard],
-    raiseFeatureLevel: async () => {
-      controls.level = controls.commonLevel;
-    },
-  };
-  const router = routerOf(() => ({ ...map, featureLevel: controls.level }), view, clock);
+  const router = routerOf(() => map, { replica: (shard) => replicas[shard] }, clock);
   const scope = { timeoutMs: 5_000 };
   const call: WriteCall = { keyspace: router.keyspace(""), writeId: undefined, limits: scope };
   return { router, call, controls, clock };

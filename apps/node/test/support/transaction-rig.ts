@@ -118,7 +118,6 @@ export class TransactionRig {
       map: { ...current, shards: current.shards.map((shard) => ({ ...shard, replicas: [1] })) },
       replica,
       peers: { isReachable: () => false, call: () => Promise.reject(new Error("no peers")) },
-      raiseFeatureLevel: () => Promise.resolve(),
     };
     const random = new SeededRandom(this.#serial++);
     return new Router({ view, clock: new SystemClock(), random }, KV_LIMITS);

@@ -19,7 +19,7 @@ test("a cached write result is returned only for an identical request, until new
 });
 
 /** Five nodes, of which those in `down` have stopped without the others noticing. */
-function cluster(featureLevel: number) {
+function cluster() {
   const nodes = [0, 1, 2, 3, 4].map((number) => ({ number }));
   const handlers = new Map<string, (key: string, scope: object, from: number) => unknown>();
   const down = new Set<number>();
@@ -35,7 +35,7 @@ function cluster(featureLevel: number) {
       },
     };
     const writes = new ResentWrites();
-    const map = { current: { nodes, featureLevel } };
+    const map = { current: { nodes } };
     writes.servePeers({ calls, map, clock: { monotonicMs: () => 0 } } as never);
     return () => writes.once(["id"], Buffer.of(), 1000, run);
   };
@@ -46,7 +46,7 @@ function cluster(featureLevel: number) {
 test.each([0, 1, 2, 3, 4])(
   "a resent write does not run again, even after node %i has crashed or restarted",
   async (first) => {
-    const { send, start, down, run } = cluster(8);
+    const { send, start, down, run } = cluster();
     await send(first);
     expect(await send(first + 1)).toEqual([undefined, "done"]);
     down.add(first);
@@ -58,14 +58,7 @@ test.each([0, 1, 2, 3, 4])(
 );
 
 test("a write still runs when the peers that check it for duplicates are down", async () => {
-  const { send, down } = cluster(8);
+  const { send, down } = cluster();
   for (const node of [1, 2, 3, 4]) down.add(node);
   expect(await send(0)).toEqual([undefined, "done"]);
-});
-
-test("below feature level 8, a write that is resent to another node is not deduplicated", async () => {
-  const { send, run } = cluster(7);
-  await send(0);
-  await send(1);
-  expect(run).toHaveBeenCalledTimes(2);
 });

@@ -1,22 +1,20 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import { FAN_OUT, restPolicy } from "./large-cluster.js";
 import { NodeReports, type NodeReportsDeps } from "./node-reports.js";
 
 const NODES = 30;
-const LEVEL = FEATURE_LEVELS.largeClusters;
 
-function mapOf(count: number, featureLevel: number): ClusterMap {
+function mapOf(count: number): ClusterMap {
   const nodes = Array.from({ length: count }, (_, at) => ({ number: at + 1, state: "active" }));
-  return { epoch: 1, featureLevel, nodes, shards: [{ replicas: [1, 2] }] } as unknown as ClusterMap;
+  return { epoch: 1, nodes, shards: [{ replicas: [1, 2] }] } as unknown as ClusterMap;
 }
 
 /** Nodes 1 and 2 run, and node 3 answers for all the others. */
-function startReports(featureLevel: number) {
+function startReports() {
   const clock = new ManualClock();
-  const map = { current: mapOf(NODES, featureLevel) };
+  const map = { current: mapOf(NODES) };
   const handlers = new Map<number, (request: object, scope: object, from: number) => unknown>();
   const asked: number[] = [];
   const second = { isFull: false };
@@ -58,21 +56,14 @@ function startReports(featureLevel: number) {
 }
 
 test("a node of a large cluster polls a few peers per round, in rotation", async () => {
-  const { pass } = startReports(LEVEL);
+  const { pass } = startReports();
   await pass(6);
   expect(await pass(10)).toHaveLength(FAN_OUT);
   expect(new Set(await pass(40)).size).toBe(NODES - 1);
 });
 
-test("a node polls all peers until every node has been upgraded", async () => {
-  const { first, pass } = startReports(LEVEL - 1);
-  await pass(6);
-  first.hasFullPeer(0);
-  expect(await pass(1)).toHaveLength(NODES - 1);
-});
-
 test("a node learns of a peer's full memory within a second, without polling", async () => {
-  const { first, second, pass } = startReports(LEVEL);
+  const { first, second, pass } = startReports();
   await pass(6);
   expect(first.hasFullPeer(0)).toBe(false);
   second.isFull = true;
@@ -83,14 +74,12 @@ test("a node learns of a peer's full memory within a second, without polling", a
   expect(first.hasFullPeer(0)).toBe(false);
 });
 
-test("keep-alives slow down only on unused connections of a large, upgraded cluster", () => {
-  const map = { current: mapOf(NODES, LEVEL) };
+test("keep-alives slow down only on unused connections of a large cluster", () => {
+  const map = { current: mapOf(NODES) };
   const restMs = restPolicy({ map, groups: () => [{ leader: 2 }], isAwaiting: (to) => to === 3 });
   const rests = (purpose: "frames" | "stream") => [2, 3, 4].map((to) => restMs(to, purpose) > 0);
   expect(rests("frames")).toEqual([false, true, true]);
   expect(rests("stream")).toEqual([true, false, true]);
-  for (const other of [mapOf(FAN_OUT + 1, LEVEL), mapOf(NODES, LEVEL - 1)]) {
-    map.current = other;
-    expect(rests("frames")).toEqual([false, false, false]);
-  }
+  map.current = mapOf(FAN_OUT + 1);
+  expect(rests("frames")).toEqual([false, false, false]);
 });
