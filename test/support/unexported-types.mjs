@@ -1,19 +1,9 @@
 /** Finds the types that a package's public declarations mention, but that no program can import. */
 import ts from "typescript";
+import { exportsOf, isInternal, loadProgram } from "./entry-points.mjs";
 
 const NAMED_TYPE =
   ts.SymbolFlags.Class | ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias | ts.SymbolFlags.Enum;
-
-/** Loads only the package's own files. Other packages are responsible for their own types. */
-function load(entryFiles) {
-  const options = { module: ts.ModuleKind.NodeNext, noLib: true, types: [] };
-  const host = ts.createCompilerHost(options);
-  host.resolveModuleNameLiterals = (names, file) =>
-    names.map(({ text }) =>
-      text.startsWith(".") ? ts.resolveModuleName(text, file, options, host) : {},
-    );
-  return ts.createProgram(entryFiles, options, host);
-}
 
 /** The names within a declaration, except in the members that are marked as internal. */
 function namesIn(node, names = []) {
@@ -26,27 +16,16 @@ function isGlobal(node) {
   return ts.findAncestor(node, ts.isModuleDeclaration)?.name.text === "global";
 }
 
-function isInternal(node) {
-  return (
-    ts.isClassElement(node) && ts.getJSDocTags(node).some((tag) => tag.tagName.text === "internal")
-  );
-}
-
 /**
  * @param {readonly string[]} entryFiles the declarations of all entry points, in one module format
  * @returns {string[]} each missing type, and a declaration that mentions it
  */
 export function unexportedTypes(entryFiles) {
-  const program = load(entryFiles);
+  const program = loadProgram(entryFiles);
   const checker = program.getTypeChecker();
   const resolve = (symbol) =>
     symbol?.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
-  const exportsOf = (path) => {
-    const file = program.getSourceFile(path);
-    if (file === undefined) throw new Error(`${path} is missing: run \`npm run build\``);
-    return checker.getExportsOfModule(checker.getSymbolAtLocation(file)).map(resolve);
-  };
-  const exported = new Set(entryFiles.flatMap(exportsOf));
+  const exported = new Set(entryFiles.flatMap((path) => exportsOf(program, path)).map(resolve));
   // The set grows during the loop.
   const reached = new Set(exported);
   const missing = new Map();

@@ -1,0 +1,49 @@
+/** The public declarations are committed as text, so that each change to them shows in a diff. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { ROOT } from "../scripts/toolchain.mjs";
+import { readLibraries } from "./support/entry-points.mjs";
+import { surfaceOf } from "./support/surface.js";
+
+test.each(readLibraries(ROOT))(
+  "the listing of $name is current (`npm run docs` updates it)",
+  async ({ name, entries }) => {
+    // Its declarations are generated from the gRPC contract, which has its own baseline.
+    const namesOnly = name === "@titan/proto";
+    await expect(surfaceOf(entries, { namesOnly })).toMatchFileSnapshot(
+      `surface/${basename(name)}.txt`,
+    );
+  },
+);
+
+test("a listing has each export and public member, and declares a shared export once", () => {
+  const folder = mkdtempSync(join(tmpdir(), "titan-surface-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const files = {
+    main: `
+      declare class Store$1 {
+        #private;
+        private engine;
+        /** @internal */
+        tune(): void;
+        /** Reads. */
+        get(key: string): string;
+      }
+      declare const LIMIT: number;
+      export { Store$1 as Store, LIMIT as MAX };`,
+    other: 'export { Store } from "./main.cjs"; export { Ring } from "@titan/ring";',
+  };
+  const entries = Object.entries(files).map(([name, text]) => {
+    const types = join(folder, `${name}.d.cts`);
+    writeFileSync(types, text);
+    return { name, types };
+  });
+  expect(surfaceOf(entries, { namesOnly: false }).split("\n\n").slice(1)).toEqual([
+    "// main",
+    "const LIMIT: number;\nexport { LIMIT as MAX };\nclass Store {\n  get(key: string): string;\n}",
+    "// other",
+    "export { Ring };\nexport { Store };\n",
+  ]);
+});
