@@ -14,15 +14,15 @@ import { pack } from "../release/published.mjs";
 
 /** The unpacked size of each package at the last release, in bytes, including tar's headers. */
 const RELEASED_BYTES = {
-  "@titan/bitcask": 3_060_736,
-  "@titan/cli": 2_785_792,
-  "@titan/client": 4_390_400,
-  "@titan/collections": 998_912,
-  "@titan/node": 8_827_904,
-  "@titan/proto": 1_479_168,
-  "@titan/raft": 1_916_928,
+  "@titan/bitcask": 3_094_528,
+  "@titan/cli": 2_868_224,
+  "@titan/client": 4_416_512,
+  "@titan/collections": 1_071_104,
+  "@titan/node": 8_884_224,
+  "@titan/proto": 1_486_848,
+  "@titan/raft": 1_936_384,
   "@titan/ring": 108_032,
-  "@titan/versions": 92_160,
+  "@titan/versions": 92_672,
 };
 /** Leaves room for a release's work, but catches an accident, such as a bundled dependency. */
 const MAX_GROWTH = 1.25;
