@@ -16,7 +16,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
   pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
   pnpm sim --round-trips    count the round trips of everyday calls
-  pnpm sim --compare 0.7.0  find where this checkout is worse than a release or commit, in the plans of --seeds
+  pnpm sim --compare 0.8.0  find where this checkout is worse than a release or commit, in the plans of --seeds
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --transactions            the same for cross-shard transactions
@@ -28,13 +28,14 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --bulk                    the same for putMany under leader changes and splits
   --aging                   the same for growth with age, under a constant load
   --progress                the same for nodes and links that keep a fault for good
+  --upgrade                 upgrade from the last release in every run; alone, in scenarios of all these kinds
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
   --plant NAME              plant one bug; with --planted, search only for that bug
   --share 2/3               with --planted: only the second of every three bugs
   --record                  with --planted: save the seeds, to be tried first next time
-  --build 0.7.0             with --compare: judge this release or commit instead of the checkout
+  --build COMMIT            with --compare: judge this commit instead of the checkout
   --kind "fault: delay"     with --compare: only the plans that have this trait
   --twice                   run each seed twice and compare the traces
   --keep-going              list all failing seeds without explaining them
@@ -69,6 +70,7 @@ const OPTIONS = {
   bulk: SWITCH,
   aging: SWITCH,
   progress: SWITCH,
+  upgrade: SWITCH,
   planted: SWITCH,
   "round-trips": SWITCH,
   record: SWITCH,

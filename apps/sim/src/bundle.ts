@@ -1,7 +1,7 @@
 /**
  * Bundles the server and the SDK into one file that the simulator loads into its sandbox, where time,
  * network and disk are simulated. There is one bundle for this checkout, optionally with a *planted*
- * (deliberate) bug, and one for Titan's first release, from which upgrade scenarios start. The
+ * (deliberate) bug, and one for the last release, from which upgrade runs start. The
  * constants below are patches: during bundling, the text `before` in `file` is replaced by `after`.
  */
 import { readFileSync } from "node:fs";
@@ -13,8 +13,6 @@ import { ROOT, SCRATCH, SIM } from "./folders.js";
 import type { PlantedBug } from "./planted/planted-bug.js";
 
 type Change = Pick<PlantedBug, "name" | "file" | "before" | "after">;
-
-const FIRST_RELEASE = "e77ed7d";
 
 /** Keeps a streamed backup in memory. Unpatched, the SDK would copy it to a real file. */
 const STREAMS_IN_MEMORY = {
@@ -137,26 +135,30 @@ function changesOf(bug: PlantedBug | undefined): Change[] {
   return bug ? [bug, ...(bug.also ?? [])].map((one) => ({ ...bug, ...one })) : [];
 }
 
-/** @returns the path of the bundle */
-export function bundleCheckout(bug?: PlantedBug): Promise<string> {
-  return bundle(bug?.name ?? "checkout", {
-    entryPoints: [join(SIM, "src", "checkout.ts")],
-    tsconfig: join(SIM, "tsconfig.sources.json"),
+/** Bundles the sources below `root` with all patches. @returns the path of the bundle */
+function bundlePatched(name: string, root: string, bug?: PlantedBug): Promise<string> {
+  const changes = [
+    STREAMS_IN_MEMORY,
+    SMALL_WATCH_CREDIT,
+    FIXED_HASH_FACTORS,
+    NO_RESERVATIONS,
+    EARLY_TRIM,
+    LATE_LIVE_PAGES,
+    ...SMALL_DELTAS,
+    ...SMALL_TABLES,
+    ...changesOf(bug),
+  ];
+  return bundle(name, {
+    absWorkingDir: root,
+    entryPoints: [join(root, "apps/sim/src/checkout.ts")],
+    tsconfig: join(root, "apps/sim/tsconfig.sources.json"),
     packages: "external",
-    plugins: [
-      planting([
-        STREAMS_IN_MEMORY,
-        SMALL_WATCH_CREDIT,
-        FIXED_HASH_FACTORS,
-        NO_RESERVATIONS,
-        EARLY_TRIM,
-        LATE_LIVE_PAGES,
-        ...SMALL_DELTAS,
-        ...SMALL_TABLES,
-        ...changesOf(bug),
-      ]),
-    ],
+    plugins: [planting(changes, root)],
   });
+}
+
+export function bundleCheckout(bug?: PlantedBug): Promise<string> {
+  return bundlePatched(bug?.name ?? "checkout", ROOT, bug);
 }
 
 /**
@@ -175,25 +177,21 @@ export function bundleCompared(name: string, root: string, bug?: PlantedBug): Pr
 }
 
 const installer = pathToFileURL(join(ROOT, "apps/node/test/releases/install-release.mjs"));
-const { canInstallRelease, installRelease } = (await import(installer.href)) as {
+const { canInstallRelease, checkoutOf, lastRelease } = (await import(installer.href)) as {
   canInstallRelease: (release: string) => boolean;
-  installRelease: (release: string, folder: string) => void;
+  checkoutOf: (release: string) => string;
+  lastRelease: () => string;
 };
 
-/** Whether the first release can be built. If it cannot, the reason is printed. */
-export const hasFirstRelease = (): boolean => canInstallRelease(FIRST_RELEASE);
+/** Whether the last release can be built. If it cannot, the reason is printed. */
+export const hasLastRelease = (): boolean => canInstallRelease(lastRelease());
 
-/** Builds the release from its commit, unless that is cached. @returns the path of the bundle */
-export function bundleFirstRelease(): Promise<string> {
-  const resolveDir = join(SCRATCH, "release");
-  installRelease(FIRST_RELEASE, resolveDir);
-  return bundle(FIRST_RELEASE, {
-    stdin: { contents: readFileSync(join(SIM, "src", "product.ts"), "utf8"), resolveDir },
-    external: ["@bufbuild/*", "@grpc/*", "nice-grpc*", "pino", "zod"],
-  });
+/** Builds the release from its commit, unless that is cached. */
+export function bundleLastRelease(): Promise<string> {
+  return bundlePatched("last-release", checkoutOf(lastRelease()));
 }
 
-function planting(changes: Change[], root = ROOT): Plugin {
+function planting(changes: Change[], root: string): Plugin {
   const sources = new Map<string, string>();
   for (const change of changes) {
     const source = sources.get(change.file) ?? readFileSync(join(root, change.file), "utf8");

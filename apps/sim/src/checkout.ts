@@ -1,12 +1,13 @@
 /**
- * The bundle's entry point for this checkout. It adds the internals that the checkers need to
- * `public-api.ts`.
+ * The bundle's entry point. It adds the internals that the checkers need to `public-api.ts`. The last
+ * release is bundled from its own copy of this file.
  */
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
 export { backup as backUpOver } from "../../../packages/backup/src/create/backup.js";
 export { connectionOf } from "../../../packages/client/src/backup/connection.js";
 export { TokenRanges, tokenOf } from "../../../packages/ring/src/index.js";
 export { describeBalancer } from "../../node/src/cluster/balancer/cluster-balancer.js";
+export { FEATURE_LEVEL } from "../../node/src/model/map/feature-level.js";
 export { layoutAt, layoutOf } from "../../node/src/model/map/shard-layout.js";
 export { PeerNetwork } from "../../node/src/peer/peer-network.js";
 export { ShardRequests } from "../../node/src/routing/shard-requests.js";

@@ -6,11 +6,12 @@ import type { Job, Report } from "./worker.js";
 
 const LAST_LINES = 30;
 
-export function commandOf({ seed, faults, workloads, mode }: Job, bug: string | undefined): string {
+export function commandOf(job: Job, bug: string | undefined): string {
+  const { seed, faults, workloads, mode, upgrade } = job;
   const list = (flag: string, items: readonly (string | number)[] | undefined): string =>
     items === undefined ? "" : ` --${flag} ${items.join(",") || "none"}`;
   const planted = bug === undefined ? "" : ` --plant ${bug}`;
-  return `pnpm sim${mode ? ` --${mode}` : ""} --seed ${seed}${planted}${list("faults", faults)}${list("workloads", workloads)}`;
+  return `pnpm sim${mode ? ` --${mode}` : ""}${upgrade ? " --upgrade" : ""} --seed ${seed}${planted}${list("faults", faults)}${list("workloads", workloads)}`;
 }
 
 /** Removes faults and workloads for as long as the same checker still fails. */

@@ -407,16 +407,6 @@ const OPERATIONS = {
       await operator.close();
     });
   },
-
-  async upgrade({ cluster, random, last, report }: FaultContext) {
-    const node = cluster.nodes.find(({ isUpgraded }) => !isUpgraded);
-    if (node === undefined) return;
-    report(node.id);
-    await node.restart(random.pick(["stop", "kill"]), () => {
-      node.isUpgraded = true;
-      return last();
-    });
-  },
 };
 
 export const FAULTS = {

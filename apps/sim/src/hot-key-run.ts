@@ -25,7 +25,7 @@ interface Sale {
 /** Prints one line of JSON for each situation. */
 export async function measureHotKey(bundle: string): Promise<boolean> {
   const checkout = loadRelease(bundle);
-  const cluster = new SimCluster(PLAN, { checkout, first: () => checkout });
+  const cluster = new SimCluster(PLAN, { checkout });
   const { world } = cluster;
   await world.run(async () => {
     cluster.found();

@@ -1,13 +1,14 @@
 /** `pnpm sim`: runs seeds on all cores, and prints a summary. */
 import { type Arguments, HELP, parseArguments } from "./arguments.js";
-import { bundleCheckout, hasFirstRelease } from "./bundle.js";
+import { bundleCheckout, hasLastRelease } from "./bundle.js";
 import { compareBuilds } from "./compare/command.js";
 import { commandOf, describe, explain } from "./explain.js";
 import { measureHotKey } from "./hot-key-run.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
 import { printRoundTrips } from "./round-trips/measure.js";
-import { Runner, startsOnFirstRelease } from "./runner.js";
+import { Runner, startsOnLastRelease } from "./runner.js";
 import { measureSizes } from "./scale/report.js";
+import { upgradeModeOf } from "./scenario.js";
 import type { Job, Report } from "./worker.js";
 
 const PROGRESS_MS = 20_000;
@@ -40,12 +41,14 @@ class Totals {
   }
 }
 
-function* jobsOf({ ranges, minutes, faults, workloads, history, mode }: Arguments): Generator<Job> {
+function* jobsOf(args: Arguments): Generator<Job> {
+  const { ranges, minutes, faults, workloads, history, upgrade } = args;
   const endMs = performance.now() + minutes * 60_000;
   for (const [first, last] of ranges) {
     for (let seed = first; seed <= last && performance.now() < endMs; seed++) {
-      const job = { seed, faults, workloads, mode, isVerbose: history };
-      if (!startsOnFirstRelease(job) || hasFirstRelease()) yield job;
+      const mode = args.mode ?? (upgrade ? upgradeModeOf(seed) : undefined);
+      const job = { seed, faults, workloads, mode, upgrade, isVerbose: history };
+      if (upgrade || !startsOnLastRelease(job) || hasLastRelease()) yield job;
     }
   }
 }

@@ -36,8 +36,9 @@ function* problemsOf(cluster: SimCluster): Generator<string, void> {
     if (internalsOf(node, META_GROUP)?.map?.epoch !== map.epoch) yield `${node.id} has an old map`;
     if (node.raft?.status().failedGroups !== 0) yield `a group has failed on ${node.id}`;
   }
-  if (map.featureLevel === undefined && nodes.every(({ isUpgraded }) => isUpgraded)) {
-    yield "the feature level was not raised";
+  if (cluster.scenario.isUpgrade && nodes.every(({ isUpgraded }) => isUpgraded)) {
+    const level = cluster.releases.checkout.FEATURE_LEVEL;
+    if (map.featureLevel !== level) yield `the feature level is not ${level}`;
   }
   yield* groupProblems("the meta group", META_GROUP, nodes, metaVoterCounts(nodes));
   if (cluster.scenario.splits) yield* splitProblems(cluster, map);
@@ -62,7 +63,7 @@ function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Ge
   }
   yield* groupProblems(`shard ${shard}`, group, holders, [wanted]);
   const leader = holders.find(({ raft }) => raft?.group(group)?.role === "leader");
-  if (scenario.settings.leaderPlacement === "even" || nodes.some((node) => !node.isUpgraded)) {
+  if (scenario.settings.leaderPlacement === "even") {
     if (leader?.raft?.nodeId === replicas[0]) return;
     yield `shard ${shard} is not led by the node that the map prefers`;
   } else if (leader !== undefined && !cluster.transfers.has(`${shard} ${leader.id}`)) {

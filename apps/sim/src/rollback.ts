@@ -152,8 +152,8 @@ async function restartAlone(node: SimNode, served: readonly string[]): Promise<v
   await cluster.world.sleep(MEET_MS);
 }
 
-async function readOut({ releases }: SimCluster, sdk: TitanClient): Promise<string[]> {
-  const { backup, memoryStorage, readBackup } = releases.checkout.backups;
+async function readOut({ libraries }: SimCluster, sdk: TitanClient): Promise<string[]> {
+  const { backup, memoryStorage, readBackup } = libraries.backups;
   const storage = memoryStorage();
   await backup(sdk, storage, { stale: true });
   const keys: string[] = [];

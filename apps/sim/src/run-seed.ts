@@ -20,6 +20,7 @@ import { ALL_FAULTS, type FaultName, type Scenario } from "./scenario.js";
 import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
 import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions/phases.js";
+import { Upgrade } from "./upgrade.js";
 import { WORKLOADS } from "./workloads/all.js";
 
 const HEAL_WITHIN_MS = 120_000;
@@ -35,6 +36,8 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
   await world.run(async () => {
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
+    const upgrade = scenario.isUpgrade ? new Upgrade(cluster) : undefined;
+    if (upgrade && isScripted(scenario)) await upgrade.beforeScript().then(() => settle(cluster));
     if (scenario.rollback) await runRollback(cluster, scenario.rollback);
     if (scenario.aging) await runAging(cluster, scenario.aging);
     if (scenario.progress) await runProgress(cluster, scenario.progress);
@@ -48,11 +51,14 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else addClients(cluster, scenario);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
+    if (!isScripted(scenario)) upgrade?.duringFaults();
     await Promise.all(scenario.faults.map((fault) => injectFault(cluster, fault)));
     await cluster.finishChanges();
     await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
     world.note("world", "the faults are over");
+    if (upgrade) await upgrade.finish();
     await settle(cluster);
+    upgrade?.count();
     if (splits) await ensureSplit(cluster).then(() => settle(cluster));
     for (const client of clients) client.retire();
     await finish(cluster, clients);
@@ -72,6 +78,13 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
   });
   if (cluster.time.toleranceMs === Infinity) cluster.count("runs without expiry time checks");
   return cluster;
+}
+
+/** Whether the run has a script or a lasting outage in place of random faults. */
+function isScripted({ rollback, aging, progress, locations, quorum, splits }: Scenario): boolean {
+  return Boolean(
+    rollback ?? aging ?? progress ?? locations ?? quorum?.isScripted ?? splits?.isScripted,
+  );
 }
 
 function addClients(cluster: SimCluster, { workloads }: Scenario): void {

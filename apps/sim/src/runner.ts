@@ -1,7 +1,7 @@
 /** Runs seeds in a child process, so that an endless loop is reported like any other failure. */
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { join } from "node:path";
-import { bundleFirstRelease } from "./bundle.js";
+import { bundleLastRelease } from "./bundle.js";
 import { SCRATCH } from "./folders.js";
 import { scenarioOf } from "./scenario.js";
 import type { Job, Report } from "./worker.js";
@@ -29,9 +29,9 @@ const execArgv = [
   ...process.execArgv,
 ];
 
-let firstBundle: Promise<string> | undefined;
+let lastBundle: Promise<string> | undefined;
 
-export const startsOnFirstRelease = (job: Job): boolean =>
+export const startsOnLastRelease = (job: Job): boolean =>
   (job.size ?? job.episode) === undefined && scenarioOf(job.seed, job).isUpgrade;
 
 export class Runner {
@@ -44,7 +44,7 @@ export class Runner {
 
   /** Runs a job in the child process. Calls must not overlap. */
   async run(job: Job): Promise<Report> {
-    const first = startsOnFirstRelease(job) ? await (firstBundle ??= bundleFirstRelease()) : "";
+    const last = startsOnLastRelease(job) ? await (lastBundle ??= bundleLastRelease()) : "";
     this.#child ??= fork(join(SCRATCH, "worker.mjs"), [this.#bundle], { execArgv, env });
     const child = this.#child;
     return await new Promise((resolve) => {
@@ -62,7 +62,7 @@ export class Runner {
         finish({ violation, trace: "", simulatedMs: 0, counts: {}, history: [] });
       };
       process.once("exit", kill);
-      child.once("message", finish).once("exit", onExit).send([job, first]);
+      child.once("message", finish).once("exit", onExit).send([job, last]);
     });
   }
 

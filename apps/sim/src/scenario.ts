@@ -65,17 +65,14 @@ type Draft = Omit<Scenario, "burstsMs">;
 /** The part of a scenario that is run; all of it by default. */
 export interface Selection {
   readonly mode?: Mode | undefined;
+  /** Makes it an upgrade run, which otherwise few are. */
+  readonly upgrade?: boolean;
   readonly faults?: readonly number[] | undefined;
   readonly workloads?: readonly string[] | undefined;
 }
 
 const INDEX_FAULTS: readonly FaultName[] = ["crash in an index flush", "damaged run"];
-const SPECIAL: readonly FaultName[] = [
-  "upgrade",
-  "frozen leader",
-  "crash in an index save",
-  ...INDEX_FAULTS,
-];
+const SPECIAL: readonly FaultName[] = ["frozen leader", "crash in an index save", ...INDEX_FAULTS];
 const USUAL = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
 /**
  * These are chosen more often: most bugs need a membership change or a restart during another fault.
@@ -114,12 +111,6 @@ const SCRIPT_SETTINGS = {
   repairInterval: 1_000,
   maxHintBytes: 1_000_000,
 };
-/**
- * Upgrade runs use only these: the first release has known bugs under other faults, and
- * supports fewer calls.
- */
-const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
-const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
 
 /** Quorum runs draw half of their kinds of faults from these. */
 const QUORUM_FAVOURED: readonly FaultName[] = [
@@ -141,7 +132,19 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
   "last holder lost",
 ];
 
-export function scenarioOf(seed: number, { faults, workloads, mode }: Selection = {}): Scenario {
+/** The mode of an upgrade run for which none was chosen. The modes with random faults are favoured. */
+export function upgradeModeOf(seed: number): Mode | undefined {
+  const favoured = ["quorum", "transactions", "splits", "recovery", "collections"] as const;
+  const plain = Array.from({ length: 6 }, () => undefined);
+  return new TestRandom(~seed).fork().pick([...MODES, ...favoured, ...plain]);
+}
+
+export function scenarioOf(seed: number, selection: Selection = {}): Scenario {
+  const scenario = drawScenario(seed, selection);
+  return selection.upgrade ? { ...scenario, isUpgrade: true } : scenario;
+}
+
+function drawScenario(seed: number, { faults, workloads, mode }: Selection): Scenario {
   // Inverted, because the world's own generator uses the seed itself.
   const random = new TestRandom(~seed);
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, random);
@@ -172,10 +175,10 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
       ...NO_SCHEDULE,
     };
   }
-  const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
+  const mixesModes = seed % DISK_INDEX_EVERY === 2;
   const indexed = mixesModes && mode !== "healing" ? withDiskIndex(plain, random) : plain;
   const isFactorSeed = seed % NEW_FACTOR_EVERY === 28 || (mode === "splits" && seed % 25 === 3);
-  const changesFactor = isFactorSeed && !plain.isUpgrade && !plain.splits?.isAuto;
+  const changesFactor = isFactorSeed && !plain.splits?.isAuto;
   const whole = changesFactor && mode !== "healing" ? withNewFactor(indexed, random) : indexed;
   return {
     ...whole,
@@ -223,20 +226,18 @@ function splitScriptScenario(seed: number, random: TestRandom): Scenario {
 
 /** Replaces the later faults with one to three shard splits, most of which start during a fault. */
 function withSplits(plain: Draft, random: TestRandom): Draft {
-  const others = plain.faults.slice(0, plain.isUpgrade ? Infinity : random.pick([1, 2, 2, 3]));
+  const others = plain.faults.slice(0, random.pick([1, 2, 2, 3]));
   const shards = random.pick([1, 1, 2]);
-  const names = plain.isUpgrade ? (["split"] as const) : SPLITS;
   const splits = Array.from({ length: Math.min(4 - shards, random.pick([1, 1, 2, 2, 3])) }, () => {
     const near = random.pick(others);
     const atMs = near.atMs + random.pick([0, random.nextInt(near.forMs + 1), near.forMs + 2_000]);
     const forMs = random.nextInt(random.pick([300, 2_000, 5_000]));
-    return { name: random.pick(names), atMs: atMs + 500, forMs, seed: random.fork().seed };
+    return { name: random.pick(SPLITS), atMs: atMs + 500, forMs, seed: random.fork().seed };
   });
   // Two nodes with one replica per shard grow to eight shards by themselves.
-  const isAuto =
-    !plain.isUpgrade && !plain.startsEarly && plain.workloads.length < 3 && random.chance(0.03);
+  const isAuto = !plain.startsEarly && plain.workloads.length < 3 && random.chance(0.03);
   // Most runs would otherwise spend their time on the ticks of more groups.
-  const hasSlowTicks = !plain.isUpgrade && random.chance(0.6);
+  const hasSlowTicks = random.chance(0.6);
   return {
     ...plain,
     ...(isAuto && { nodes: 2 }),
@@ -259,7 +260,7 @@ function withSplits(plain: Draft, random: TestRandom): Draft {
 
 function withDiskIndex(plain: Draft, random: TestRandom): Draft {
   const faults = [...plain.faults];
-  for (const name of plain.isUpgrade ? [] : some(random, INDEX_FAULTS, 2)) {
+  for (const name of some(random, INDEX_FAULTS, 2)) {
     const atMs = (faults.at(-1)?.atMs ?? 0) + 1_500;
     faults.push({ number: faults.length + 1, name, atMs, forMs: 900, seed: random.fork().seed });
   }
@@ -321,25 +322,21 @@ function quorumScenario(seed: number, random: TestRandom): Draft {
 
 function raftScenario(seed: number, random: TestRandom): Draft {
   const isUpgrade = random.chance(0.02);
-  const isLong = !isUpgrade && seed % LONG_EVERY === 0;
+  const isLong = seed % LONG_EVERY === 0;
   const schedule = scheduleOf(
     random.fork(),
     isLong,
-    isUpgrade ? UPGRADE_FAULTS : some(random, [...USUAL, ...FAVOURED], 5),
+    some(random, [...USUAL, ...FAVOURED], 5),
     // Groups fall asleep, sessions end and lost nodes are replaced only when much time passes.
     [8_000, 8_000, 8_000, 8_000, 20_000, 150_000],
   );
-  const chosen = some(
-    random,
-    isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(RAFT_WORKLOADS) as WorkloadName[]),
-    2,
-  );
+  const chosen = some(random, Object.keys(RAFT_WORKLOADS) as WorkloadName[], 2);
   // To expose stale reads, a leader must wake up deposed. Random faults hardly ever cause that.
-  if (chosen.includes("registers") && seed % 2 === 1 && !isUpgrade) {
+  if (chosen.includes("registers") && seed % 2 === 1) {
     const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_000;
     schedule.push({ number: schedule.length + 1, name: "frozen leader", atMs, forMs: 8_000, seed });
   }
-  const savesIndexes = seed % 8 === 6 && !isUpgrade;
+  const savesIndexes = seed % 8 === 6;
   for (const crash of savesIndexes ? [0, 1, 2] : []) {
     const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_500;
     const name = "crash in an index save";
@@ -349,9 +346,9 @@ function raftScenario(seed: number, random: TestRandom): Draft {
   const keepEntries = random.pick([0, 4, 30]);
   return {
     seed,
-    nodes: isUpgrade ? 3 : random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5]),
-    founding: !isUpgrade && random.chance(0.15) ? "join" : "peers",
-    startsEarly: !isUpgrade && random.chance(0.1),
+    nodes: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5]),
+    founding: random.chance(0.15) ? "join" : "peers",
+    startsEarly: random.chance(0.1),
     isUpgrade,
     isLong,
     latencyMs: random.pick([0.3, 2, 20]),
@@ -365,7 +362,7 @@ function raftScenario(seed: number, random: TestRandom): Draft {
       scanPageKeys: random.pick([3, 1_000]),
       maxConcurrentRequests: random.pick([8, 1_024]),
       ...(isLong && LONG_SETTINGS),
-      ...(!isUpgrade && seed % 3 === 0 && { leaderPlacement: "even" as const }),
+      ...(seed % 3 === 0 && { leaderPlacement: "even" as const }),
     },
     ticks: isLong ? LONG_TICKS : {},
     cacheBytes: random.pick([0, 0, 65_536]),
@@ -387,12 +384,9 @@ function raftScenario(seed: number, random: TestRandom): Draft {
 function transactionScenario(seed: number, random: TestRandom): Draft {
   const { settings, ...base } = raftScenario(seed, random);
   const aimed = some(random, Object.keys(TRANSACTION_FAULTS) as FaultName[], 3);
-  const names = base.isUpgrade
-    ? UPGRADE_FAULTS
-    : [...aimed, ...some(random, [...USUAL, ...FAVOURED], 3)];
-  const workloads: WorkloadName[] = ["append", "bank", "skew"];
-  if (!base.isUpgrade) workloads.push(random.pick(["guards", "batches"]));
-  const hasSlowTicks = base.isLong || (!base.isUpgrade && random.chance(0.8));
+  const names = [...aimed, ...some(random, [...USUAL, ...FAVOURED], 3)];
+  const workloads: WorkloadName[] = ["append", "bank", "skew", random.pick(["guards", "batches"])];
+  const hasSlowTicks = base.isLong || random.chance(0.8);
   return {
     ...base,
     startsEarly: false,

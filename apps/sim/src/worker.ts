@@ -28,17 +28,23 @@ export interface Report {
   readonly history: readonly string[];
 }
 
-/** This checkout, by the mode that it is loaded for. */
-const checkouts = new Map<Job["mode"], Release>();
-let first: Release | undefined;
+const loaded = new Map<string, Release>();
 
-/** @param firstPath the bundle of the first release, if the job needs it */
-async function run(job: Job, firstPath: string): Promise<Report> {
-  const checkout = checkouts.get(job.mode) ?? loadRelease(process.argv[2] ?? "", job.mode);
-  checkouts.set(job.mode, checkout);
-  if (firstPath !== "") first ??= loadRelease(firstPath);
+function releaseAt(path: string, { mode }: Job): Release {
+  // Only these two modes have patches of their own.
+  const variant = mode === "aging" || mode === "progress" ? mode : "";
+  const release = loaded.get(variant + path) ?? loadRelease(path, variant);
+  loaded.set(variant + path, release);
+  return release;
+}
+
+/** @param lastPath the bundle of the last release, if the job needs it */
+async function run(job: Job, lastPath: string): Promise<Report> {
+  const releases = {
+    checkout: releaseAt(process.argv[2] ?? "", job),
+    ...(lastPath !== "" && { last: releaseAt(lastPath, job) }),
+  };
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
-  const releases = { checkout, first: () => first as Release };
   const { world, counts } = await simulate(job, releases);
   const { violation, trace, nowMs: simulatedMs, events } = world;
   const history = job.isVerbose ? world.history.map(renderNote) : [];
@@ -48,7 +54,8 @@ async function run(job: Job, firstPath: string): Promise<Report> {
 function simulate(job: Job, releases: Releases): Promise<Pick<SimCluster, "world" | "counts">> {
   if (job.size) return runScale(job.seed, job.size, releases);
   if (job.episode !== undefined) return runEpisode(planOf(job.seed), job.episode, releases);
-  const script = isLeaderRun(job.seed) && job.mode === undefined ? runLeaders : runScenario;
+  const isPlain = job.mode === undefined && !job.upgrade;
+  const script = isPlain && isLeaderRun(job.seed) ? runLeaders : runScenario;
   return script(scenarioOf(job.seed, job), releases);
 }
 

@@ -93,7 +93,7 @@ function storesOf(node: SimNode): StoreStats[] {
   const shards = [...node.stateMachines.keys()].filter((group) => group !== META_GROUP);
   const stores = shards.map((group) => internalsOf(node, group)?.stats?.());
   if (node.running !== undefined)
-    stores.push(node.cluster.releases.checkout.partsOf(node.running).cluster.quorum.store.stats());
+    stores.push(node.release.partsOf(node.running).cluster.quorum.store.stats());
   return stores.filter((stats) => stats !== undefined);
 }
 

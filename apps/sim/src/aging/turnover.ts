@@ -67,7 +67,7 @@ const transactions: Turnover = (client, plan) => (sdk) =>
 
 /** Each round uses new keys for its jobs and its schedule, and takes a task out of a partial index. */
 const jobs: Turnover = async (client, plan, signal) => {
-  const { openCollection, openQueue } = client.cluster.releases.checkout;
+  const { openCollection, openQueue } = client.cluster.libraries;
   const tasks = await openCollection(client.sdk, "tasks", {
     key: "id",
     indexes: { open: { fields: ["key"], unique: true, where: { isDone: null } } },
@@ -122,7 +122,7 @@ const watches: Turnover = (client, plan, signal) => {
           client.cluster.count("aging: events");
       } catch (error) {
         // A crash can end a watch.
-        if (!client.cluster.releases.checkout.isClientError(error)) throw error;
+        if (!client.cluster.libraries.isClientError(error)) throw error;
       }
     }
   });

@@ -21,7 +21,7 @@ export interface ClusterPlan {
   readonly founding: "peers" | "join";
   /** Whether the faults begin during bootstrap. */
   readonly startsEarly: boolean;
-  /** Whether the nodes begin on the first release. */
+  /** Whether the nodes begin on the last release. */
   readonly isUpgrade: boolean;
   /** Whether the run lasts for simulated hours, to expose clock drift and slow leaks. */
   readonly isLong: boolean;

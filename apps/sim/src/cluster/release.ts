@@ -1,6 +1,6 @@
 /**
  * Loads a bundle into the sandbox, and wraps library calls to observe the nodes and to lower their
- * thresholds. The hooks that apply to all releases use only public APIs.
+ * thresholds. The hooks that apply to compared builds use only public APIs.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -16,7 +16,7 @@ import type { SimNode } from "./sim-node.js";
 
 type Step = (...args: unknown[]) => Promise<unknown>;
 
-/** The first release has only the exports of `product.ts`, and a compared build those of `public-api.ts`. */
+/** A compared build has only the exports of `public-api.ts`. */
 export type Release = Omit<typeof Checkout, "partsOf"> & {
   readonly partsOf: (node: RunningNode) => ReturnType<typeof Checkout.partsOf>;
 };
@@ -48,7 +48,7 @@ export function loadRelease(path: string, mode = ""): Release {
   watchIndexes(release);
   watchHosts(release);
   disturbFrames(release);
-  // The other hooks need what is only in the bundle of this checkout.
+  // The other hooks need the internals that `checkout.ts` exports.
   if (!Object.hasOwn(release, "partsOf")) return release;
   watchWrites(release);
   shortenHistories(release);
@@ -69,11 +69,9 @@ function shrinkFiles({ RaftWal, Bitcask }: Release): void {
     openLog(path, ports, { ...options, ...currentNode().cluster.scenario.log });
   const openStore = Bitcask.open.bind(Bitcask);
   Bitcask.open = ((path: string, options: object) => {
-    const node = currentNode();
-    const spare = node.isUpgraded
-      ? { minSpareBytes: 4096, ...node.cluster.scenario.diskIndex }
-      : {};
-    return openStore(path, { ...options, ...spare, ...node.cluster.scenario.store });
+    const { diskIndex, store } = currentNode().cluster.scenario;
+    const small = { minSpareBytes: 4096, ...diskIndex, ...store };
+    return openStore(path, { ...options, ...small });
   }) as typeof Bitcask.open;
 }
 

@@ -55,7 +55,7 @@ export class ReplicaChecker {
   /** Compares the records of a shard's replica with what others held at its index. */
   compareState(node: SimNode, group: number): void {
     const internals = internalsOf(node, group);
-    if (internals === undefined || !node.isUpgraded) return;
+    if (internals === undefined) return;
     let hash = 0;
     try {
       for (const { key, value } of internals.db.entriesSync({})) {
@@ -122,11 +122,12 @@ export class ReplicaChecker {
     else if (wasSplitting && !isSplitting) this.#cluster.count("splits cancelled");
     for (const { number, state } of map.nodes)
       if (state === "left") this.#checkLastVote(node, number);
+    const isRaised = map.featureLevel !== (this.map ?? map).featureLevel;
     this.map = map;
     this.#cluster.owners.onMap(map);
     for (const listener of this.mapListeners) listener(node, map);
-    // Splits are brief, so the clients call right then.
-    if (isSplitting !== wasSplitting) for (const client of this.#cluster.clients) client.wakeUp();
+    // Splits and changes of the feature level are brief, so the clients call right then.
+    if (isSplitting !== wasSplitting || isRaised) this.#cluster.wakeClients();
     const nodes = map.nodes.map(({ id, number, state }) => `${number}=${id} ${state}`).join(", ");
     const shards = map.shards.map(({ replicas, move, split }) => ({ replicas, move, split }));
     world.note("map", `epoch ${map.epoch}: ${nodes}`, shards);
@@ -134,9 +135,9 @@ export class ReplicaChecker {
 
   /** A node stops once it has left, so the meta group must not depend on its vote any more. */
   #checkLastVote({ raft }: SimNode, leaver: number): void {
-    const { scenario, isRolledBack, world } = this.#cluster;
+    const { isRolledBack, world } = this.#cluster;
     const before = this.map?.nodes.find(({ number }) => number === leaver);
-    if (before?.state !== "draining" || scenario.isUpgrade || isRolledBack) return;
+    if (before?.state !== "draining" || isRolledBack) return;
     const config = raft?.group(META_GROUP)?.status().config;
     for (const voters of [config?.voters, config?.votersOutgoing]) {
       if (voters?.length === 1 && voters[0] === leaver)

@@ -109,7 +109,7 @@ export class SimClient {
       }
     };
     const rest = async (delayMs: number): Promise<void> => {
-      if (scenario.splits === undefined) return this.process.sleep(delayMs);
+      if (!this.#mayBeWoken) return this.process.sleep(delayMs);
       const endMs = this.nowMs + delayMs;
       while (!(await this.#sleepUnlessWoken(endMs - this.nowMs))) await burst();
     };
@@ -139,9 +139,9 @@ export class SimClient {
     }
   }
 
-  /** Runs `task` whenever a split begins or ends, unless it is still running. */
+  /** Runs `task` whenever a split or a step of an upgrade begins or ends, unless it is still running. */
   onWoken(task: () => Promise<void>): void {
-    if (this.cluster.scenario.splits === undefined) return;
+    if (!this.#mayBeWoken) return;
     const listener = (): void =>
       this.run(async () => {
         await task();
@@ -156,9 +156,14 @@ export class SimClient {
     if (!this.#isRetired) for (const listener of listeners) listener();
   }
 
-  /** Stops the calls that splits trigger, before the final checks. */
+  /** Stops the calls that splits and upgrades trigger, before the final checks. */
   retire(): void {
     this.#isRetired = true;
+  }
+
+  get #mayBeWoken(): boolean {
+    const { splits, isUpgrade } = this.cluster.scenario;
+    return splits !== undefined || isUpgrade;
   }
 
   /** @returns false if the client was woken early */
@@ -175,7 +180,7 @@ export class SimClient {
 
   /** Makes a call that may fail, and checks the error and its timing. */
   async call<Answer>(what: string, call: Call<Answer>): Promise<Result<Answer>> {
-    const { world, releases } = this.cluster;
+    const { world, libraries } = this.cluster;
     const options = this.#limits();
     const beganMs = this.nowMs;
     world.note(this.name, `${what} ...`);
@@ -189,7 +194,7 @@ export class SimClient {
       this.cluster.count("calls answered");
       return { outcome: "ok", answer };
     } catch (error) {
-      if (!releases.checkout.isClientError(error)) throw error;
+      if (!libraries.isClientError(error)) throw error;
       const { code, outcome, message } = error;
       world.note(this.name, `${what}: ${outcome}`, error);
       this.cluster.count(`calls ${outcome}`);
@@ -220,13 +225,13 @@ export class SimClient {
 
   /** Creates a further SDK client in this process. The caller closes it. */
   connect(options: SimClient["options"]): TitanClient {
-    const { scenario, releases } = this.cluster;
+    const { scenario, libraries } = this.cluster;
     const { clock, random } = this.process.ports;
     // With idle timers, the SDK polls the cluster's health. Other runs save that CPU time.
     const idle = (scenario.progress ?? scenario.isEpisode) && {
       scheduleIdle: this.process.schedule.bind(this.process),
     };
-    return new releases.checkout.TitanClient(options, { clock: { ...clock, ...idle }, random });
+    return new libraries.TitanClient(options, { clock: { ...clock, ...idle }, random });
   }
 
   async close(): Promise<void> {

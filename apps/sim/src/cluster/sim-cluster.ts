@@ -12,7 +12,8 @@ import { TimeChecker } from "./time-checker.js";
 
 export interface Releases {
   readonly checkout: Release;
-  readonly first: () => Release;
+  /** Only an upgrade run has it. */
+  readonly last?: Release;
 }
 
 /** The name and network of a second cluster in the same simulated world. */
@@ -27,11 +28,15 @@ interface Site {
 const RECOVERY_MS = 60_000;
 /** The largest number of addresses that `--join` accepts. */
 const MAX_JOIN_ADDRESSES = 64;
+/** The CLI is upgraded before the nodes, so some upgrade runs use this checkout's SDK. */
+const NEW_SDK_EVERY = 13;
 
 export class SimCluster {
   readonly world: World;
   readonly scenario: ClusterPlan;
   readonly releases: Releases;
+  /** The release whose SDK, collections and backup functions the clients use. */
+  readonly libraries: Release;
   readonly replicas: ReplicaChecker = new ReplicaChecker(this);
   readonly quorum: QuorumChecker = new QuorumChecker(this);
   readonly owners: OwnerChecker = new OwnerChecker(this);
@@ -67,6 +72,8 @@ export class SimCluster {
    * Whether a replica was reassigned while its node was down, and so could not hand over its data.
    */
   hasReplacedHolder = false;
+  /** Whether a node that is added now runs the last release. */
+  installsLastRelease: boolean;
   /** When the workloads and the schedule of faults began. */
   beganMs = 0;
   readonly #all: SimNode[] = [];
@@ -76,10 +83,18 @@ export class SimCluster {
   constructor(scenario: ClusterPlan, releases: Releases, site?: Site) {
     this.scenario = scenario;
     this.releases = releases;
+    const hasOldSdk = scenario.isUpgrade && scenario.seed % NEW_SDK_EVERY !== 0;
+    this.libraries = hasOldSdk ? this.lastRelease : releases.checkout;
+    this.installsLastRelease = scenario.isUpgrade && site === undefined;
     this.#site = site;
     this.world = site?.primary.world ?? new World(scenario.seed);
     this.counts = site?.primary.counts ?? {};
     this.world.network.latencyMs = scenario.latencyMs;
+  }
+
+  get lastRelease(): Release {
+    if (this.releases.last === undefined) throw new Error("this is no upgrade run");
+    return this.releases.last;
   }
 
   /** The nodes that are running or will be restarted. */
@@ -94,6 +109,11 @@ export class SimCluster {
 
   count(what: string, times = 1): void {
     this.counts[what] = (this.counts[what] ?? 0) + times;
+  }
+
+  /** Makes the clients call now, because something brief is happening. */
+  wakeClients(): void {
+    for (const client of this.clients) client.wakeUp();
   }
 
   entryOf({ id }: SimNode): ClusterMap["nodes"][number] | undefined {
@@ -191,13 +211,12 @@ export class SimCluster {
     });
   }
 
-  /** Completes an upgrade, and corrects `--join` where it may name only nodes that have gone. */
+  /** Corrects `--join` where it may name only nodes that have gone. */
   async finishChanges(): Promise<void> {
     const hasChanged = this.hasMoved || this.#all.some(({ isLeaving }) => isLeaving);
     for (const node of this.nodes) {
       const isStranded = hasChanged && node.raft === undefined && node.startedMs < this.world.nowMs;
-      if (node.isUpgraded && !isStranded) continue;
-      await node.restart("stop", async () => void (node.isUpgraded = true));
+      if (isStranded) await node.restart("stop", async () => undefined);
     }
   }
 

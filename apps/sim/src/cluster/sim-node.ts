@@ -5,7 +5,7 @@ import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
 import { Machine, type Process } from "@titan/testkit/world";
 import { renderDetails } from "../notes.js";
-import { NODES } from "./release.js";
+import { NODES, type Release } from "./release.js";
 import type { SimCluster } from "./sim-cluster.js";
 import { MAX_DRIFT } from "./time-checker.js";
 
@@ -32,7 +32,7 @@ export class SimNode {
   /** The port for clients. Peers use the next one. */
   port = GRPC_PORT;
   zone = "";
-  /** Whether the next start runs this checkout, and not the first release. */
+  /** Whether the next start runs this checkout, and not the last release. */
   isUpgraded: boolean;
   /** The share of its Raft frames that are lost, doubled or delayed. */
   lossRate = 0;
@@ -60,7 +60,11 @@ export class SimNode {
     this.machine = new Machine(cluster.world, id);
     if (cluster.scenario.isLong)
       this.machine.rate += this.machine.random.between(-1, 1) * MAX_DRIFT;
-    this.isUpgraded = !cluster.scenario.isUpgrade;
+    this.isUpgraded = !cluster.installsLastRelease;
+  }
+
+  get release(): Release {
+    return this.isUpgraded ? this.cluster.releases.checkout : this.cluster.lastRelease;
   }
 
   get address(): string {
@@ -120,17 +124,17 @@ export class SimNode {
       await world.sleep(100);
       if (process.runningSinceMs < world.nowMs && disk.syncMs < 100) waitedMs += 100;
       if (waitedMs < STOP_WITHIN_MS) continue;
-      if (this.isUpgraded) world.fail("stops", `${this.id} did not exit after SIGTERM`);
+      world.fail("stops", `${this.id} did not exit after SIGTERM`);
       return;
     }
   }
 
   /** Does what the `titan-node` command does. */
   async #main(process: Process): Promise<void> {
-    const { world, releases, scenario, quorum } = this.cluster;
+    const { world, scenario, quorum } = this.cluster;
     const { signal } = this.#stopping;
     const stopped = new Promise((resolve) => signal.addEventListener("abort", resolve));
-    const release = this.isUpgraded ? releases.checkout : releases.first();
+    const { release } = this;
     try {
       const node = await release.startNode({ ...this.#options(process), signal });
       this.running = node;
@@ -141,7 +145,7 @@ export class SimNode {
       if (why instanceof Error) throw why;
       if (why === "left") this.cluster.onLeft(this);
       const handles = this.machine.disk.files.openHandleCount;
-      if (handles > 0 && this.isUpgraded && !this.hadDiskErrors) {
+      if (handles > 0 && !this.hadDiskErrors) {
         const paths = this.machine.disk.openPaths().join(" ");
         world.fail("bounded", `${this.id} has stopped with ${handles} files open: ${paths}`);
       }
@@ -156,7 +160,10 @@ export class SimNode {
     const { cluster } = this;
     cluster.world.note(this.id, "ends", error);
     if (error.code === "NODE_STOPPED") return;
-    if (error.code === "NODE_CLUSTER_REFUSED" && cluster.entryOf(this)?.state === "left") {
+    // The removal of the last old node lets the cluster raise its level.
+    const isOutdated = error.code === "NODE_DATA_NEWER" && !this.isUpgraded;
+    const isRefused = error.code === "NODE_CLUSTER_REFUSED" || isOutdated;
+    if (isRefused && cluster.entryOf(this)?.state === "left") {
       cluster.onLeft(this);
     } else if (/^NODE_(DATA_|CLUSTER_REFUSED|CONFIG)/.test(error.code ?? "")) {
       if (cluster.victim === this) cluster.replace(this);
@@ -175,9 +182,8 @@ export class SimNode {
     return {
       ...this.cluster.scenario.settings,
       ...this.cluster.seedsFor(this),
-      ...(this.isUpgraded && { cacheBytes: this.cluster.scenario.cacheBytes }),
-      ...(this.isUpgraded &&
-        this.cluster.scenario.diskIndex && { index: machine.random.pick(INDEX_MODES) }),
+      cacheBytes: this.cluster.scenario.cacheBytes,
+      ...(this.cluster.scenario.diskIndex && { index: machine.random.pick(INDEX_MODES) }),
       ...(this.zone !== "" && { zone: this.zone }),
       nodeId: this.id,
       dataDir: "/data",

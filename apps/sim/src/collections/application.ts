@@ -55,7 +55,7 @@ const FIRST_ITEMS = Array.from({ length: IDS }, (_, id): Item | undefined =>
 );
 
 function open(cluster: SimCluster, sdk: TitanClient, name: string, options: object) {
-  const { openCollection } = cluster.releases.checkout;
+  const { openCollection } = cluster.libraries;
   return openCollection(sdk, name, {
     key: "id",
     ...options,

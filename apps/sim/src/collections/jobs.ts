@@ -243,12 +243,12 @@ export class Jobs {
   }
 
   async #open(sdk: TitanClient, options: CallOptions = {}): Promise<JobQueue<string>> {
-    const { releases, scenario } = this.#cluster;
+    const { libraries, scenario } = this.#cluster;
     // The queue takes a collection's name, so that it shares the collection's hash tag, if any.
     const name = scenario.collections?.[0] as string;
     const queue =
       this.#queues.get(sdk) ??
-      (await releases.checkout.openQueue<string>(sdk, name, { ...SETTINGS, ...options }));
+      (await libraries.openQueue<string>(sdk, name, { ...SETTINGS, ...options }));
     this.#queues.set(sdk, queue);
     return queue;
   }

@@ -19,10 +19,10 @@ function stoppable({ plan, byLeaders }: Stage, victim: SimNode): SimNode[] {
 }
 
 async function restartInTurn({ cluster }: Stage, nodes: SimNode[], downMs: number): Promise<void> {
-  const { world, releases } = cluster;
+  const { world, libraries } = cluster;
   const operator = new SimClient(cluster, "operator");
   for (const node of nodes) {
-    while (releases.checkout.judgedForRestart(await runDoctor(operator)).counts.problem > 0)
+    while (libraries.judgedForRestart(await runDoctor(operator)).counts.problem > 0)
       await world.sleep(DOCTOR_POLL_MS);
     world.note("operator", `stops ${node.id}`);
     await node.restart("stop", () => world.sleep(downMs));

@@ -59,7 +59,7 @@ export class Stage {
     try {
       return { result: await run() };
     } catch (error) {
-      if (!this.cluster.releases.checkout.isClientError(error)) throw error;
+      if (!this.cluster.libraries.isClientError(error)) throw error;
       this.cluster.world.note(client.name, `${work}: a call fails`, error);
       call.hasFailed = true;
       return undefined;

@@ -26,11 +26,11 @@ export function vagueStatus(cluster: SimCluster, down: readonly SimNode[]): stri
   return status && `${status.problem}, but "${status.line}" names no node that is down`;
 }
 
-function statusesWithProblems({ nodes, releases }: SimCluster, down: readonly SimNode[]): Status[] {
+function statusesWithProblems({ nodes }: SimCluster, down: readonly SimNode[]): Status[] {
   return nodes.flatMap((node) => {
     if (node.running === undefined || down.includes(node)) return [];
-    const { balancer, map } = releases.checkout.partsOf(node.running).cluster;
-    const line = releases.checkout.describeBalancer(balancer.status());
+    const { balancer, map } = node.release.partsOf(node.running).cluster;
+    const line = node.release.describeBalancer(balancer.status());
     const problem = line === "" ? undefined : problemOf(map.current, down);
     return problem === undefined ? [] : [{ line, problem }];
   });

@@ -5,10 +5,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Arguments } from "../arguments.js";
-import { bundleCheckout, hasFirstRelease } from "../bundle.js";
+import { bundleCheckout, hasLastRelease } from "../bundle.js";
 import { commandOf } from "../explain.js";
 import { SIM } from "../folders.js";
-import { Runner, startsOnFirstRelease } from "../runner.js";
+import { Runner, startsOnLastRelease } from "../runner.js";
 import { MODES, scenarioOf } from "../scenario.js";
 import type { Job } from "../worker.js";
 import { PLANTED_BUGS } from "./bugs.js";
@@ -81,7 +81,7 @@ async function find(jobs: readonly Job[], planted: Runner, sound: Runner, minute
   const endMs = performance.now() + minutes * 60_000;
   for (const job of jobs) {
     if (performance.now() > endMs) break;
-    if (startsOnFirstRelease(job) && !hasFirstRelease()) continue;
+    if (startsOnLastRelease(job) && !hasLastRelease()) continue;
     const { violation } = await planted.run(job);
     if (violation?.checker === "worker") return undefined;
     // A ReferenceError means that the bug's patch is outdated, not that a checker has found the bug.

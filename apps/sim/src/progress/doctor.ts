@@ -8,11 +8,11 @@ const UNRELATED: readonly Check[] = ["access", "clocks", "even-leaders", "machin
 
 /** Asks every endpoint through a client of its own, as the command does. */
 export function runDoctor(operator: SimClient): Promise<GroupedDiagnosis> {
-  const { nodes, releases, world } = operator.cluster;
+  const { nodes, libraries, world } = operator.cluster;
   return new Promise((resolve) => {
     operator.run(async () => {
       const answers = await Promise.all(nodes.map(({ address }) => ask(operator, address)));
-      const diagnosis = releases.checkout.diagnose(answers);
+      const diagnosis = libraries.diagnose(answers);
       world.note(operator.name, `doctor: ${complaintsOf(diagnosis).join(" | ") || "no problems"}`);
       world.after(0, () => resolve(diagnosis));
     });
@@ -20,7 +20,7 @@ export function runDoctor(operator: SimClient): Promise<GroupedDiagnosis> {
 }
 
 async function ask(operator: SimClient, endpoint: string): Promise<StatusAnswer> {
-  const { isClientError } = operator.cluster.releases.checkout;
+  const { isClientError } = operator.cluster.libraries;
   const sdk = operator.connect({ endpoints: [endpoint] });
   try {
     return { kind: "status", status: await sdk.status(endpoint) };

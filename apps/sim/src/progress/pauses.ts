@@ -95,7 +95,7 @@ export class Pauses {
     name: string,
     attempt: () => Promise<Result>,
   ): Promise<Result> {
-    const { world, releases } = this.#cluster;
+    const { world, libraries } = this.#cluster;
     const step = { name, beganMs: world.nowMs, situation: this.#situation };
     this.#steps.add(step);
     world.after(MAX_PAUSE_MS, () => this.#check(step));
@@ -106,7 +106,7 @@ export class Pauses {
         this.#record(step);
         return result;
       } catch (error) {
-        if (!releases.checkout.isClientError(error)) throw error;
+        if (!libraries.isClientError(error)) throw error;
         world.note(client.name, `${name} fails`, error);
         await client.sleep(RETRY_MS);
       }

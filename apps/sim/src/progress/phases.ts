@@ -101,7 +101,7 @@ class ProgressRun {
   /** Runs `doctor` again and again, and restarts a healthy node whenever `--wait` would allow it. */
   async operate(): Promise<void> {
     const cluster = this.#cluster;
-    const { world, releases } = cluster;
+    const { world, libraries } = cluster;
     const unnamed = new Map(this.#faulty);
     const endMs = world.nowMs + WATCH_MS;
     let hasRestarted = false;
@@ -112,7 +112,7 @@ class ProgressRun {
         // A node that keeps crashing looks healthy between its crashes.
         else if (fault !== "crash loop") this.#failUnnamed(node, complaintsOf(diagnosis));
       }
-      const isSafe = releases.checkout.judgedForRestart(diagnosis).counts.problem === 0;
+      const isSafe = libraries.judgedForRestart(diagnosis).counts.problem === 0;
       if (isSafe) await this.#restartHealthyNode();
       hasRestarted ||= isSafe;
       await world.sleep(DOCTOR_POLL_MS);

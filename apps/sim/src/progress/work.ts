@@ -158,7 +158,7 @@ const locks: Work = ({ client, step }) => {
 };
 
 const watches: Work = (context) => {
-  const { isClientError } = context.cluster.releases.checkout;
+  const { isClientError } = context.cluster.libraries;
   const seen = new Set<string>();
   for (const reader of context.readers) {
     keepRunning(context, reader, "the watch", async (signal) => {
@@ -189,7 +189,7 @@ const mirrors: Work = (context) => {
 const liveQueries: Work = async (context) => {
   const { client, cluster, readers, step } = context;
   const open = ({ sdk }: SimClient) =>
-    cluster.releases.checkout.openCollection<{ id: number }, "id">(sdk, "rounds", { key: "id" });
+    cluster.libraries.openCollection<{ id: number }, "id">(sdk, "rounds", { key: "id" });
   const rounds = await open(client);
   const shown = new Map<SimClient, number | undefined>();
   for (const reader of readers) {
@@ -211,7 +211,7 @@ const liveQueries: Work = async (context) => {
 const jobs: Work = async (context) => {
   const { client, cluster, readers, step } = context;
   const open = ({ sdk }: SimClient) =>
-    cluster.releases.checkout.openQueue<string>(sdk, "jobs", {
+    cluster.libraries.openQueue<string>(sdk, "jobs", {
       leaseMs: JOB_LEASE_MS,
       backoffMs: Array.from({ length: 10 }, () => POLL_MS),
     });

@@ -31,7 +31,7 @@ export class Backup {
   }
 
   follow(name: string): Program {
-    const { followBackup, memoryStorage } = this.cluster.releases.checkout.backups;
+    const { followBackup, memoryStorage } = this.cluster.libraries.backups;
     const onProgress = (progress: FollowProgress): void => void (this.#progress = progress);
     // The spool, which buffers changes during a storage outage, survives the follower's restarts.
     const own = { ...this.#options, spool: memoryStorage(), timeoutMs: 4_000, onProgress };

@@ -24,13 +24,13 @@ export async function contentsOf(
   storage: BackupStorage,
 ): Promise<Contents> {
   const contents = new Map<string, string>();
-  for await (const one of cluster.releases.checkout.backups.readBackup(storage))
+  for await (const one of cluster.libraries.backups.readBackup(storage))
     if (one.keyspace === "default") contents.set(textOf(one.key), textOf(one.value));
   return contents;
 }
 
 export function openFeed({ cluster, store }: Backup): Promise<Feed> {
-  return cluster.releases.checkout.openFeed(store.storage);
+  return cluster.libraries.openFeed(store.storage);
 }
 
 /**

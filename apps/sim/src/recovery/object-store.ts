@@ -22,7 +22,7 @@ export class ObjectStore {
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
     this.#random = cluster.world.random.fork();
-    this.storage = cluster.releases.checkout.backups.memoryStorage({
+    this.storage = cluster.libraries.backups.memoryStorage({
       intercept: (operation, name, run) => this.#request(operation, name, run),
     });
   }

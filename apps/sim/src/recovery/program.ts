@@ -18,8 +18,8 @@ const EXPLAINED =
 
 /** Fails the run unless a fault explains the error. */
 export function checkError(client: SimClient, error: unknown, alsoExplained?: RegExp): void {
-  const { world, releases } = client.cluster;
-  const { isClientError, backups } = releases.checkout;
+  const { world, libraries } = client.cluster;
+  const { isClientError, backups } = libraries;
   if (!isClientError(error) && !backups.isBackupError(error)) throw error;
   world.note(client.name, "ends", error);
   const text = `${error.code}: ${error.message}`;

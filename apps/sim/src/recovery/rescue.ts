@@ -48,7 +48,7 @@ function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[])
 }
 
 async function checkRescue({ cluster, writes }: Backup, operator: SimClient): Promise<void> {
-  const { backup, inspectBackup, memoryStorage } = cluster.releases.checkout.backups;
+  const { backup, inspectBackup, memoryStorage } = cluster.libraries.backups;
   const storage = memoryStorage();
   await backup(operator.sdk, storage, { stale: true, allowMissingShards: true });
   const { manifest, inDoubt = [] } = await inspectBackup(storage);

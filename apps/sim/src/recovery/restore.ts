@@ -43,7 +43,7 @@ export async function restoreMoments(backup: Backup): Promise<void> {
   if (keyspaces.length === 0) return;
   await runCommand(site, "latest", async (operator) => {
     const options = { keyspaces, existing: "replace", force: true } as const;
-    await cluster.releases.checkout.backups.restore(operator.sdk, backup.store.storage, options);
+    await cluster.libraries.backups.restore(operator.sdk, backup.store.storage, options);
     await checkSideKeys(cluster, operator, 2_000);
   });
 }
@@ -102,7 +102,7 @@ async function restoreMoment(
   const { at } = options;
   const source = `the restore of ${new Date(at).toISOString()}`;
   cluster.world.note(operator.name, `begins ${source}`, options);
-  const { restore, isBackupError } = cluster.releases.checkout.backups;
+  const { restore, isBackupError } = cluster.libraries.backups;
   const keyspaces = options.existing && ["default"];
   // Force is needed because the chosen time may have no keys, or fall into an outage of the backup.
   const force = options.existing === "replace";

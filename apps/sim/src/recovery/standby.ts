@@ -49,7 +49,7 @@ export class Standby {
 
   follow(name: string): Program {
     const { cluster, store } = this.#backup;
-    const { followRestore } = cluster.releases.checkout.backups;
+    const { followRestore } = cluster.libraries.backups;
     return new Program(
       this.site,
       name,
@@ -148,7 +148,7 @@ export class Standby {
   /** @returns the contents of the promoted cluster */
   async #promote(operator: SimClient, mayLoseBackup: boolean): Promise<Contents> {
     const { cluster, store, writes } = this.#backup;
-    const { promote, isBackupError } = cluster.releases.checkout.backups;
+    const { promote, isBackupError } = cluster.libraries.backups;
     const { sdk } = operator;
     const options = { force: operator.random.chance(0.8) };
     const withoutBackup = (): Promise<unknown> =>

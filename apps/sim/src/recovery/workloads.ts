@@ -200,16 +200,18 @@ const snapshots: Workload = (cluster) => {
  */
 async function checkBackup(client: SimClient): Promise<boolean> {
   const { cluster, random, nowMs: requestedMs } = client;
-  const { backups, partsOf } = cluster.releases.checkout;
+  const { backups } = cluster.libraries;
   const storage = backups.memoryStorage();
   const stop = new Error("the backup is stopped");
   let pages = random.pick([1, 1, 2]);
   const onProgress = async (): Promise<void> => {
     if (--pages !== 0) return;
     await putInOrder(client, sample(random, cluster.shardTags, 3));
-    for (const { running, machine } of cluster.nodes.filter(() => random.chance(0.7)))
+    for (const { running, machine, release } of cluster.nodes.filter(() => random.chance(0.7)))
       if (running)
-        machine.process?.post(() => partsOf(running).front.recovery.localPins.freeMemory(0));
+        machine.process?.post(() =>
+          release.partsOf(running).front.recovery.localPins.freeMemory(0),
+        );
     if (random.chance(0.5)) throw stop;
   };
   for (const resume of [false, true]) {

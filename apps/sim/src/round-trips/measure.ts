@@ -36,7 +36,7 @@ export async function printRoundTrips(bundle: string): Promise<boolean> {
 }
 
 async function measure(checkout: Release, nodes: number, calls: Calls): Promise<void> {
-  const cluster = new SimCluster(planOf(nodes), { checkout, first: () => checkout });
+  const cluster = new SimCluster(planOf(nodes), { checkout });
   const { world } = cluster;
   await world.run(async () => {
     cluster.found();

@@ -89,7 +89,7 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
   const coordinator = cluster.nodes.find(
     ({ raft }) => raft?.group(FIRST_SHARD_GROUP + 1)?.role !== "leader",
   ) as SimNode;
-  const { calls } = releases.checkout.partsOf(coordinator.running as RunningNode).cluster.quorum
+  const { calls } = coordinator.release.partsOf(coordinator.running as RunningNode).cluster.quorum
     .parts;
   const call = calls.call.bind(calls);
   const process = coordinator.machine.process as Process;
@@ -138,7 +138,7 @@ async function putKeys(stage: Stage, keyspace: string): Promise<string[]> {
 /** Both shards split and all snapshots are lost while a backup is copying the first shard. */
 async function backupAcrossSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
-  const { readBackup } = cluster.releases.checkout.backups;
+  const { readBackup } = cluster.libraries.backups;
   const keys = await putKeys(stage, "default");
   const client = new SimClient(cluster, "c1");
   let phase: "starting" | "paused" | "resumed" = "starting";

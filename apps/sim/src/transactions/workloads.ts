@@ -20,7 +20,7 @@ function follow(cluster: SimCluster, watch: (sdk: TitanClient) => Promise<void>)
   const watcher = new SimClient(cluster, "watcher");
   watcher.run(async () => {
     await watch(watcher.sdk).catch((error: unknown) => {
-      if (!cluster.releases.checkout.isClientError(error)) throw error;
+      if (!cluster.libraries.isClientError(error)) throw error;
       cluster.world.note(watcher.name, "the watch ends", error);
       const mayLoseHistory =
         cluster.counts["crashes"] ||
@@ -40,19 +40,19 @@ function follow(cluster: SimCluster, watch: (sdk: TitanClient) => Promise<void>)
  * one instant). The `--recovery` simulations check the backups that use cuts.
  */
 export function gatedBackup(
-  { releases }: SimCluster,
+  { libraries }: SimCluster,
   sdk: TitanClient,
   stream: BackupStream,
   options: BackupOptions,
 ): Promise<unknown> {
-  const connection = releases.checkout.connectionOf(sdk);
+  const connection = libraries.connectionOf(sdk);
   const call: typeof connection.call = (method, request, ...rest) =>
     connection.call(method, { ...request, ordered: undefined }, ...rest);
-  return releases.checkout.backUpOver({ ...connection, call }, stream, options);
+  return libraries.backUpOver({ ...connection, call }, stream, options);
 }
 
 function environmentOf(cluster: SimCluster, name: string): Environment {
-  const { readBackup } = cluster.releases.checkout.backups;
+  const { readBackup } = cluster.libraries.backups;
   const prefix = `${name}/`;
   // A slow copy lets faults destroy the snapshots that it has yet to read.
   const onProgress = () => currentProcess().sleep(cluster.world.random.pick([0, 0, 1_500]));

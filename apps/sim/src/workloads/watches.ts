@@ -56,7 +56,7 @@ class WatchReader {
       try {
         await this.#watchForAWhile();
       } catch (error) {
-        if (!cluster.releases.checkout.isClientError(error)) throw error;
+        if (!cluster.libraries.isClientError(error)) throw error;
         cluster.world.note(name, "the watch ends", error);
         if (error.code === "CLIENT_CLOSED") return false;
         this.#isCompacted = error.code === "CLIENT_COMPACTED";
