@@ -1,4 +1,4 @@
-/** Wrong arguments and results are refused by name, and unknown options cause a warning. */
+/** Wrong arguments and results are refused by name, and so are unknown options. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -115,7 +115,13 @@ test.each<[object, object, RegExp]>([
   [{ peers: new Map() }, {}, /peers must be an object.*not a Map/],
   [{ peers: { 2: "127.0.0.1:1" } }, {}, /add it to peers, or set listen/],
   [{ peers: { 1: "127.0.0.1:0", 2: 7002 } }, {}, /address of node 2 must be "host:port"/],
+  [{ tls: {} }, {}, /pass it as openHost\(init, \{ transport: \{ tls \} \}\)/],
+  [{}, { tls: {} }, /pass it as openHost\(init, \{ transport: \{ tls \} \}\)/],
   [{}, { host: { tls: {} } }, /pass it as openHost\(init, \{ transport: \{ tls \} \}\)/],
+  [{}, { log: { tls: {} } }, /the log has no option "tls"/],
+  [{}, { transport: { ssl: true } }, /the transport has no option "ssl"/],
+  [{}, { tickMs: 5 }, /pass it as openHost\(init, \{ host: \{ tickMs \} \}\)/],
+  [{}, { host: { observer: { onGroupFail() {} } } }, /"onGroupFail": valid.*onGroupFailed/],
   [{}, { host: { leaderLease: "false" } }, /leaderLease must be a boolean/],
   [{}, { host: { observer: () => {} } }, /observer must be an object with methods/],
   [{}, { transport: { tls: true } }, /tls must be an object/],
@@ -201,23 +207,22 @@ test("the in-memory log and the log inspection functions validate their argument
   await expect(dumpWal(files, "log", untyped(undefined))).rejects.toThrow("onRecord must be");
 });
 
-test("each unknown option causes one warning that suggests a correction", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  const group = await leading({}, { onGroupFail: () => {} });
-  for (const line of "ab") await world.settled(group.propose(bytes(line), untyped({ timeout: 5 })));
-  await world.open(1, new JournalMachine(), untyped({ group: 2, compaction: {}, observer: {} }));
-  core({}, { prevote: false });
-  const misplaced = openHost(untyped({ tls: {} }), untyped({ tickMs: 5 }));
-  await expect(misplaced).rejects.toThrow("nodeId");
-  expect(warn.mock.calls.map(([message]) => message)).toEqual([
-    expect.stringMatching(/observer has no option "onGroupFail": valid.*onGroupFailed/),
-    'propose() has no option "timeout": use timeoutMs',
-    expect.stringContaining("pass it as openGroup({ options: { compaction } })"),
-    expect.stringContaining("pass it as openHost(init, { host: { observer } })"),
-    'RaftCore has no option "prevote": use preVote',
-    expect.stringContaining("pass it as openHost(init, { transport: { tls } })"),
-    expect.stringContaining("pass it as openHost(init, { host: { tickMs } })"),
-  ]);
+test("an unknown option is refused with a correction, before the call has any effect", async () => {
+  const group = await leading();
+  const { lastIndex } = group.status();
+  const open = (init: object) => world.open(1, new JournalMachine(), { group: 2, ...init });
+  const calls: [() => unknown, RegExp][] = [
+    [() => group.propose(bytes("a"), untyped({ timeout: 5 })), /"timeout": use timeoutMs$/],
+    [() => open({ compaction: {} }), /pass it as openGroup\(\{ options: \{ compaction \} \}\)/],
+    [() => open({ observer: {} }), /pass it as openHost\(init, \{ host: \{ observer \} \}\)/],
+    [() => core({}, { prevote: false }), /^RaftCore has no option "prevote": use preVote$/],
+    [() => new TcpTransport(TCP, untyped({ cert: "none" })), /pass it as \{ tls: \{ cert \} \}/],
+  ];
+  await expectRefusals(calls);
+  for (const [call] of calls) await expect((async () => call())()).rejects.toThrow(TypeError);
+  await world.run(5);
+  expect(group.status().lastIndex).toBe(lastIndex);
+  expect(world.machine(1).wal.groupIds()).toEqual([1]);
 });
 
 describe("the defaults in doc comments are those of the code", () => {

@@ -109,20 +109,17 @@ export function checkObserver(name: string, observer: unknown, methods: object):
   for (const [key, value] of Object.entries(observer as object)) {
     if (value === undefined || value === null) continue;
     if (names.includes(key)) requireType(`${name}.${key}`, value, "function");
-    else if (/^on[A-Z]/.test(key)) warnOnce(unknownOption(name, key, methods));
+    else if (/^on[A-Z]/.test(key)) throw unknownOption(name, key, methods);
   }
 }
 
 /**
- * Other calls that take options, keyed by their syntax with `*` for the option's name. A warning
+ * Other calls that take options, keyed by their syntax with `*` for the option's name. An error
  * uses this to say where a misplaced option belongs.
  */
 export type OptionPlaces = Readonly<Record<string, object>>;
 
-/**
- * Warns of each option that `known` lacks. They are not refused, as released programs may pass them.
- * @throws TypeError if `given` is not an object
- */
+/** @throws TypeError if `given` is not an object, or has an option that `known` lacks */
 export function checkOptions(
   call: string,
   given: unknown,
@@ -133,26 +130,8 @@ export function checkOptions(
   const options = given as Record<string, unknown>;
   for (const name in options) {
     if (name in known || options[name] === undefined) continue;
-    warnOnce(unknownOption(call, name, known, places));
+    throw unknownOption(call, name, known, places);
   }
-}
-
-/**
- * As {@link checkOptions}, but refuses an unknown group of settings, as all releases have. A
- * misplaced `tls` must not start a host without encryption.
- */
-export function checkSettings(
-  call: string,
-  given: unknown,
-  known: object,
-  places?: OptionPlaces,
-): void {
-  requireObject(`the options of ${call}`, given);
-  for (const [name, value] of Object.entries(given as object)) {
-    if (name in known || typeof value !== "object") continue;
-    throw new RangeError(unknownOption(call, name, known, places));
-  }
-  checkOptions(call, given, known, places);
 }
 
 function unknownOption(call: string, name: string, known: object, places: OptionPlaces = {}) {
@@ -163,7 +142,7 @@ function unknownOption(call: string, name: string, known: object, places: Option
   let advice = `valid options are ${names.join(", ")}`;
   if (place !== undefined) advice = `pass it as ${place.replace("*", name)}`;
   if (meant !== undefined) advice = `use ${meant}`;
-  return `${call} has no option "${name}": ${advice}`;
+  return new TypeError(`${call} has no option "${name}": ${advice}`);
 }
 
 const warned = new Set<string>();

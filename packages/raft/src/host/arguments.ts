@@ -3,7 +3,6 @@
 import {
   checkObserver,
   checkOptions,
-  checkSettings,
   type Names,
   type OptionPlaces,
   requireArray,
@@ -108,7 +107,7 @@ export function checkHostStart(deps: RaftHostDeps, options: RaftHostOptions): vo
 }
 
 function checkHostOptions(options: RaftHostOptions): void {
-  checkSettings("the host", options, HOST_OPTIONS, PLACES);
+  checkOptions("the host", options, HOST_OPTIONS, PLACES);
   const { observer = {} } = options;
   checkObserver("observer", observer, OBSERVER_METHODS);
 }
