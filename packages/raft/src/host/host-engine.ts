@@ -174,7 +174,6 @@ export class HostEngine implements GroupHost {
     this.upPeers.delete(peer);
     this.#backlogs.forget(peer);
     this.ranking.forget(peer);
-    this.sharedProbes.forget(peer);
     this.minority.ranking.forget(peer);
     this.minority.flush();
     for (const group of this.groups.values()) {
@@ -273,6 +272,10 @@ export class HostEngine implements GroupHost {
       const drop = whyDropped(group.config, message);
       if (drop !== undefined) {
         this.observer.onDropped?.(from, drop.reason, `group ${id}: ${drop.what}`);
+        continue;
+      }
+      if (history === undefined) {
+        this.observer.onDropped?.(from, "malformed", `group ${id}: ${message.type} has no history`);
         continue;
       }
       this.#backlogs.onMessage(group, message);

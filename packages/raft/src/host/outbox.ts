@@ -20,7 +20,7 @@ interface SendingGroup {
   reportUnreachable(peer: NodeId): void;
 }
 
-/** The sender of messages that belong to no group. Earlier releases refuse a frame with group 0. */
+/** The sender of messages that belong to no group. A frame cannot name group 0. */
 const HOST: SendingGroup = {
   id: 1,
   identity: { own: undefined, stateFor: () => undefined },

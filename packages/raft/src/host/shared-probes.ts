@@ -6,8 +6,6 @@
  * follower. That host confirms them only if it still follows the sender in all those terms. This
  * proves what a heartbeat response in each group would (Raft thesis §6.4), but neither host runs the
  * groups. After a refusal, or without a timely answer, each group asks all its members.
- *
- * Earlier releases skip the message, so a peer is relied on only after it has answered an empty one.
  */
 
 import { ChurnMap } from "@titan/platform";
@@ -35,14 +33,6 @@ interface Probe {
   isOverdue: boolean;
 }
 
-interface Peer {
-  isAnswering: boolean;
-  greetedMs: number;
-}
-
-/** The round of the empty probe, which only asks whether a peer knows the message. */
-const GREETING = 0;
-const GREET_EVERY_MS = 1_000;
 /** While this many probes are unanswered, groups confirm their reads by themselves. */
 const MAX_PROBES = 1_024;
 
@@ -52,7 +42,6 @@ export class SharedProbes {
   #readers: HostedGroup[] = [];
   /** The unanswered probes, by round. */
   readonly #probes = new ChurnMap<number, Probe>();
-  readonly #peers = new Map<NodeId, Peer>();
   /** It starts at a random value, so that an answer from before a restart matches no probe. */
   #lastRound: number | undefined;
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
@@ -79,7 +68,7 @@ export class SharedProbes {
     const probes: Probe[] = [];
     for (const group of readers) {
       const to = this.#witnessOf(group);
-      if (to === undefined || !this.#isAnswering(to, nowMs)) {
+      if (to === undefined) {
         this.#host.markDirty(group);
         continue;
       }
@@ -114,11 +103,6 @@ export class SharedProbes {
     waiting?.group.confirmWithAll(waiting.context);
   }
 
-  /** Call it when a connection is lost, because the peer may return with an earlier release. */
-  forget(peer: NodeId): void {
-    this.#peers.delete(peer);
-  }
-
   stop(): void {
     this.#timer?.cancel();
   }
@@ -134,28 +118,13 @@ export class SharedProbes {
     return voters.includes(core.id) ? this.#host.ranking.fastestOf(voters) : undefined;
   }
 
-  /** Whether the peer answers probes. One that does not is greeted from time to time. */
-  #isAnswering(to: NodeId, nowMs: number): boolean {
-    const peer = this.#peers.get(to);
-    if (peer?.isAnswering === true) return true;
-    if (peer === undefined || nowMs - peer.greetedMs >= GREET_EVERY_MS) {
-      this.#peers.set(to, { isAnswering: false, greetedMs: nowMs });
-      this.#request(to, GREETING, []);
-    }
-    return false;
-  }
-
   #start(probe: Probe, nowMs: number): void {
     this.#lastRound = (this.#lastRound ?? firstContext(this.#host.ports.random)) + 1;
     this.#probes.set(this.#lastRound, probe);
-    this.#request(probe.to, this.#lastRound, probe.reads);
+    const { nodeId: from, outbox } = this.#host;
+    const terms = probe.reads.map(({ group, term }) => ({ group: group.id, term }));
+    outbox.addForHost({ type: "terms-request", from, to: probe.to, round: this.#lastRound, terms });
     this.#wakeAt(probe.dueMs, nowMs);
-  }
-
-  #request(to: NodeId, round: number, reads: readonly Read[]): void {
-    const { nodeId, outbox } = this.#host;
-    const terms = reads.map(({ group, term }) => ({ group: group.id, term }));
-    outbox.addForHost({ type: "terms-request", from: nodeId, to, round, terms });
   }
 
   #answer({ from, to, round, terms }: TermsRequest): void {
@@ -168,7 +137,6 @@ export class SharedProbes {
   }
 
   #settle({ from, round, isFollowing }: TermsResponse): void {
-    this.#setAnswering(from, true);
     const probe = this.#probes.get(round);
     if (probe?.to !== from) return;
     this.#probes.delete(round);
@@ -177,11 +145,6 @@ export class SharedProbes {
         group.reads.confirm(context, index, group.core.appliedIndex);
       } else if (!probe.isOverdue) group.confirmWithAll(context);
     }
-  }
-
-  #setAnswering(id: NodeId, isAnswering: boolean): void {
-    const peer = this.#peers.get(id);
-    if (peer !== undefined) peer.isAnswering = isAnswering;
   }
 
   #wakeAt(dueMs: number, nowMs: number): void {
@@ -201,7 +164,6 @@ export class SharedProbes {
         continue;
       }
       probe.isOverdue = true;
-      this.#setAnswering(probe.to, false);
       for (const { group, context } of probe.reads) group.confirmWithAll(context);
     }
   }

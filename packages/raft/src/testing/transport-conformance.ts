@@ -254,12 +254,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     await assertCode(subject, a.start(atA), "RAFT_TRANSPORT_CLOSED");
   },
   "a node is not its own peer": async ({ subject, a }) => {
-    try {
-      a.setPeer(A, "127.0.0.1:1");
-    } catch (error) {
-      // Transports written for earlier releases refuse the call instead of ignoring it.
-      assert.ok(error instanceof RangeError);
-    }
+    a.setPeer(A, "127.0.0.1:1");
     assert.equal(a.send(A, bytes("x")), false);
     await assertCode(subject, a.openStream(A, bytes("h")), "RAFT_TRANSPORT_NO_PEER");
   },

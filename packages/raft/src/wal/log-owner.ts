@@ -1,7 +1,6 @@
 /**
  * Manages the file `raft-wal.node`, which records the node ID that a log belongs to. A log holds
- * votes and acknowledgements, which are valid only for the node that gave them. Earlier releases
- * ignore the file.
+ * votes and acknowledgements, which are valid only for the node that gave them.
  */
 
 import { readSmallFile, reasonOf, replaceFile } from "@titan/platform";

@@ -7,7 +7,7 @@ import {
   SystemClock,
   SystemRandom,
 } from "@titan/platform";
-import type { FileSystem, ProcessIdentity, WalPorts } from "./ports.js";
+import type { FileSystem, WalPorts } from "./ports.js";
 
 /**
  * This machine's file system. The type declares only what the log needs, so that a subclass need
@@ -25,18 +25,6 @@ export function nodePorts(): WalPorts {
     fileSystem: new NodeFileSystem(),
     clock: new SystemClock(),
     random: new SystemRandom(),
-    processes: new LogProcesses(),
+    processes: new NodeProcessTable(),
   };
-}
-
-/**
- * Omits the namespace from start tokens. Releases without directory guards expect the form
- * `boot/ticks`, and would conclude from any other form that the lock's owner is dead.
- */
-class LogProcesses extends NodeProcessTable {
-  override self(): ProcessIdentity {
-    const self = super.self();
-    const [boot, , ticks] = self.startToken.split("/");
-    return { ...self, startToken: ticks === undefined ? "" : `${boot}/${ticks}` };
-  }
 }

@@ -5,6 +5,7 @@ import { encodeConfigChange } from "../../src/core/config-change.js";
 import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
 import { foundingConfig } from "../../src/core/membership.js";
 import type { PeerMessage } from "../../src/core/message.js";
+import { NO_HISTORY } from "../../src/host/identity/group-identity.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
 import { encodeFrame, FRAME_VERSION } from "../../src/host/wire/frame-codec.js";
 import { HostWorld } from "./support/host-world.js";
@@ -55,6 +56,16 @@ test("a message for a group that the host does not have is dropped and counted",
   await expectUnharmed(leader, term);
 });
 
+test("a message without its sender's history is dropped, since it cannot be checked", async () => {
+  const leader = await three();
+  const { term } = leader.status();
+  const heartbeat = { type: "heartbeat-request", ...ENDS, readPosition: 0 } as const;
+  const message = { ...heartbeat, term: toTerm(term + 1), commit: toLogIndex(0) };
+  await receive(encodeFrame([{ group: 1, message }]));
+  expect(drops).toEqual(["malformed: group 1: heartbeat-request has no history"]);
+  await expectUnharmed(leader, term);
+});
+
 const LAST = { index: toLogIndex(1), term: toTerm(1) };
 const absurd: readonly [string, PeerMessage][] = [
   [
@@ -86,7 +97,7 @@ test.each(absurd)(
   async (_, message) => {
     const leader = await three();
     const { term } = leader.status();
-    await receive(encodeFrame([{ group: 1, message }]));
+    await receive(encodeFrame([{ group: 1, message, history: NO_HISTORY }]));
     expect(drops).toEqual([`refused: ${message.type}: RAFT_BAD_MESSAGE`]);
     await expectUnharmed(leader, term);
   },
@@ -98,7 +109,9 @@ test("an acknowledgement of entries beyond the leader's log is refused", async (
   const from = toNodeId(id === 1 ? 2 : 1);
   const index = toLogIndex(1_000_000);
   const message = { type: "append-response", from, to: id, term, index } as const;
-  world.network.end(id)!.handler!.onFrame(from, encodeFrame([{ group: 1, message }]));
+  world.network
+    .end(id)!
+    .handler!.onFrame(from, encodeFrame([{ group: 1, message, history: NO_HISTORY }]));
   await world.flush();
   expect(drops).toEqual(["refused: append-response: RAFT_BAD_MESSAGE"]);
   await expectUnharmed(leader, term);
@@ -108,7 +121,9 @@ const STRANGER = toNodeId(77);
 
 /** Host `to` gets a message that comes from a node in no group. */
 async function receiveFromStranger(to: number, message: PeerMessage): Promise<void> {
-  world.network.end(to)!.handler!.onFrame(STRANGER, encodeFrame([{ group: 1, message }]));
+  world.network
+    .end(to)!
+    .handler!.onFrame(STRANGER, encodeFrame([{ group: 1, message, history: NO_HISTORY }]));
   await world.run(300);
 }
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { toNodeId } from "../../src/core/ids.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
-import { decodeFrame } from "../../src/host/wire/frame-codec.js";
+import { decodeFrame, encodeFrame } from "../../src/host/wire/frame-codec.js";
 import type { WireMessage } from "../../src/host/wire/host-message.js";
 import { readAtDeposedLeader } from "./support/deposed-leader.js";
 import { HostWorld } from "./support/host-world.js";
@@ -118,22 +118,13 @@ test("a repeated answer confirms no later read", async () => {
   await expect(world.settled<unknown>(read)).rejects.toMatchObject({ code: "RAFT_HOST_TIMEOUT" });
 });
 
-test("followers that skip the message, as earlier releases do, delay no read", async () => {
-  const { readAll, sent } = await start(3);
-  const record = world.network.onFrame;
-  world.network.onFrame = (from, to, frame) => {
-    replaceCode(frame, 27, 200);
-    record?.(from, to, frame);
-  };
-  for (const peer of [2, 3]) world.network.tellDown(LEADER, toNodeId(peer));
-  for (let count = 0; count < 20; count += 1) expect(await readAll()).toBeLessThan(10);
-  expect(typesOf(sent)).not.toContain("terms-response");
+test("a probe without groups is answered, since a host of 0.8.0 sends no others until then", async () => {
+  const { sent } = await start(1);
+  const [from, to] = [toNodeId(LEADER), toNodeId(2)];
+  const message = { type: "terms-request", from, to, round: 0, terms: [] } as const;
+  world.network.end(to)?.handler?.onFrame(from, encodeFrame([{ group: 1, message }]));
+  await world.run(5);
+  expect(sent).toContainEqual(
+    expect.objectContaining({ type: "terms-response", from: to, round: 0 }),
+  );
 });
-
-/** Changes the code of a frame's sections in place. */
-function replaceCode(frame: Uint8Array, code: number, replacement: number): void {
-  const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
-  for (let at = 1; at < frame.length; at += 4 + view.getUint32(at, true)) {
-    if (frame[at + 4] === code) frame[at + 4] = replacement;
-  }
-}

@@ -1,6 +1,7 @@
 import { ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import { afterEach, describe, expect, test } from "vitest";
 import { toLogIndex, toNodeId } from "../../src/core/index.js";
+import { NO_HISTORY } from "../../src/host/identity/group-identity.js";
 import type { HostObserver } from "../../src/host/observer.js";
 import type { RaftHostOptions } from "../../src/host/options.js";
 import { RaftHost } from "../../src/host/raft-host.js";
@@ -363,7 +364,9 @@ describe("failures", () => {
     const meta = { term, index: toLogIndex(50), config };
     const snapshot = { meta, data: bytes("f../../secret") };
     const message = { type: "snapshot-request", ...ends, term, snapshot } as const;
-    rig.network.end(2)!.handler!.onFrame(ends.from, encodeFrame([{ group: 1, message }]));
+    rig.network
+      .end(2)!
+      .handler!.onFrame(ends.from, encodeFrame([{ group: 1, message, history: NO_HISTORY }]));
     await rig.run(100);
     expect(drops).toEqual(["malformed"]);
     expect(rig.group(2).status().state).toBe("running");

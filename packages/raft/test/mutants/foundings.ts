@@ -36,7 +36,7 @@ export const FOUNDINGS: readonly Mutant[] = [
     before:
       "    if (!members.every((member) => member === core.id || without.has(member))) return;",
     after: "",
-    bug: "A leader with an earlier release's log draws an ID although a member has one.",
+    bug: "A leader whose log has no ID draws one although a member has one.",
   },
   {
     ...COMMON,

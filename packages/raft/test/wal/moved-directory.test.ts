@@ -114,15 +114,3 @@ test("appends fail by the next rotation if an older segment was truncated", asyn
   await expect(append(16, 40)).rejects.toThrow(`${SEGMENT} was truncated`);
   await log.close();
 });
-
-test.runIf(process.platform === "linux")(
-  "the lock file has the pid and start token that older releases check",
-  async () => {
-    const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
-    const record: unknown = JSON.parse(await readFile(join(directory, "lock"), "utf8"));
-    const boot = (await readFile("/proc/sys/kernel/random/boot_id", "utf8")).trim();
-    const startToken = expect.stringMatching(new RegExp(`^${boot}/\\d+$`)) as string;
-    expect(record).toMatchObject({ pid: process.pid, startToken });
-    await log.close();
-  },
-);

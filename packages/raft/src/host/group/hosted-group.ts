@@ -160,9 +160,9 @@ export class HostedGroup implements GroupState {
 
   /**
    * Handles a message from a peer.
-   * @param theirs the identity of the sender's log, which earlier releases do not send
+   * @param theirs the identity of the sender's log
    */
-  step(received: PeerMessage | HostMessage | HistoryMessage, theirs?: StatedHistory): void {
+  step(received: PeerMessage | HostMessage | HistoryMessage, theirs: StatedHistory): void {
     this.#guard(() => {
       const message = this.identity.admit(received, theirs);
       if (message === undefined) return;

@@ -10,10 +10,8 @@
  * final once the entry is committed. So the members of one founding never have two committed IDs.
  * Every message carries the sender's ID, and `relation.ts` compares it with the receiver's.
  *
- * The ID is not part of the entry, because earlier releases could not apply such an entry. Their
- * logs have no ID, and their messages are not checked. A leader with such a log adopts a committed
- * ID from a member, or generates one for a new empty entry once all members have reported that they
- * have none.
+ * A stored log may have entries but no ID. A leader with such a log adopts a committed ID from a
+ * member, or generates one for a new empty entry once all members have reported that they have none.
  *
  * Two copies of one founding can also *fork*, that is, commit different entries. `term-starts.ts`
  * and `fork.ts` detect this.
@@ -41,7 +39,7 @@ import { compareLineages, type Fork, findFork } from "./fork.js";
 import { compareHistories, haveOtherFounders } from "./relation.js";
 import { TermStarts } from "./term-starts.js";
 
-const NO_HISTORY: History = {
+export const NO_HISTORY: History = {
   id: 0,
   founders: 0,
   start: { index: INDEX_ZERO, term: TERM_ZERO },
@@ -128,15 +126,14 @@ export class GroupIdentity {
 
   /**
    * Checks a message before the group handles it. This check may stop the group.
-   * @param theirs the sender's history; undefined if the sender runs an earlier release
+   * @param theirs the sender's history
    * @returns the message to handle, or undefined if there is none
    */
   admit(
     message: PeerMessage | HostMessage | HistoryMessage,
-    theirs: StatedHistory | undefined,
+    theirs: StatedHistory,
   ): PeerMessage | HostMessage | undefined {
-    const shared = this.#terms.hear(message.from, theirs?.lineage);
-    if (theirs === undefined) return this.#unlessForked(message);
+    const shared = this.#terms.hear(message.from, theirs.lineage);
     const { core } = this.#group;
     const verdict = compareHistories(this.own, theirs, message, core);
     if (message.type === "history-request") this.#answer(message, message.round);
@@ -161,7 +158,7 @@ export class GroupIdentity {
   }
 
   /** Updates the ID and the terms after the core has handled a message that `admit` accepted. */
-  learn(message: PeerMessage, theirs: StatedHistory | undefined): void {
+  learn(message: PeerMessage, theirs: StatedHistory): void {
     this.update();
     if (!this.own.isCommitted) this.#learnId(message, theirs);
     const lineage = this.#lineageOf(theirs);
@@ -172,8 +169,8 @@ export class GroupIdentity {
    * Returns the sender's lineage only if it has the same ID, since terms of different foundings
    * cannot be compared.
    */
-  #lineageOf(theirs: StatedHistory | undefined): StatedHistory["lineage"] {
-    return this.own.id !== 0 && theirs?.id === this.own.id ? theirs.lineage : undefined;
+  #lineageOf(theirs: StatedHistory): StatedHistory["lineage"] {
+    return this.own.id !== 0 && theirs.id === this.own.id ? theirs.lineage : undefined;
   }
 
   /** Whether the sender's terms allow its message to be handled. It may stop the group. */
@@ -229,8 +226,8 @@ export class GroupIdentity {
     return isChecked ? `node ${message.from} ${finding}` : this.#conflict.hearForeign(message);
   }
 
-  #learnId(message: PeerMessage, theirs: History | undefined): void {
-    if (theirs === undefined || haveOtherFounders(this.own, theirs)) return;
+  #learnId(message: PeerMessage, theirs: History): void {
+    if (haveOtherFounders(this.own, theirs)) return;
     const { core, config } = this.#group;
     const { id } = this.own;
     if (id !== 0) {
@@ -276,7 +273,7 @@ export class GroupIdentity {
     if (founders !== this.own.founders) this.own = { ...NO_HISTORY, founders };
   }
 
-  /** Gives an ID to a group that an earlier release has bootstrapped. */
+  /** Gives an ID to a group whose stored logs have none. */
   tick(): void {
     if (this.own.id !== 0) return;
     this.update();

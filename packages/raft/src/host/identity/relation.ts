@@ -71,8 +71,8 @@ function acceptOnlyResponse({ type }: WireMessage): Verdict {
 }
 
 /**
- * Whether the sender's history contradicts this member's committed entries. This is for a log from
- * an earlier release, which has entries but no ID.
+ * Whether the sender's history contradicts this member's committed entries. This is for a stored
+ * log that has entries but no ID.
  */
 function contradictsCommitted({ start, isCommitted }: History, log: Log): boolean {
   if (!isCommitted || log.commitIndex < start.index) return false;

@@ -3,8 +3,8 @@
  * different entries) can be detected even after compaction. A majority that was rolled back can reuse a
  * term number, so each leader also gives its term a random ID.
  *
- * Members exchange this list, their *lineage*, in a part of each message that earlier releases ignore.
- * The list may therefore have gaps. Each item states only that this log has that entry, or had it
+ * Members exchange this list, their *lineage*, with each message. A stored log may lack the records of
+ * some terms, so the list may have gaps. Each item states only that this log has that entry, or had it
  * before compaction.
  */
 

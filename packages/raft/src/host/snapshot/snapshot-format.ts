@@ -193,8 +193,8 @@ export interface StreamHeader {
   readonly message: SnapshotRequest;
   readonly name: string;
   readonly offset: number;
-  /** Identifies the sender's log (see `group-identity.ts`). Earlier releases do not send it. */
-  readonly history?: StatedHistory | undefined;
+  /** Identifies the sender's log (see `group-identity.ts`). */
+  readonly history: StatedHistory;
 }
 
 export function encodeHeader({ group, message, name, offset, history }: StreamHeader): Uint8Array {
@@ -219,7 +219,8 @@ export function decodeHeader(header: Uint8Array, ends: Addressed): StreamHeader 
   }
   const { name, offset } = second.message;
   const { group, history } = first;
-  return { group, message: first.message, name, offset, ...(history && { history }) };
+  if (history === undefined) throw noHeader("no history");
+  return { group, message: first.message, name, offset, history };
 }
 
 function noHeader(what: string): Error {

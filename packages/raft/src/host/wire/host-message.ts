@@ -15,7 +15,7 @@ export interface Lineage {
   readonly isPartial: boolean;
 }
 
-/** The description of the sender's log in a message. Releases up to 0.2.0 send no lineage. */
+/** The description of the sender's log in a message. A full frame omits the lineage. */
 export interface StatedHistory extends History {
   readonly lineage?: Lineage | undefined;
 }

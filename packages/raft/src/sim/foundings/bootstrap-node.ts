@@ -11,7 +11,6 @@ import { BaseNode } from "../base-node.js";
 import { LOG_DIRECTORY } from "../sim-disk.js";
 import { SimTransport } from "../sim-transport.js";
 import type { BootstrapWorld } from "./bootstrap-world.js";
-import { logWithoutHistory, transportWithoutHistory } from "./earlier-release.js";
 
 const GROUP = 1;
 
@@ -51,12 +50,10 @@ class Chain implements InMemoryStateMachine {
 }
 
 export class BootstrapNode extends BaseNode {
-  /**
-   * Changes to `founders` (the initial members) and `isEarlierRelease` take effect at the next
-   * start.
-   */
+  /** The initial members. A change takes effect at the next start. */
   founders: readonly number[] | undefined;
-  isEarlierRelease = false;
+  /** Whether the next start finds a log without an ID, as stored logs may be. */
+  losesId = false;
   group: RaftGroup | undefined;
   chain: Chain | undefined;
   /** The code with which the group has stopped in this process. */
@@ -93,14 +90,19 @@ export class BootstrapNode extends BaseNode {
     const { settings, network } = this.world;
     const ports = this.ports();
     const log = await RaftWal.open(LOG_DIRECTORY, ports, settings.wal);
+    if (this.losesId && log.groupIds().includes(GROUP)) {
+      const { term, vote, commit } = log.storage(GROUP).initialState().hardState;
+      await log.append([{ group: GROUP, hardState: { term, vote, commit } }]);
+    }
+    this.losesId = false;
     const transport = new SimTransport(network, this.id, this.process);
     this.#log = log;
     this.transport = transport;
     const host = await RaftHost.start(
       {
         nodeId: this.id,
-        log: this.isEarlierRelease ? logWithoutHistory(log) : log,
-        transport: this.isEarlierRelease ? transportWithoutHistory(transport) : transport,
+        log,
+        transport,
         ports,
         snapshots: { fileSystem: ports.fileSystem, directory: "/data/snapshots" },
       },

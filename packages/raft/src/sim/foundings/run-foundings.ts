@@ -25,7 +25,7 @@ const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   ["first-node-emptied", foundAloneAgain],
   ["member-of-another-group", addForeignMember],
   ["claimed-by-smaller-group", addToSmallerGroup],
-  ["mixed-releases", mixReleases],
+  ["logs-without-id", loseIds],
 ];
 
 /**
@@ -60,7 +60,7 @@ async function foundAgain(world: BootstrapWorld, areAllEmptied: boolean): Promis
   const kept = new Map(strays.map((node) => [node, node.disk]));
   await empty(world, world.nodes(voters));
   await world.found(voters, areAllEmptied ? voters : majority);
-  // Term IDs would also distinguish the two bootstraps, but release 0.2.0 compares only this ID.
+  // Term IDs would also distinguish the two bootstraps, but a stored log may lack them.
   if (firstId !== undefined && world.node(1).storedId === firstId) {
     world.base.checker.report("state-machine-safety", "two foundings have the same ID");
   }
@@ -127,21 +127,20 @@ async function addToSmallerGroup(world: BootstrapWorld): Promise<void> {
   await world.expectWorking(world.nodes([1, 2, 3, 4]));
 }
 
-/** Nodes are upgraded and rolled back at random. Once all are upgraded, they share an ID. */
-async function mixReleases(world: BootstrapWorld): Promise<void> {
+/** All logs lose their ID, and then some do at random. In the end, they share one again. */
+async function loseIds(world: BootstrapWorld): Promise<void> {
   const nodes = world.nodes([1, 2, 3]);
-  world.onRestart = (node) => {
-    node.isEarlierRelease = world.random.isChance(40);
-  };
-  for (const node of nodes) world.onRestart(node);
   await world.found([1, 2, 3]);
-  for (let storms = 0; storms < 2; storms += 1) await world.storm(nodes);
-  for (const node of nodes.filter(({ isEarlierRelease }) => isEarlierRelease)) {
+  for (const node of nodes) {
     node.crash(false);
-    node.isEarlierRelease = false;
-    node.start();
-    await world.run(world.random.nextInt(300));
+    node.losesId = true;
   }
+  await world.run(100);
+  for (const node of nodes) node.start();
+  world.onRestart = (node) => {
+    node.losesId ||= world.random.isChance(60);
+  };
+  for (let storms = 0; storms < 2; storms += 1) await world.storm(nodes);
   await world.expectWorking(nodes);
   await world.expect("state-machine-safety", "all members store the same ID", () =>
     nodes.every(({ storedId }) => storedId !== undefined && storedId === world.node(1).storedId),
