@@ -18,7 +18,7 @@ function writeNotices(): Promise<void> {
   const notices = licenseNotices(
     "The command bitcask",
     [],
-    ["../kv-common/node_modules/csv-parse"],
+    ["../kv-common/node_modules/csv-parse", "../platform/node_modules/@exodus/bytes"],
   );
   return writeFile("dist/THIRD-PARTY-LICENSES", notices);
 }

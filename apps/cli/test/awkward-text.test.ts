@@ -57,10 +57,10 @@ test("an export to a file has no further escapes, even from a terminal", SLOW, a
   expect(readFileSync(`${directory}/export`, "utf8")).toBe(line);
 });
 
-test("listings in a pipe escape the same characters as in 0.6.0", SLOW, async () => {
+test("listings in a pipe escape bidirectional marks", SLOW, async () => {
   const { client, bury } = await startNode();
   const text = "\u061c\u200f\u202e";
-  const listed = "\u061c\\xe2\\x80\\x8f\\xe2\\x80\\xae";
+  const listed = "\\xd8\\x9c\\xe2\\x80\\x8f\\xe2\\x80\\xae";
   await client.put("text", Buffer.from(text));
   await bury(1, "1", text);
   // A command closes its client, but the next one needs it too.
@@ -72,7 +72,7 @@ test("listings in a pipe escape the same characters as in 0.6.0", SLOW, async ()
   expect(await piped("queue dead q --json")).toContain('"\u061c\u200f\\u202e"');
 });
 
-test("contention in a pipe is escaped as in 0.6.0", async () => {
+test("contention in a pipe is escaped", async () => {
   const { status } = answerOf("n1", withNodes({})) as { status: NodeStatus };
   const spot = { shard: 0, keyspace: "", collection: "c\u061c", conflicts: 1, waits: 1 };
   const keys = [{ ...spot, key: Buffer.from("k\u061c\u200f") }];
@@ -82,18 +82,20 @@ test("contention in a pipe is escaped as in 0.6.0", async () => {
     contention: { spots: [spot], keys, missingNodes: [] },
   });
   const { stdout } = await titan(["status", "--hot-keys"], { client });
-  expect(stdout).toContain("collection c\u061c\n");
-  expect(stdout).toContain("collection c\u061c: k\u061c\\xe2\\x80\\x8f\n");
+  expect(stdout).toContain("collection c\\xd8\\x9c\n");
+  expect(stdout).toContain("collection c\\xd8\\x9c: k\\xd8\\x9c\\xe2\\x80\\x8f\n");
 });
 
-test("results and tables in a pipe keep marks, but no control characters", SLOW, async () => {
+test("results and tables in a pipe escape marks and control characters", SLOW, async () => {
   const { client, directory } = await startNode();
   vi.spyOn(client, "close").mockResolvedValueOnce().mockResolvedValueOnce().mockResolvedValueOnce();
   const ports = { openClient: async () => client };
   const piped = async (...words: string[]) => (await titan(words, { ports })).stdout;
-  expect(await piped("put", "k\u061c", "v")).toBe("OK: Stored key 'k\u061c'\n");
-  expect(await piped("export", "--output", `${directory}/\u061c`)).toMatch(/\u061c\n$/);
-  expect(await piped("settings", "--tls-server-name", "a\u200f\u009b")).toContain("a\u200f\\u009b");
+  expect(await piped("put", "k\u061c", "v")).toBe("OK: Stored key 'k\\xd8\\x9c'\n");
+  expect(await piped("export", "--output", `${directory}/\u061c`)).toMatch(/\\xd8\\x9c\n$/);
+  expect(await piped("settings", "--tls-server-name", "a\u200f\u009b")).toContain(
+    "a\\u200f\\u009b",
+  );
 });
 
 test("a row that cannot be printed as usual does not hide the others", SLOW, async () => {

@@ -214,11 +214,14 @@ describe("batch", () => {
     ['{"type":"put","value":"v"}', 'line 2: "key" is missing'],
     ['{"type":"put","key":"k"}', 'line 2: "value" is missing'],
     ['{"type":"put","key":"","value":"v"}', "line 2: the key is empty"],
-    ['{"type":"put","key":5,"value":"v"}', 'line 2: "key" must be a string'],
+    ['{"type":"put","key":true,"value":"v"}', "line 2: the key must be a string or a number"],
     ['{"type":"put","key":"k","value":"v","ttl":1}', 'line 2: a "put" has no field "ttl"'],
     ['{"type":"put","key":"k","value":"v","ttlMs":0}', 'line 2: "ttlMs" must be a whole number'],
     ['{"type":"put","key":{"base64":"*"},"value":""}', "line 2: the key"],
-    ['{"type":"put","key":"\\ud800","value":""}', 'line 2: "key" has an unpaired surrogate'],
+    [
+      '{"type":"put","key":"\\ud800","value":""}',
+      'line 2: the key "\\ud800" has half of a surrogate pair',
+    ],
     ["\xff", "line 2 is not UTF-8"],
   ])("refuses %s, names the line, and sends nothing", async (bad, message) => {
     const good = '{"type":"put","key":"k","value":"v"}';

@@ -63,9 +63,14 @@ test("the options of a file are refused with pairs", async () => {
   expect(await pairsAfter(["batch", "a", "1", "--whole-record"], "")).toMatchObject({ code: 2 });
 });
 
-test("in a batch, the last of several members with one name counts", async () => {
-  const stdin = '{"type":"delete","type":"put","key":"a","value":{"hex":"61","hex":"62"}}';
-  expect(await pairsAfter(["batch"], stdin)).toEqual({ code: 0, stderr: "", pairs: ["a=b"] });
+test.each([
+  ['{"key":"a","value":"1","value":"2"}', "a=2"],
+  ['{"key":"a","value":{"hex":"61","hex":"62"}}', 'a={"hex":"61","hex":"62"}'],
+  ['{"type":"put","key":5,"value":"v"}', "5=v"],
+])("a batch reads %s as an import does", async (stdin, pair) => {
+  const imported = await pairsAfter(["import"], stdin);
+  expect(imported).toMatchObject({ code: 0, pairs: [pair] });
+  expect(await pairsAfter(["batch"], stdin)).toEqual(imported);
 });
 
 test.each([

@@ -5,7 +5,7 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { TextDecoder } from "node:util";
+import { decodeText } from "./text.js";
 
 /** Only ciphers with forward secrecy and authenticated encryption, the cheapest first. */
 export const TLS_PROTOCOL = {
@@ -26,11 +26,10 @@ export interface Pem {
   readonly source: string;
 }
 
-/** Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes line ends. */
-export function decodeText(content: string | Uint8Array): string {
-  if (typeof content === "string") return content.replace(/\uFEFF/g, "").replace(/\r\n?/g, "\n");
-  const encoding = content[0] === 0xff ? "utf-16le" : content[0] === 0xfe ? "utf-16be" : "utf-8";
-  return decodeText(new TextDecoder(encoding).decode(content));
+/** The text of a PEM file, without the byte order marks of files that were joined, and with line feeds. */
+export function pemText(content: string | Uint8Array): string {
+  const text = typeof content === "string" ? content : decodeText(content);
+  return text.replace(/\uFEFF/g, "").replace(/\r\n?/g, "\n");
 }
 
 type Chain = [X509Certificate, ...X509Certificate[]];

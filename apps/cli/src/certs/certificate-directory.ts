@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { reasonOf } from "@titan/platform";
-import { decodeText, type Pem, parseCertificates, parseKey } from "@titan/platform/tls";
+import { type Pem, parseCertificates, parseKey, pemText } from "@titan/platform/tls";
 import { UsageError } from "../errors.js";
 import { createFile } from "../system/files.js";
 import type { KeyedCertificate } from "./issue.js";
@@ -61,7 +61,7 @@ export class CertificateDirectory {
 }
 
 async function readPem(source: string): Promise<Pem> {
-  return { source, text: decodeText(await readFile(source)) };
+  return { source, text: pemText(await readFile(source)) };
 }
 
 async function replace(path: string, text: string): Promise<void> {

@@ -8,6 +8,7 @@ import { UsageError } from "../errors.js";
 import { readValue } from "../input/read.js";
 import { formatTime, table } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
+import { printable } from "../output/printable.js";
 import type { Colors, Printer } from "../output/printer.js";
 import type { CliCommand, CommandContext } from "../parse/command.js";
 
@@ -302,13 +303,13 @@ async function whoami(context: CommandContext): Promise<void> {
 
 function rolesText(
   roles: readonly RoleInfo[],
-  { encodings, print }: CommandContext,
+  { encodings }: CommandContext,
   colors: Colors,
 ): string {
   const rows = roles.flatMap(({ name, grants }) => {
     if (grants.length === 0) return [[name, "-", "-", "-"]];
     return grants.map(({ permission, keyspace, prefix }) => {
-      const keys = prefix.length === 0 ? "(all keys)" : print.field(prefix, encodings.key);
+      const keys = prefix.length === 0 ? "(all keys)" : printable(prefix, encodings.key);
       return [name, permission, keyspace, keys];
     });
   });

@@ -10,6 +10,7 @@ import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { BackupContents, BackupManifest } from "@titan/client/backup";
 import { posixCode, reasonOf } from "@titan/platform";
+import { decodeText } from "@titan/platform/text";
 import { absolute, child, isGone, isUrl, namesIn, readAt, writeAt } from "./backup-locations.js";
 import { bucketPlace, COMPLETE, datedName, directoryPlace } from "./backup-series-places.js";
 
@@ -227,9 +228,7 @@ async function manifestOf(
   });
   if (bytes === undefined) return undefined;
   try {
-    // A copy may have been saved as UTF-16, or with a byte order mark.
-    const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
-    const manifest = JSON.parse(text) as BackupManifest;
+    const manifest = JSON.parse(decodeText(bytes)) as BackupManifest;
     return Array.isArray(manifest.shards) ? manifest : undefined;
   } catch {
     await onFailure?.("its manifest is damaged");

@@ -1,6 +1,5 @@
 /** What the commands that write or read backups share: flags, progress and descriptions. */
 
-import { Buffer } from "node:buffer";
 import { setMaxListeners } from "node:events";
 import type {
   BackupManifest,
@@ -10,6 +9,7 @@ import type {
   BackupSource,
 } from "@titan/client/backup";
 import { existingPart, reasonWithoutPath } from "@titan/platform";
+import { decodeText } from "@titan/platform/text";
 import { Interrupted, StoppedMidway, UsageError } from "../errors.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount } from "../output/format.js";
@@ -73,10 +73,8 @@ export async function readKey(
         `${reasonWithoutPath(cause)}; specify the path of a readable file, not the key itself`,
     );
   });
-  const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[mark] ?? "utf-8";
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replaceAll("\r\n", "\n").trim();
+    return decodeText(bytes, { fatal: true }).replaceAll("\r\n", "\n").trim();
   } catch {
     return bytes;
   }

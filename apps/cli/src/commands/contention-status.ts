@@ -11,18 +11,16 @@ type HotSpot = NonNullable<NodeStatus["contention"]>["spots"][number];
 
 const MAX_SPOTS = 3;
 
-/** @param kept unsafe characters that are not escaped */
-export function contentionRows({ contention }: NodeStatus, withKeys: boolean, kept = ""): Row[] {
+export function contentionRows({ contention }: NodeStatus, withKeys: boolean): Row[] {
   if (contention === undefined) {
     return withKeys
       ? [["hot keys", "unknown: this node is starting or runs an older release"]]
       : [];
   }
   const { spots, keys, missingNodes } = contention;
-  const shown = (bytes: Uint8Array): string => printable(bytes, "utf8", kept);
-  const textOf = (spot: HotSpot): string => shown(Buffer.from(spotText(spot)));
+  const textOf = (spot: HotSpot): string => printable(Buffer.from(spotText(spot)));
   const rows = spots.slice(0, MAX_SPOTS).map((spot): Row => ["contention", textOf(spot)]);
-  for (const spot of keys) rows.push(["hot key", `${textOf(spot)}: ${shown(spot.key)}`]);
+  for (const spot of keys) rows.push(["hot key", `${textOf(spot)}: ${printable(spot.key)}`]);
   if (withKeys && keys.length === 0) rows.push(["hot keys", "none in the last minute"]);
   if (rows.length > 0 && missingNodes.length > 0) {
     rows.push(["", `without the counts of ${missingNodes.join(", ")}`]);

@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { formatSize, keyCount } from "../output/format.js";
 import { type ExportedEntry, formatEntryLine, shownJson } from "../output/json.js";
+import { printable } from "../output/printable.js";
 import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
@@ -112,7 +113,7 @@ async function run(
   }
   const text = `Exported ${keyCount(meter.entries)}, ${formatSize(meter.bytes)}`;
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
-  if (path !== undefined) return print.done(`${text}, to ${print.field(Buffer.from(path))}`, json);
+  if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   // A script gets the lines and nothing else, unless it asks for the summary with --json.
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
 }

@@ -150,7 +150,7 @@ function stopped(
 }
 
 const FORMAT = `
-Formats, detected from the content, also with gzip or in UTF-16:
+Formats, detected from the content, also with gzip, or in UTF-16 with a byte order mark:
   jsonl     {"key":"user:1","value":"Ada"} on each line, as from 'titan export' and 'bitcask dump'
   array     an array of such objects, or of [key, value] pairs
   object    {"user:1":"Ada","user:2":"Grace"}
@@ -158,8 +158,9 @@ Formats, detected from the content, also with gzip or in UTF-16:
   consul    the output of 'consul kv export'
   csv, tsv  a header with the columns key and value; a title above it and blank rows are skipped
 
-Strings are stored as text, or decoded with --base64 or --hex unless the file is an export; other JSON values
-are stored as JSON. In a record, {"base64":"…"} and {"hex":"…"} are bytes. "ttlMs" counts from now, unless
+Strings are stored as text, and other JSON values as JSON. --base64 and --hex decode strings; for JSON lines
+they also need --format jsonl, and an export needs neither.
+In a record, {"base64":"…"} and {"hex":"…"} are bytes. "ttlMs" counts from now, unless
 there is an "expiresAtMs"; an entry is skipped if that has passed. Of two entries with one key the later one
 wins. An invalid entry ends the import, and earlier ones may be stored by then: --dry-run finds it first, and
 checks the server's limits if it can reach one.

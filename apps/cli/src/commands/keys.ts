@@ -124,7 +124,7 @@ async function printValue(value: Uint8Array, context: CommandContext): Promise<v
   const { isShell, encodings, print } = context;
   const { streams } = print;
   const encoded = encodings.value === "utf8" ? undefined : printable(value, encodings.value);
-  if (isShell) return streams.write(`Value: ${encoded ?? terminalText(value, print.kept).text}\n`);
+  if (isShell) return streams.write(`Value: ${encoded ?? terminalText(value).text}\n`);
   if (encoded !== undefined) return streams.write(`${encoded}\n`);
   if (!streams.isTerminal) return streams.write(value);
   const { text, isExact } = terminalText(value);
@@ -222,7 +222,7 @@ export function registerCas(program: CliCommand): void {
         return print.done(`Changed key ${name}`, { ...json, revision: result.revision });
       }
       const { current } = result;
-      const text = `Key ${name} ${currentText(current, encodings.value, print.kept)}; nothing was changed`;
+      const text = `Key ${name} ${currentText(current, encodings.value)}; nothing was changed`;
       await print.remark(text, { ...json, current: current ? jsonEntry(current) : null });
       return EXIT.conditionNotMet;
     });
@@ -279,9 +279,9 @@ async function toCasRequest(
   return { expected, remove };
 }
 
-function currentText(current: ByteEntry | undefined, encoding: Encoding, kept: string): string {
+function currentText(current: ByteEntry | undefined, encoding: Encoding): string {
   if (current === undefined) return "does not exist";
-  const shown = printable(current.value.subarray(0, 60), encoding, kept);
+  const shown = printable(current.value.subarray(0, 60), encoding);
   const more = current.value.length > 60 ? "…" : "";
   return `has revision ${current.revision} and value '${shown}${more}'`;
 }

@@ -7,7 +7,7 @@
  */
 
 import type { QuorumOptions } from "@titan/client";
-import type { ImportEntry, Position } from "@titan/kv-common/import";
+import { type ImportEntry, KeyMemory, type Position } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
@@ -22,9 +22,6 @@ const MAX_LATENESS_MS = 100;
 const MAX_LEAD_MS = 1_000;
 /** The lead decays by this factor with each put, so it halves after about 700 puts. */
 const LEAD_DECAY = 0.999;
-/** The memory limit for remembering which keys were written, and the overhead per key. */
-const WRITTEN_BYTES = 16 * 1024 * 1024;
-const KEY_OVERHEAD_BYTES = 64;
 
 export class PutWindow {
   /** The number of puts that were acknowledged. */
@@ -38,8 +35,7 @@ export class PutWindow {
   // Invariant: `bytes` is the sum of the entries whose keys are in `inFlight`.
   readonly #inFlight = new Set<string>();
   #bytes = 0;
-  readonly #written = new Set<string>();
-  #writtenBytes = 0;
+  readonly #written = new KeyMemory();
   /** The delay that is expected of the next put. */
   #leadMs = 0;
   #wake: () => void = () => {};
@@ -66,10 +62,7 @@ export class PutWindow {
       if (siblings === undefined) this.expired += 1;
       return this.supersede(put);
     }
-    if (this.#writtenBytes < WRITTEN_BYTES && !this.#written.has(name)) {
-      this.#written.add(name);
-      this.#writtenBytes += name.length + KEY_OVERHEAD_BYTES;
-    }
+    this.#written.add(put.key);
     this.#track(name, bytes, this.#send(put, siblings));
   }
 
@@ -79,7 +72,7 @@ export class PutWindow {
    */
   async supersede(expired: ImportEntry): Promise<void> {
     const name = expired.key.toString("latin1");
-    if (expired.isSibling === true || !this.#written.delete(name)) return;
+    if (expired.isSibling === true || !this.#written.has(expired.key)) return;
     while (!this.hasFailed && !this.#hasRoomFor(name, name.length)) await this.#untilNext();
     if (this.hasFailed) return;
     const options = { ...this.#call, retryUnknown: true };

@@ -61,7 +61,7 @@ function planQueue(action: Action, name: string, id: string | undefined): Work {
     const result = { queue: name, id, [field]: isFound };
     if (isFound) return print.done(`${verb} the dead letter ${id}`, result);
     await print.remark(
-      `Queue '${name}' has no dead letter '${print.field(Buffer.from(id))}'`,
+      `Queue '${name}' has no dead letter '${printable(Buffer.from(id))}'`,
       result,
     );
     return EXIT.notFound;
@@ -101,7 +101,7 @@ async function printSchedules({ call, print }: CommandContext, queue: JobQueue):
   for await (const schedule of queue.schedules(call)) {
     isEmpty = false;
     const { key, nextAt, cron, timeZone, json } = schedule;
-    const field = (text: string): string => print.field(Buffer.from(text));
+    const field = (text: string): string => printable(Buffer.from(text));
     const fields = [formatTime(nextAt.getTime()), ...[cron, timeZone, json].map(field)].join("\t");
     await print.streams.write(
       print.isJson
@@ -118,7 +118,7 @@ async function printDeadLetters({ call, print }: CommandContext, queue: JobQueue
     isEmpty = false;
     const { id, failedAt, attempts, error, json } = letter;
     const time = formatTime(failedAt.getTime());
-    const texts = [error, json].map((text) => print.field(Buffer.from(text)));
+    const texts = [error, json].map((text) => printable(Buffer.from(text)));
     const fields = [time, attempts, ...texts].join("\t");
     await print.streams.write(
       print.isJson

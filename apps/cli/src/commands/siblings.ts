@@ -7,6 +7,7 @@ import type { QuorumKeyspace, QuorumWriteResult } from "@titan/client";
 import { EXIT } from "../exit-codes.js";
 import { counted } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
+import { printable } from "../output/printable.js";
 import type { CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, toLevels } from "../parse/consistency.js";
 
@@ -25,7 +26,7 @@ export async function getSiblings(
   const found = siblings.length > 0;
   const shown = siblings.map((sibling) => ({ ...sibling, value: jsonBytes(sibling.value) }));
   await print.answer({ found, key: jsonBytes(key), siblings: shown, context }, () => {
-    const lines = values.map((value) => `value\t${print.field(value, encodings.value)}\n`);
+    const lines = values.map((value) => `value\t${printable(value, encodings.value)}\n`);
     return `${lines.join("")}context\t${context}\n`;
   });
   if (found) return;

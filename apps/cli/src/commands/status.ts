@@ -103,7 +103,7 @@ async function showStatus(context: CommandContext, hotKeys: boolean): Ending {
     const answer = await ask(endpoint, context, hotKeys, endpoints.length === 1);
     if (answer.kind === "status") {
       await print.answer(answerJson(answer), (colors) =>
-        statusText(answer.status, colors, hotKeys, print.kept),
+        statusText(answer.status, colors, hotKeys),
       );
       continue;
     }
@@ -123,7 +123,7 @@ async function watchStatus(context: CommandContext, intervalMs: number, hotKeys:
     const atMs = ports.clock.wallMs();
     const textOf = (answer: StatusAnswer): string =>
       answer.kind === "status"
-        ? print.render((colors) => statusText(answer.status, colors, hotKeys, print.kept))
+        ? print.render((colors) => statusText(answer.status, colors, hotKeys))
         : print.failureText(answer.failure);
     if (print.isJson) {
       const time = new Date(atMs).toISOString();
@@ -148,7 +148,7 @@ function answerJson(answer: StatusAnswer): object {
     : { available: false, endpoint: answer.endpoint, error: answer.failure };
 }
 
-function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean, kept: string): string {
+function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean): string {
   const { store, limits, cluster, activity } = status;
   const most = limits === undefined ? "" : `, at most ${formatCount(limits.concurrentRequests)}`;
   const rows: Row[] = [
@@ -167,7 +167,7 @@ function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean, kept:
     rows.push(["quorum", `${keyCount(quorum.keys)}, ${pending}`]);
   }
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
-  rows.push(...contentionRows(status, hotKeys, kept));
+  rows.push(...contentionRows(status, hotKeys));
   if (limits !== undefined) {
     const entry = `key ${formatCount(limits.keyBytes)} bytes; value ${formatSize(limits.valueBytes)}`;
     const batch = `${formatCount(limits.batchOperations)} operations, ${formatSize(limits.batchBytes)}`;

@@ -2,6 +2,7 @@
 
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
+import { printable } from "../output/printable.js";
 import { toKey } from "../parse/arguments.js";
 import type { Work } from "../parse/command.js";
 import { DISTKV_FLAG } from "../parse/foreign-flags.js";
@@ -88,8 +89,8 @@ function get(keyText: string, consistency: Level | undefined): Work {
     const { encodings, ports } = context;
     // A pipe gets the bytes themselves, and a terminal no control characters.
     const isRaw = encodings.value === "utf8" && !ports.stdout.isTTY;
-    await print.streams.write(`Key: ${print.field(key, encodings.key)}\nValue: `);
-    await print.streams.write(isRaw ? value : print.field(value, encodings.value));
+    await print.streams.write(`Key: ${printable(key, encodings.key)}\nValue: `);
+    await print.streams.write(isRaw ? value : printable(value, encodings.value));
     await print.streams.write("\n");
   };
 }

@@ -1,10 +1,10 @@
 /** What `import` and `batch` share: the options that describe a file of records. */
 
 import {
+  IMPORT_FORMATS,
   type ImportEntry,
   type ImportOptions,
   InputError,
-  JSON_FORMATS,
 } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
 import { checkKey } from "../encoding.js";
@@ -12,11 +12,7 @@ import type { CliCommand } from "../parse/command.js";
 
 export function withRecordOptions(command: CliCommand): CliCommand {
   return command
-    .choiceOption("--format <name>", "the format (default: detected)", [
-      ...JSON_FORMATS,
-      "csv",
-      "tsv",
-    ])
+    .choiceOption("--format <name>", "the format (default: detected)", IMPORT_FORMATS)
     .option("--encoding <name>", "the character encoding, such as windows-1252")
     .option("--key-column, --key-field <name>", "the field with the key (default: key)")
     .option("--value-column, --value-field <name>", "the field with the value (default: value)")

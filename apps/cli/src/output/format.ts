@@ -1,8 +1,7 @@
 /** Sizes, counts, times and tables for people. */
 
-import { stripVTControlCharacters } from "node:util";
 import { escapeControls, formatCount } from "@titan/platform";
-import { MARKS } from "./printable.js";
+import stringWidth from "fast-string-width";
 import type { Colors } from "./printer.js";
 
 export { counted, formatCount, formatDuration, formatSize } from "@titan/platform";
@@ -24,22 +23,20 @@ export function formatTime(ms: number): string {
   return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace(/\.\d+/, "");
 }
 
-/** Each column is as wide as its widest cell, not counting colour codes. A row is one line. */
+/** Each column is as wide as its widest cell is on a terminal. A row is one line. */
 export function table(
   head: readonly string[],
   rows: readonly (readonly string[])[],
   { dim }: Colors,
 ): string {
-  const widthOf = (text: string): number => stripVTControlCharacters(text).length;
-  // Escape sequences stay, since they may be colours. The printer escapes those of users, and for a
-  // terminal the marks.
-  const lines = rows.map((row) => row.map((cell) => escapeControls(cell, `\u001b${MARKS}`)));
+  // Escape sequences stay, since they may be colours. The printer escapes those of users.
+  const lines = rows.map((row) => row.map((cell) => escapeControls(cell, "\u001b")));
   const widths = head.map((title, at) =>
-    Math.max(title.length, ...lines.map((row) => widthOf(row[at] ?? ""))),
+    Math.max(title.length, ...lines.map((row) => stringWidth(row[at] ?? ""))),
   );
   const lineOf = (cells: readonly string[]): string =>
     cells
-      .map((cell, at) => cell + " ".repeat(Math.max(0, (widths[at] ?? 0) - widthOf(cell))))
+      .map((cell, at) => cell + " ".repeat(Math.max(0, (widths[at] ?? 0) - stringWidth(cell))))
       .join("  ")
       .trimEnd();
   return [dim(lineOf(head)), ...lines.map(lineOf)].map((line) => `${line}\n`).join("");

@@ -12,32 +12,21 @@ const NAMED: Readonly<Record<string, string>> = {
   "\\": "\\\\",
 };
 
-/** Listings in a pipe or file have always held the Arabic letter mark, so only a terminal loses it. */
-export const KEPT_IN_PIPES = "\u061c";
-
-/**
- * The bidirectional marks and the byte order mark. They cannot break a line or a column, so results
- * and tables in a pipe or file keep them outside keys and values.
- */
-export const MARKS =
-  "\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069\ufeff";
-
 /**
  * One line of text for `bytes`. With `"utf8"`, backslash, tab and line ends become `\\ \t \n \r` and
  * every other unsafe or non-UTF-8 byte `\xNN`; the shell's double quotes read all of that back.
- * @param kept unsafe characters that are not escaped
  */
-export function printable(bytes: Uint8Array, encoding: Encoding = "utf8", kept = ""): string {
+export function printable(bytes: Uint8Array, encoding: Encoding = "utf8"): string {
   const buffer = bufferOf(bytes);
   if (encoding !== "utf8") return buffer.toString(encoding);
   if (isUtf8(buffer)) {
     const text = buffer.toString("utf8");
-    if (isPlain(text, kept) && !text.includes("\\")) return text;
+    if (isPlain(text) && !text.includes("\\")) return text;
   }
   let line = "";
   for (let at = 0; at < buffer.length; ) {
     const character = characterAt(buffer, at);
-    line += escapeCharacter(character, kept);
+    line += escapeCharacter(character);
     at += character.length;
   }
   return line;
@@ -47,16 +36,15 @@ export function printable(bytes: Uint8Array, encoding: Encoding = "utf8", kept =
  * A value for a terminal: as it is when it is plain text, else as {@link printable} writes it.
  * `isExact` says which.
  */
-export function terminalText(bytes: Uint8Array, kept = ""): { text: string; isExact: boolean } {
+export function terminalText(bytes: Uint8Array): { text: string; isExact: boolean } {
   const text = isUtf8(bytes) ? bufferOf(bytes).toString("utf8") : undefined;
-  if (text !== undefined && escapeControls(text, `\n\t${kept}`) === text)
-    return { text, isExact: true };
-  return { text: printable(bytes, "utf8", kept), isExact: false };
+  if (text !== undefined && escapeControls(text, "\n\t") === text) return { text, isExact: true };
+  return { text: printable(bytes), isExact: false };
 }
 
 /** Readers would take U+FFFD for lost bytes, so it is not plain either. */
-function isPlain(text: string, kept: string): boolean {
-  return escapeControls(text, kept) === text && !text.includes("\ufffd");
+function isPlain(text: string): boolean {
+  return escapeControls(text) === text && !text.includes("\ufffd");
 }
 
 /** The bytes of the UTF-8 character that begins at `at`, or one byte when there is none. */
@@ -67,12 +55,12 @@ function characterAt(buffer: Buffer, at: number): Buffer {
   return isUtf8(character) ? character : buffer.subarray(at, at + 1);
 }
 
-function escapeCharacter(character: Buffer, kept: string): string {
+function escapeCharacter(character: Buffer): string {
   if (isUtf8(character)) {
     const text = character.toString("utf8");
     const named = NAMED[text];
     if (named !== undefined) return named;
-    if (isPlain(text, kept)) return text;
+    if (isPlain(text)) return text;
   }
   return Array.from(character, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
 }

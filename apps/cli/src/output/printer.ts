@@ -7,11 +7,11 @@
 
 import { escapeControls } from "@titan/platform";
 import picocolors from "picocolors";
-import type { Encoding, Encodings } from "../encoding.js";
+import type { Encodings } from "../encoding.js";
 import type { Failure } from "../failure.js";
 import type { Environment } from "../ports.js";
 import { jsonEntry, jsonLine, type ShownEntry } from "./json.js";
-import { KEPT_IN_PIPES, MARKS, printable } from "./printable.js";
+import { printable } from "./printable.js";
 import type { Streams } from "./streams.js";
 
 export type Colors = ReturnType<typeof picocolors.createColors>;
@@ -30,10 +30,6 @@ export interface OutputSettings {
 export class Printer {
   readonly isJson: boolean;
   readonly streams: Streams;
-  /** The unsafe characters that a key or value on standard output may hold. */
-  readonly kept: string;
-  /** The unsafe characters that other text on standard output may hold. */
-  readonly #marks: string;
   /** The colours for standard output. They leave text as it is when colour is off. */
   readonly #colors: Colors;
   readonly #errorColors: Colors;
@@ -44,8 +40,6 @@ export class Printer {
     const { env, isTerminal, isErrorTerminal } = streams;
     this.isJson = json;
     this.streams = streams;
-    this.kept = isTerminal ? "" : KEPT_IN_PIPES;
-    this.#marks = isTerminal ? "" : MARKS;
     this.#colors = picocolors.createColors(color ?? wantsColor(env, isTerminal));
     this.#errorColors = picocolors.createColors(color ?? wantsColor(env, isErrorTerminal));
     this.#encodings = encodings;
@@ -66,13 +60,13 @@ export class Printer {
    */
   render(text: (colors: Colors) => string): string {
     const plain = text(NO_COLORS);
-    const escaped = escapeControls(plain, `\n\t${this.#marks}`);
+    const escaped = escapeControls(plain, "\n\t");
     return escaped === plain ? text(this.#colors) : escaped;
   }
 
   /** Confirms a change with a line that begins with `OK:`. */
   done(text: string, json: object): Promise<void> {
-    return this.answer(json, ({ green }) => `${green("OK:")} ${escapeResult(text, this.#marks)}\n`);
+    return this.answer(json, ({ green }) => `${green("OK:")} ${escapeResult(text)}\n`);
   }
 
   /**
@@ -81,7 +75,7 @@ export class Printer {
    */
   async remark(text: string, json?: object): Promise<void> {
     if (this.isJson) return json && this.json(json);
-    if (this.#isShell) return this.streams.write(`${escapeControls(text, this.#marks)}\n`);
+    if (this.#isShell) return this.streams.write(`${escapeControls(text)}\n`);
     return this.note(`titan: ${text}`);
   }
 
@@ -156,26 +150,21 @@ export class Printer {
     return `${lead} ${lines.map((line) => escapeControls(line)).join("\n")}\n`;
   }
 
-  /** Formats a key or value for a line on standard output. */
-  field(bytes: Uint8Array, encoding?: Encoding): string {
-    return printable(bytes, encoding, this.kept);
-  }
-
   entryLine({ key, value }: Pick<ShownEntry, "key" | "value">): string {
-    const name = this.#colors.cyan(this.field(key, this.#encodings.key));
+    const name = this.#colors.cyan(printable(key, this.#encodings.key));
     if (value === undefined) return `${name}\n`;
-    return `${name}\t${this.field(value, this.#encodings.value)}\n`;
+    return `${name}\t${printable(value, this.#encodings.value)}\n`;
   }
 
   /** Formats a key in single quotes, for use in a message. */
   quoted(key: Uint8Array): string {
-    return `'${this.field(key, this.#encodings.key)}'`;
+    return `'${printable(key, this.#encodings.key)}'`;
   }
 }
 
 /** A result is one line, which indented lines with details may follow. */
-function escapeResult(text: string, kept = ""): string {
-  const lines = text.split("\n  ").map((line) => escapeControls(line, kept));
+function escapeResult(text: string): string {
+  const lines = text.split("\n  ").map((line) => escapeControls(line));
   return lines.join("\n  ");
 }
 

@@ -25,9 +25,15 @@ export type Release = Omit<typeof Checkout, "partsOf"> & {
 export const NODES = new WeakMap<Process, SimNode>();
 
 const PURE_LIBRARIES =
-  /^(zod|@grpc\/.*\/server-interceptors\.js|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
+  /^(zod|@exodus\/.*|@grpc\/.*\/server-interceptors\.js|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
 const SLOW_READ_MS = 0.1;
-const USERS = ["apps/node", "packages/client", "packages/proto", "packages/ring"];
+const USERS = [
+  "apps/node",
+  "packages/client",
+  "packages/platform",
+  "packages/proto",
+  "packages/ring",
+];
 const require = createRequire(import.meta.url);
 
 function library(name: string): unknown {

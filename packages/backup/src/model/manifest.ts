@@ -1,5 +1,6 @@
 /** What a backup says about itself. It is not encrypted, and holds no keys, values or users. */
 import { createHash } from "node:crypto";
+import { decodeText } from "@titan/platform/text";
 import type { QuorumSettings } from "@titan/proto";
 import { corrupt } from "./errors.js";
 
@@ -128,7 +129,7 @@ export function checkManifest(manifest: BackupManifest, name: string): BackupMan
 
 /** Accepts the encodings and line ends that a copy may have got. @throws BackupError */
 export function parseManifest(bytes: Uint8Array, name: string): BackupManifest {
-  const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
+  const text = decodeText(bytes);
   try {
     return checkManifest(JSON.parse(text) as BackupManifest, name);
   } catch {

@@ -18,7 +18,7 @@ import { forGroup } from "../shared/settings.js";
 import { findEndpoints } from "../shared/wire/endpoint.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
-import { LoadError, type LoadResult, type LoadTarget, load } from "./load.js";
+import { LoadError, type LoadResult, load } from "./load.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
 import {
   type CommandLine,
@@ -210,12 +210,7 @@ async function loadEntries(
   source: AsyncIterable<Uint8Array>,
 ): Promise<LoadResult> {
   const clock = ports.store?.clock ?? new SystemClock();
-  const options = {
-    batchEntries: line.batchLines,
-    clock,
-    showStatus: ports.showStatus,
-    warn: (text: string): void => warn([text], ports),
-  };
+  const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
   if (!line.isDryRun)
     return withWriter(line, ports, (db) => load(db, reader.read(source, db), options));
   // A dry run also finds a missing store or an invalid key file.
@@ -263,7 +258,7 @@ function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
 async function withWriter<T>(
   line: CommandLine,
   ports: CliPorts,
-  work: (db: LoadTarget & Pick<Bitcask, "merge" | "keys" | "put">) => Promise<T>,
+  work: (db: Pick<Bitcask, "batch" | "merge" | "keys" | "put">) => Promise<T>,
 ): Promise<T> {
   if (ports.store?.fileSystem !== undefined) return withStore(line, ports, "write", work);
   const opening = openAsGuest(directoryOf(line), await storeOptions(line, ports));

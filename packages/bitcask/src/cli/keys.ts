@@ -3,6 +3,7 @@
  * command line, which other users of the machine can read, and messages never show them.
  */
 import { existingPart, reasonWithoutPath } from "@titan/platform";
+import { decodeText } from "@titan/platform/text";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../model/encryption-options.js";
 import type { CliPorts } from "./ports.js";
 import { UsageError } from "./usage.js";
@@ -74,8 +75,7 @@ async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
 /** Decodes a key given as 32 raw bytes, in hexadecimal, or in base64. @throws UsageError */
 function decoded(bytes: Buffer, where: string): Buffer {
   if (bytes.length === ENCRYPTION_KEY_BYTES) return bytes;
-  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
-  const text = new TextDecoder(encoding).decode(bytes).trim();
+  const text = decodeText(bytes).trim();
   if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, "hex");
   const key = Buffer.from(text, "base64");
   if (key.length === ENCRYPTION_KEY_BYTES && key.toString("base64") === text) return key;

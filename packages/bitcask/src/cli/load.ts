@@ -1,9 +1,9 @@
 /** `bitcask load`: stores the entries of a file in atomic batches. */
 
-import { toLatin1 } from "@titan/kv-common";
 import {
   type ImportEntry,
   InputError,
+  KeyMemory,
   lastCompleteLine,
   type Position,
   positionText,
@@ -17,18 +17,11 @@ import type { BatchOperation } from "../model/options.js";
 /** A batch is written early once its keys and values reach this size. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 const PROGRESS_INTERVAL_MS = 200;
-const CONCURRENT_LOOKUPS = 256;
-
-export interface LoadTarget extends Pick<Bitcask, "batch"> {
-  /** A shared store answers asynchronously. */
-  has(key: Uint8Array): boolean | Promise<boolean>;
-}
 
 interface LoadOptions {
   readonly batchEntries: number;
   readonly clock: Clock;
   readonly showStatus?: ((text: string) => void) | undefined;
-  readonly warn?: (text: string) => void;
 }
 
 export interface LoadResult {
@@ -49,25 +42,20 @@ export class LoadError extends Error {
  * @throws LoadError
  */
 export async function load(
-  db: LoadTarget | undefined,
+  db: Pick<Bitcask, "batch"> | undefined,
   entries: AsyncIterable<ImportEntry>,
-  { batchEntries, clock, showStatus, warn }: LoadOptions,
+  { batchEntries, clock, showStatus }: LoadOptions,
 ): Promise<LoadResult> {
   const result = { entries: 0, batches: 0, expired: 0 };
   let batch: BatchOperation[] = [];
   let batchBytes = 0;
-  /** The keys whose last entry in the batch has expired. */
-  const expiring = new Map<string, Uint8Array>();
-  let deleted = 0;
+  const written = new KeyMemory();
   let last: Position = { line: 0 };
   let loaded = last;
   let shownAtMs = clock.monotonicMs();
   const write = async (): Promise<void> => {
     if (batch.length === 0) return;
-    const stored = db === undefined ? 0 : await countStored(db, [...expiring.values()]);
     await db?.batch(batch);
-    deleted += stored;
-    expiring.clear();
     result.batches += 1;
     batch = [];
     batchBytes = 0;
@@ -78,16 +66,19 @@ export async function load(
       const { key, value, ttlMs, expiresAtMs } = entry;
       checkKey(entry);
       last = entry;
-      if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) {
-        result.expired += 1;
-        expiring.set(toLatin1(key), key);
-      } else {
+      if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) {
         result.entries += 1;
-        if (expiring.size > 0) expiring.delete(toLatin1(key));
+        written.add(key);
+        batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
+        batchBytes += key.length + value.length;
+      } else {
+        result.expired += 1;
+        // The last entry of a key wins even if it has expired, but what the load did not write stays.
+        if (entry.isSibling !== true && written.has(key)) {
+          batch.push({ type: "delete", key });
+          batchBytes += key.length;
+        }
       }
-      // An expired entry is written too, so that an older value of its key does not survive.
-      batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
-      batchBytes += key.length + value.length;
       if (batch.length >= batchEntries || batchBytes >= BATCH_BYTES) await write();
       if (showStatus && clock.monotonicMs() - shownAtMs >= PROGRESS_INTERVAL_MS) {
         shownAtMs = clock.monotonicMs();
@@ -100,17 +91,7 @@ export async function load(
     throw failure(error, loaded, last);
   } finally {
     showStatus?.("");
-    if (deleted > 0) warn?.(`entries that had expired have deleted ${deleted} of the store's keys`);
   }
-}
-
-async function countStored(db: LoadTarget, keys: readonly Uint8Array[]): Promise<number> {
-  let count = 0;
-  for (let at = 0; at < keys.length; at += CONCURRENT_LOOKUPS) {
-    const lookups = keys.slice(at, at + CONCURRENT_LOOKUPS).map(async (key) => await db.has(key));
-    count += (await Promise.all(lookups)).filter(Boolean).length;
-  }
-  return count;
 }
 
 /**

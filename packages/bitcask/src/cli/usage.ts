@@ -1,6 +1,6 @@
 /** The help text, the parser of the command line, and the exit codes. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { type ImportOptions, JSON_FORMATS } from "@titan/kv-common/import";
+import { IMPORT_FORMATS, type ImportOptions } from "@titan/kv-common/import";
 import { resolveImportOptions } from "@titan/kv-common/import-reader";
 import { parseQuantity, reasonOf, SIZE_UNITS } from "@titan/platform";
 import { MIN_INDEX_MEMORY_BYTES } from "../model/index-memory.js";
@@ -17,11 +17,12 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --prefix TEXT        only keys with this prefix
       --limit N            at most N entries
   load DIR [FILE]          load FILE or standard input: JSON lines, an array, an object, CSV,
-                           TSV, or an export of etcd or Consul; gzip and UTF-16 are detected
+                           TSV, or an export of etcd or Consul; also compressed with gzip
       --create             create the store if it does not exist
       --batch N            entries per atomic batch, 1 to 100000 (default 1000)
       --dry-run            check the input, write nothing
-      --format NAME        ${JSON_FORMATS.join(", ")} (default: detected)
+      --format NAME        ${IMPORT_FORMATS.join(", ")}
+                           (default: detected)
       --encoding NAME      the character encoding, such as windows-1252
       --key-field NAME     the field that holds the key (default: key)
       --value-field NAME   the field that holds the value (default: value); others are ignored
@@ -29,7 +30,8 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --columns NAMES      CSV: the columns of a file without a header
       --delimiter CHAR     CSV: the delimiter, or "tab" (default: detected)
       --no-quotes          CSV: quotes are ordinary characters
-      --base64, --hex      keys and values are strings in this encoding; omit for a dump
+      --base64, --hex      keys and values are strings in this encoding; JSON lines also need
+                           --format jsonl, and a dump needs neither
       --key-encoding NAME, --value-encoding NAME
                            the encoding of only keys or only values: utf8, hex or base64
   checkpoint DIR TARGET    copy the store to a new or empty directory, using hard links
@@ -167,11 +169,8 @@ function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
   if (values.hex && values.base64) throw new UsageError("specify --hex or --base64, not both");
   const both = values.hex ? "hex" : values.base64 ? "base64" : undefined;
   const encodings = ["utf8", "hex", "base64"] as const;
-  if (values.format === "csv" || values.format === "tsv") {
-    throw new UsageError("CSV and TSV need no --format; to name their delimiter, use --delimiter");
-  }
   const options: ImportOptions = {
-    format: choice("format", values.format, JSON_FORMATS),
+    format: choice("format", values.format, IMPORT_FORMATS),
     encoding: values.encoding,
     keyField: values["key-field"],
     valueField: values["value-field"],
@@ -181,7 +180,6 @@ function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
     quotes: values["no-quotes"] !== true,
     keyEncoding: choice("key-encoding", values["key-encoding"], encodings) ?? both,
     valueEncoding: choice("value-encoding", values["value-encoding"], encodings) ?? both,
-    prefersDecoding: true,
   };
   try {
     return resolveImportOptions(options);
@@ -261,12 +259,12 @@ function count(option: string, text: string, lowest: number, highest: number): n
 
 function indexMemory(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  // Unlike the server, this tool also accepts `64m` and `64MB` for `64MiB`.
-  const size = text.toUpperCase().replace(/([KMG])I?B?$/, "$1iB");
-  const bytes = Math.floor(parseQuantity(size, SIZE_UNITS));
+  const bytes = Math.floor(parseQuantity(text, SIZE_UNITS));
   if (bytes >= MIN_INDEX_MEMORY_BYTES) return bytes;
   const minimum = `${MIN_INDEX_MEMORY_BYTES / 2 ** 20}MiB`;
-  throw new UsageError(`--index-memory must be a size of at least ${minimum}: ${text}`);
+  throw new UsageError(
+    `--index-memory must be a size of at least ${minimum}, in bytes, KiB, MiB or GiB: ${text}`,
+  );
 }
 
 /** The exit codes. The numbers are API: scripts test them. */

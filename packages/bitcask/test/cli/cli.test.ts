@@ -157,15 +157,20 @@ describe("the bitcask command", () => {
     ["--hex", { key: "62", value: "32" }, { key: "b", value: "2" }],
     ["--base64", { key: "YWJj", value: "MTIz" }, { key: "abc", value: "123" }],
     ["--value-encoding=hex", { key: "62", value: "32" }, { key: "62", value: "2" }],
-    ["--hex", { key: "user", value: "Ada" }, { key: "user", value: "Ada" }],
-  ])("load %s reads %j as %j", async (flag, line, stored) => {
+  ])("load %s reads %j as %j, but only with --format", async (flag, line, stored) => {
     const machine = portsOver(new MemoryDisk());
-    const loaded = await run(machine, ["load", DIRECTORY, "--create", flag], JSON.stringify(line));
+    const words = ["load", DIRECTORY, "--create", flag];
+    const refused = await run(machine, words, JSON.stringify(line));
+    expect(refused).toMatchObject({
+      code: 1,
+      errors: expect.stringMatching(/--format jsonl.*nothing was loaded/),
+    });
+    const loaded = await run(machine, [...words, "--format", "jsonl"], JSON.stringify(line));
     expect(loaded.code).toBe(0);
     expect(JSON.parse((await run(machine, ["dump", DIRECTORY])).output)).toEqual(stored);
   });
 
-  test("an expired entry replaces an older value of its key", async () => {
+  test("an expired entry removes an earlier entry of its key", async () => {
     const machine = portsOver(new MemoryDisk());
     const input = '{"key":"a","value":"old"}\n{"key":"a","value":"new","expiresAtMs":1}\n';
     await run(machine, ["load", DIRECTORY, "--create"], input);
@@ -245,7 +250,8 @@ describe("the bitcask command", () => {
       ["dump", DIRECTORY, "--limit", "-1"],
       ["dump", DIRECTORY, "--limit", "x"],
       ["load", DIRECTORY, "--batch", "0"],
-      ["load", DIRECTORY, "--format", "csv"],
+      ["load", DIRECTORY, "--format", "xml"],
+      ["load", DIRECTORY, "--index-memory", "64MB"],
       ["load", DIRECTORY, "--encoding", "ansi"],
       ["dump", DIRECTORY, "--base64"],
       ["stat", DIRECTORY, "--nonsense"],

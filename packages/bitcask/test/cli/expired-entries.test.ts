@@ -1,51 +1,38 @@
 import { Readable } from "node:stream";
-import { EntryReader } from "@titan/kv-common/import";
+import { createEntryReader } from "@titan/kv-common/import-reader";
 import { SystemClock } from "@titan/platform";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { load } from "../../src/cli/load.js";
 import { Bitcask } from "../../src/index.js";
 
-test.each([
-  ["ends", ""],
-  ["fails later", "not JSON\n"],
-])(
-  "a load that %s reports the stored keys that expired entries have deleted",
-  async (_, ending) => {
+const live = (key: string) => ({ key, value: "loaded" });
+const expired = (key: string) => ({ key, value: "old", expiresAtMs: 1 });
+
+test.each([1, 2, 100])(
+  "an expired entry removes only what the load has written, in batches of %i",
+  async (batchEntries) => {
     await using db = await Bitcask.open(":memory:");
-    await db.put("live", "value");
-    const lines = ["live", "absent"].map(
-      (key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`,
-    );
-    const entries = new EntryReader().read(Readable.from([Buffer.from(lines.join("") + ending)]));
-    const shared = { batch: db.batch.bind(db), has: async (key: Uint8Array) => db.has(key) };
-    const warn = vi.fn();
-    const [{ status }] = await Promise.allSettled([
-      load(shared, entries, { batchEntries: 1, clock: new SystemClock(), warn }),
+    for (const key of ["stored", "renewed"]) await db.put(key, "stored");
+    const lines = [
+      [expired("stored"), expired("stored"), expired("absent")],
+      [live("superseded"), expired("superseded")],
+      [expired("renewed"), live("renewed")],
+      [live("siblings"), { ...expired("siblings"), sibling: true }],
+    ].flat();
+    const file = Buffer.from(lines.map((line) => JSON.stringify(line)).join("\n"));
+    const entries = createEntryReader({}).read(Readable.from([file]));
+
+    const result = await load(db, entries, { batchEntries, clock: new SystemClock() });
+
+    expect(result).toMatchObject({ entries: 3, expired: 6 });
+    const keys = ["stored", "absent", "superseded", "renewed", "siblings"];
+    const values = await Promise.all(keys.map(async (key) => db.get(key)));
+    expect(values.map((value) => value && Buffer.from(value).toString())).toEqual([
+      "stored",
+      undefined,
+      undefined,
+      "loaded",
+      "loaded",
     ]);
-    expect(status).toBe(ending === "" ? "fulfilled" : "rejected");
-    expect(db.has("live")).toBe(false);
-    expect(warn.mock.calls).toEqual([[expect.stringContaining("deleted 1 of the store's keys")]]);
   },
 );
-
-test("a batch counts each deleted key once, and looks its keys up together", async () => {
-  await using db = await Bitcask.open(":memory:");
-  for (const key of "abc") await db.put(key, "value");
-  const lines = ["a", "a", "b", "c"].map(
-    (key) => `{"key":"${key}","value":"old","expiresAtMs":1}\n`,
-  );
-  lines.push('{"key":"c","value":"new"}\n');
-  const entries = new EntryReader().read(Readable.from([Buffer.from(lines.join(""))]));
-  const events: string[] = [];
-  const has = async (key: Uint8Array) => {
-    events.push("request");
-    await Promise.resolve();
-    events.push("answer");
-    return db.has(key);
-  };
-  const warn = vi.fn();
-  const options = { batchEntries: 10, clock: new SystemClock(), warn };
-  await load({ batch: db.batch.bind(db), has }, entries, options);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("deleted 2 of")]]);
-  expect(events).toEqual(["request", "request", "answer", "answer"]);
-});

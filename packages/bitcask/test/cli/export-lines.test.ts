@@ -1,6 +1,6 @@
 /** `bitcask load` reads every kind of line that `titan import` reads. */
 import { Readable } from "node:stream";
-import { EntryReader } from "@titan/kv-common/import";
+import { createEntryReader } from "@titan/kv-common/import-reader";
 import { ManualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { load } from "../../src/cli/load.js";
@@ -8,7 +8,7 @@ import { StoreFixture } from "../behaviour/store-fixture.js";
 
 async function loaded(text: string): Promise<unknown[]> {
   await using db = await new StoreFixture().open();
-  await load(db, new EntryReader().read(Readable.from([Buffer.from(text)])), {
+  await load(db, createEntryReader({}).read(Readable.from([Buffer.from(text)])), {
     batchEntries: 10,
     clock: new ManualClock(),
   });
@@ -24,7 +24,7 @@ test("the progress indicator is shown and then cleared", async () => {
   let nowMs = 0;
   const clock = Object.assign(new ManualClock(), { monotonicMs: () => (nowMs += 100) });
   const shown: string[] = [];
-  const entries = new EntryReader().read(Readable.from([Buffer.from('{"a":1,"b":2,"c":3}')]));
+  const entries = createEntryReader({}).read(Readable.from([Buffer.from('{"a":1,"b":2,"c":3}')]));
   await load(undefined, entries, {
     batchEntries: 1,
     clock,

@@ -7,6 +7,8 @@ import { DIRECTORY, portsOver } from "../maintenance/stores.js";
 test.each([
   ["Key;Value\r\na;é\r\nb;2\r\n", []],
   ["key\tvalue\na\té\nb\t2", []],
+  ["key,value\na,é\nb,2", ["--format", "csv"]],
+  ["key\tvalue\na\té\nb\t2", ["--format", "tsv"]],
   ["é\ta\n2\tb", ["--columns", "value,key", "--delimiter", "tab", "--no-quotes"]],
 ])("load reads the table %j", async (table, flags) => {
   const { ports: store } = portsOver(new MemoryDisk());

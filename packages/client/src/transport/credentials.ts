@@ -12,10 +12,10 @@ import {
 } from "@titan/platform";
 import { HIDDEN } from "@titan/platform/secrets";
 import {
-  decodeText,
   type Pem,
   parseCertificates,
   parseKeyPair,
+  pemText,
   serverNameIndication,
   TLS_PROTOCOL,
   trustOptions,
@@ -185,7 +185,7 @@ export class ConnectionCredentials {
 
 function pemOf(tls: TlsOptions, name: "ca" | "cert" | "key"): Pem | undefined {
   const [content, file] = [tls[name], tls[`${name}File`]];
-  if (content !== undefined) return { text: decodeText(content), source: `tls.${name}` };
+  if (content !== undefined) return { text: pemText(content), source: `tls.${name}` };
   if (file === undefined) return undefined;
   const kind = `the TLS ${name} file`;
   // A certificate's file may hold its private key too.
@@ -195,7 +195,7 @@ function pemOf(tls: TlsOptions, name: "ca" | "cert" | "key"): Pem | undefined {
 function readText(path: string, kind: string, isSecret = true): string {
   let reason: string;
   try {
-    return decodeText(readFileSync(path));
+    return pemText(readFileSync(path));
   } catch (error) {
     reason = reasonWithoutPath(error);
   }

@@ -12,11 +12,7 @@ import { resolveEncoding } from "./text.js";
  * @throws InputError for options that are invalid or contradict each other
  */
 export function createEntryReader(given: ImportOptions): EntryReader {
-  return new EntryReader(resolveImportOptions(given), async function* (text, decoder) {
-    // Loaded on demand, so that other commands start without the CSV parser.
-    const { tableEntries } = await import("./table.js");
-    yield* tableEntries(text, decoder);
-  });
+  return new EntryReader(resolveImportOptions(given));
 }
 
 /** @throws InputError as {@link createEntryReader} */

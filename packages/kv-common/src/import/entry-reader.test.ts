@@ -3,7 +3,8 @@ import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
 import { SeededRandom, seedFrom } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
-import { checkJson, EntryReader, type ImportOptions, InputError } from "./index.js";
+import { EntryReader } from "./entry-reader.js";
+import { checkJson, type ImportOptions, InputError } from "./index.js";
 import { JsonScanner } from "./json-scanner.js";
 
 const seed = seedFrom(process.env, 1);
@@ -37,7 +38,11 @@ test.each<[string, string, ImportOptions?]>([
   ['{"kvs":[{"key":"YQ==","mod_revision":"2","value":"Yg=="}],"count":"1"}', "a,b"],
   ['{"id":1,"ID":2,"_id":3,"v":4}', "1,4", { keyField: "id", valueField: "v" }],
   ['{"header":{"revision":1}}', ""],
-  ['{"key":"YQ","value":{"hex":"62"}}', "a,b", { keyEncoding: "base64", valueEncoding: "base64" }],
+  [
+    '{"key":"YQ","value":{"hex":"62"}}',
+    "a,b",
+    { format: "jsonl", keyEncoding: "base64", valueEncoding: "base64" },
+  ],
   ['\uFEFF[["a","1"]]\n\uFEFF[["b","2"]]', "a,1,b,2"],
 ])("the import reader parses %s", async (input, expected, options) => {
   expect((await read(input, options)).pairs.join()).toBe(expected);
@@ -62,7 +67,8 @@ test.each<[RegExp, string | Buffer]>([
   [/^line 2 is not UTF-8/, Buffer.from('{\n"\xe9":1}', "latin1")],
   [/gzip data is truncated/, gzipSync('{"a":"b"}').subarray(0, -3)],
   [/spreadsheet/, "PK\x03\x04"],
-  [/only titan import reads CSV/, "key,value"],
+  [/UTF-16 without a byte order mark.*--encoding/, Buffer.from("key,value\na,1", "utf16le")],
+  [/UTF-16 without a byte order mark.*--encoding/, Buffer.from('{"a":1}', "utf16le").swap16()],
 ])("the import reader refuses invalid input: %s", async (message, input) => {
   await expect(read(input)).rejects.toThrow(message);
 });
@@ -71,7 +77,6 @@ test.each([
   ['{"a":1,"a":2,"a":3}', "line 1, entry 2 and 1 more: the key occurs earlier"],
   ['{"key":"a","value":"1","value":"2"}', "given twice"],
   ["", "no entries"],
-  ['{"key":"YQ==","value":"Yg=="}', "--base64"],
   ['{"key":"a","value":"","expiresAtMs":2000000000}', "not seconds"],
   ['{"key":"YQ==","value":"","mod_revision":1,"lease":7}', "lease is not imported"],
   ['{"header":{"revision":1},"kvs":[{"key":"YQ==","value":""}],"more":true}', "incomplete"],
@@ -129,7 +134,7 @@ function randomFile(random: SeededRandom): { pairs: Pair[]; bytes: Buffer } {
   ]);
   const json = values.map((value) => JSON.stringify(value, null, pick([0, 1]))).join("\n");
   const file = pick(["", "\uFEFF", "\n "]) + json.replaceAll("\n", pick(["\n", "\r\n"]));
-  const utf16 = () => Buffer.from(file, "utf16le");
+  const utf16 = () => Buffer.from(file.replace(/^\uFEFF?/, "\uFEFF"), "utf16le");
   const bytes = pick([Buffer.from(file), Buffer.from(file), utf16(), utf16().swap16()]);
   return { pairs, bytes: random.nextInt(8) === 0 ? gzipSync(bytes) : bytes };
 }
@@ -201,18 +206,38 @@ test("a large JSON value is validated and minified without being parsed into obj
   await expect(read(`{"k":[${items}\n01]}`)).rejects.toThrow(/^line 2: not JSON: unexpected "1]"/);
 });
 
-test("an export is recognized by a first line of any length", async () => {
-  const value = "x".repeat(300_000);
-  const options = { keyEncoding: "hex", valueEncoding: "hex" } as const;
-  expect((await read(JSON.stringify({ key: "ab", value }), options)).pairs).toEqual([
-    ["ab", value],
-  ]);
+test.each([
+  '{"key":"cafe","value":"00"}',
+  '{"key":"user:1","value":"Ada"}',
+  '{"value": "62", "key": "61"}',
+])("the JSON line %s is not decoded unless its format is named", async (line) => {
+  for (const options of [{ keyEncoding: "hex" }, { valueEncoding: "base64" }] as const) {
+    await expect(read(line, options)).rejects.toThrow(/omit the \w+ option .* --format jsonl/);
+  }
 });
 
-test("a short hex file with one invalid value is refused as ambiguous, not read as an export", async () => {
-  const lines = '{"key":"6b31","value":"00ff"}\n{"key":"6b32","value":"02f"}';
-  const options = { keyEncoding: "hex", valueEncoding: "hex" } as const;
-  await expect(read(lines, options)).rejects.toThrow(/could be text or hex/);
+test.each<[string, ImportOptions]>([
+  ['{"key":"61","value":"62"}', { format: "jsonl" }],
+  ['{"id":"61","value":"62"}', { keyField: "id" }],
+  ['[{"key":"61","value":"62"}]', {}],
+  ['{"61":"62"}', {}],
+  ["key,value\n61,62", {}],
+])("%s is decoded with %j, since it is no export", async (input, options) => {
+  const { pairs } = await read(input, { ...options, keyEncoding: "hex", valueEncoding: "hex" });
+  expect(pairs).toEqual([["a", "b"]]);
+});
+
+test.each([
+  ["utf-16le", Buffer.from('{"é":1}', "utf16le")],
+  ["utf-16be", Buffer.from('{"é":1}', "utf16le").swap16()],
+  ["utf-16", Buffer.from('\uFEFF{"é":1}', "utf16le").swap16()],
+])("--encoding %s reads UTF-16", async (encoding, bytes) => {
+  expect((await read(bytes, { encoding })).pairs).toEqual([["é", "1"]]);
+});
+
+test("an encoding that contradicts the byte order mark is refused", async () => {
+  const reading = read('\uFEFF{"é":1}', { encoding: "windows-1252" });
+  await expect(reading).rejects.toThrow("--encoding is windows-1252, but the input is UTF-8");
 });
 
 test(`checkJson agrees with JSON.parse (seed ${seed})`, () => {

@@ -2,9 +2,16 @@
 
 export { checkJson } from "../values/json-syntax.js";
 export { bufferOf, formatEntryLine, jsonBytes, type LineEntry } from "./entry-line.js";
-export { EntryReader, lastCompleteLine } from "./entry-reader.js";
-export { excerpt, InputError, type Position, positionText } from "./input-error.js";
+export type { EntryReader } from "./entry-reader.js";
+export {
+  excerpt,
+  InputError,
+  lastCompleteLine,
+  type Position,
+  positionText,
+} from "./input-error.js";
+export { KeyMemory } from "./key-memory.js";
 export { type DirectWrite, LiveCollections } from "./live-collections.js";
 export { MAX_RECORD_LENGTH } from "./record-limit.js";
-export { decodeBytes, type ImportEntry, type ImportOptions, JSON_FORMATS } from "./records.js";
+export { decodeBytes, IMPORT_FORMATS, type ImportEntry, type ImportOptions } from "./records.js";
 export { decodeText } from "./text.js";

@@ -25,3 +25,12 @@ export class InputError extends Error {
 export function excerpt(text: string): string {
   return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}…` : text);
 }
+
+/**
+ * Returns the last line that is completely read once the entry at this position has been read. An
+ * entry of a JSON array or object may share its line with the next entry, so that line does not
+ * count.
+ */
+export function lastCompleteLine({ line, item }: Position): number {
+  return item === undefined ? line : line - 1;
+}

@@ -44,6 +44,7 @@ export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordD
   const json = new JsonScanner(withoutLoneReturns(text), decoder.limit);
   if ((await json.peek()) === "") return;
   const layout = await layoutOf(json, decoder);
+  if (layout === "records") checkDecodingIsMeant(decoder);
   // Files of the same layout may be concatenated.
   while ((await json.peek()) !== "") {
     const { line } = json;
@@ -59,6 +60,21 @@ export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordD
     else if (layout === "etcd") yield* etcdEntries(json, decoder);
     else yield* objectEntries(json, decoder);
   }
+}
+
+/**
+ * Scripts pass the same flags to `export` and `import`, but the strings of an export are text, and
+ * some text is valid hex or base64. So JSON lines are decoded only if their format or fields are named.
+ */
+function checkDecodingIsMeant({ options, selectsFields }: RecordDecoder): void {
+  const encoding = [options.keyEncoding, options.valueEncoding].find(
+    (one) => one && one !== "utf8",
+  );
+  if (encoding === undefined || options.format !== undefined || selectsFields) return;
+  throw new InputError(
+    `the strings of JSON lines could be text or ${encoding}; omit the ${encoding} option if the ` +
+      "file is an export or dump, or add --format jsonl to decode them",
+  );
 }
 
 async function layoutOf(json: JsonScanner, decoder: RecordDecoder): Promise<Layout> {

@@ -5,7 +5,7 @@ import { excerpt, InputError, type Position, positionText } from "./input-error.
 import { compact, partsOf, unquote } from "./json-scanner.js";
 import { MAX_FIELDS, RecordLimit } from "./record-limit.js";
 
-export const JSON_FORMATS = [
+export const IMPORT_FORMATS = [
   "json",
   "jsonl",
   "ndjson",
@@ -13,8 +13,10 @@ export const JSON_FORMATS = [
   "object",
   "etcd",
   "consul",
+  "csv",
+  "tsv",
 ] as const;
-export type ImportFormat = (typeof JSON_FORMATS)[number] | "csv" | "tsv";
+export type ImportFormat = (typeof IMPORT_FORMATS)[number];
 export type ByteEncoding = "utf8" | "hex" | "base64";
 
 export interface ImportOptions {
@@ -44,8 +46,6 @@ export interface ImportOptions {
    * they are not reported as duplicate keys.
    */
   readonly handlesSiblings?: boolean | undefined;
-  /** Decodes strings that are all valid in their encoding, even if the input could be an export. */
-  readonly prefersDecoding?: boolean | undefined;
   /** The target's limit, so that a record far above it is refused before it is read whole. */
   readonly maxValueBytes?: (() => Promise<number>) | undefined;
 }
@@ -120,8 +120,6 @@ export class RecordDecoder {
   origin: "etcd" | "consul" | undefined;
   /** Appended to errors about fields, if the input could have another format. */
   formatAdvice = "";
-  /** Set for an export, whose strings are text whatever the options say. */
-  hasTextStrings = false;
   readonly #warnings = new Map<string, { readonly first: Position | undefined; count: number }>();
   #isFirst = true;
 
@@ -165,8 +163,7 @@ export class RecordDecoder {
       for (let index = 0; index < parts.length; index += 2) {
         fields.push([unquote(parts[index] ?? ""), parts[index + 1] ?? ""]);
       }
-      // In a batch, as in `JSON.parse`, the last of several members with one name counts.
-      return this.fromFields(this.options.isBatch ? [...new Map(fields)] : fields, at);
+      return this.fromFields(fields, at);
     }
     const parts = json[0] === "[" ? partsOf(json, 3) : [];
     if (parts.length !== 2 || at.item === undefined || this.selectsFields || this.origin) {
@@ -279,7 +276,7 @@ export class RecordDecoder {
       throw new InputError(`${name} is missing; ${FIELD_ADVICE}${this.formatAdvice}`, at);
     }
     if (json[0] !== "{") return this.#bytes(json, role, at);
-    const [name, text, more] = partsOf(this.options.isBatch ? withOneTag(json) : json, 3);
+    const [name, text, more] = partsOf(json, 3);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
     if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
     const wrapped = role === "key" ? extendedJsonKey(json) : undefined;
@@ -292,11 +289,8 @@ export class RecordDecoder {
   #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Buffer {
     const { keyEncoding, valueEncoding } = this.options;
     const given = role === "key" ? keyEncoding : valueEncoding;
-    const encoding = tag ?? (this.hasTextStrings ? undefined : given) ?? "utf8";
+    const encoding = tag ?? given ?? "utf8";
     const isString = json[0] === '"';
-    if (tag === undefined && encoding !== (given ?? "utf8")) {
-      this.warn("the input is an export, so its strings are text and are not decoded");
-    }
     if (!isString && (encoding !== "utf8" || (role === "key" && !/^[\d-]/.test(json)))) {
       const expected = encoding === "utf8" ? "a string or a number" : `a ${encoding} string`;
       throw new InputError(`the ${role} must be ${expected}, not ${json.slice(0, 40)}`, at);
@@ -312,12 +306,6 @@ export class RecordDecoder {
       : "";
     throw new InputError(`the ${role} ${excerpt(text)} ${fault}${why}`, at);
   }
-}
-
-/** Keeps the last member of an object whose first name is repeated, as in `{"hex":…,"hex":…}`. */
-function withOneTag(json: string): string {
-  const [first, , second] = partsOf(json, 3);
-  return first === second ? JSON.stringify(JSON.parse(json)) : json;
 }
 
 /** A batch takes `type` for the operation, whereas an import skips such a column. */
@@ -340,14 +328,6 @@ function operationType(
   };
   if (type !== "put" && type !== "delete") {
     throw refusal(`"type" must be "put" or "delete", not ${json.slice(0, 40)}`);
-  }
-  // As in `txn`, the key of an operation is never a number.
-  const key = fields.get(keyName) ?? '""';
-  if (!/^["{]/.test(key)) {
-    throw new InputError('"key" must be a string, {"base64":"…"} or {"hex":"…"}', at);
-  }
-  if (key[0] === '"' && /\p{Surrogate}/u.test(unquote(key))) {
-    throw new InputError('"key" has an unpaired surrogate', at);
   }
   if (type === "put") return type;
   const [stray] = list.find(([name]) => !["type", keyName].includes(normalizeName(name))) ?? [];

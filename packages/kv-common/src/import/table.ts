@@ -207,9 +207,6 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
       if (name === keyName && cell !== cell.trim()) {
         decoder.warn("the key begins or ends with white space, which is kept", { line });
       }
-      if (name === keyName && /^((grand )?totals?|sum):?$/i.test(cell)) {
-        decoder.warn("the row looks like a total, but is imported as a key", { line });
-      }
       if (layout.dialect.delimiter === "\t" && /\\[\\tnrxN]/.test(cell)) {
         decoder.warn("backslash escapes are stored as they are written", { line });
       }

@@ -4,6 +4,7 @@ import { pipeline } from "node:stream";
 import { TextDecoder } from "node:util";
 import { createGunzip } from "node:zlib";
 import { posixCode, reasonOf } from "@titan/platform";
+import { getBOMEncoding } from "@titan/platform/text";
 import { attempt } from "../values/value-parts.js";
 import { excerpt, InputError } from "./input-error.js";
 
@@ -24,6 +25,9 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
   [/^425a683[1-9]/, "compressed with bzip2; decompress it first"],
   [/^1f8b/, "compressed twice; decompress it first"],
 ];
+
+/** Such a beginning is valid UTF-8, but would give keys with a NUL byte beside each character. */
+const ALTERNATING_NULS = /^(..00..00|00..00..)/;
 
 /** Reads until `isEnough` accepts a chunk. Returns those chunks, and the stream from its start. */
 export async function peek<Chunk>(
@@ -63,18 +67,23 @@ async function* gunzip(source: Bytes): AsyncGenerator<Uint8Array> {
   }
 }
 
+/** @param signature the first bytes of the input, in hexadecimal */
 function encodingOf(signature: string, label: string | undefined): string {
   const unsupported = UNSUPPORTED.find(([pattern]) => pattern.test(signature));
   if (unsupported !== undefined) throw new InputError(`the input is ${unsupported[1]}`);
-  let found: string | undefined;
-  if (signature.startsWith("efbbbf")) found = "utf-8";
-  else if (/^(fffe|((?!00)..00){2})/.test(signature)) found = "utf-16le";
-  else if (/^(feff|(00(?!00)..){2})/.test(signature)) found = "utf-16be";
-  if (label === undefined) return found ?? "utf-8";
-  if (/^utf-?16$/i.test(label) && found?.startsWith("utf-16")) return found;
-  const named = resolveEncoding(label);
-  if (found === undefined || found === named) return named;
-  throw new InputError(`--encoding is ${label}, but the input is ${found.toUpperCase()}`);
+  const marked = getBOMEncoding(Buffer.from(signature, "hex"));
+  const named = label === undefined ? (marked ?? "utf-8") : resolveEncoding(label);
+  const isUtf16 = named.startsWith("utf-16");
+  if (marked === null) {
+    if (isUtf16 || !ALTERNATING_NULS.test(signature)) return named;
+    throw new InputError(
+      "the input has NUL bytes; if it is UTF-16 without a byte order mark, save it as UTF-8, or " +
+        "import it with --encoding utf-16le or utf-16be",
+    );
+  }
+  // The label "utf-16" leaves the byte order to the mark.
+  if (marked === named || (isUtf16 && marked !== "utf-8")) return marked;
+  throw new InputError(`--encoding is ${label}, but the input is ${marked.toUpperCase()}`);
 }
 
 /** The standard name of a character encoding. @throws InputError */
@@ -116,7 +125,7 @@ function validPrefix(decoder: TextDecoder, bytes: Uint8Array): string {
 
 /**
  * Yields the text of `source`. Invalid bytes are never replaced: they fail after the text before them.
- * @param label the character encoding; by default UTF-8 or UTF-16, by the first bytes
+ * @param label the character encoding; by default UTF-8, or what a byte order mark names
  * @throws InputError
  */
 export async function* decodeText(source: Bytes, label?: string): AsyncGenerator<string> {

@@ -1,8 +1,9 @@
 /** Reads `--root-token-file` and `--join-token-file`. */
 
 import { existingPart, reasonOf } from "@titan/platform";
+import { decodeText } from "@titan/platform/text";
 import { NodeError } from "../../model/node-error.js";
-import { decodeText, readSettingsFile } from "../../model/settings/text-file.js";
+import { HAS_NUL_BYTES, readSettingsFile } from "../../model/settings/text-file.js";
 
 /** @throws NodeError `NODE_CONFIG_INVALID`, which never quotes the token */
 export async function readTokenFile(
@@ -29,6 +30,7 @@ export async function readTokenFile(
 
 function problemOf(text: string): string {
   if (text === "") return "it is empty";
+  if (text.includes("\0")) return HAS_NUL_BYTES;
   if (/[^\t\n\r -~]/.test(text)) return "it contains binary data or non-ASCII characters";
   const lines = text.split(/[\r\n]+/).length;
   if (lines > 1) return `it has ${lines} lines`;

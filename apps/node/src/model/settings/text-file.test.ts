@@ -15,7 +15,7 @@ function saved(content: string | Buffer): string {
 }
 
 test("a token file may be big-endian UTF-16, and a token in place of a path is not shown", async () => {
-  const path = saved(Buffer.from(`${SECRET}\r\n`, "utf16le").swap16());
+  const path = saved(Buffer.from(`\uFEFF${SECRET}\r\n`, "utf16le").swap16());
   expect(await readTokenFile("--flag", path)).toBe(SECRET);
   await expect(readTokenFile("--flag", SECRET)).rejects.toThrow(
     /\(hidden\).*not the token itself$/,
@@ -26,6 +26,7 @@ test("a token file may be big-endian UTF-16, and a token in place of a path is n
 
 test.each([
   ["binary data", Buffer.alloc(32, 0x90)],
+  ["UTF-16 without a byte order mark", Buffer.from(SECRET, "utf16le")],
   ["quotes", `"${SECRET}" \r\n`],
   ["name or prefix", `KEY=${SECRET}`],
   ["32 hexadecimal digits", SECRET.slice(32)],

@@ -3,8 +3,12 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import { posixCode, reasonWithoutPath } from "@titan/platform";
+import { decodeText, getBOMEncoding } from "@titan/platform/text";
 
 const MAX_FILE_BYTES = 1024 * 1024;
+
+export const HAS_NUL_BYTES =
+  "it contains NUL bytes (binary data, UTF-32, or UTF-16 without a byte order mark)";
 
 /**
  * Reads a file or pipe of at most 1 MiB.
@@ -42,28 +46,15 @@ function explainReadError(error: unknown, path: string): string {
   return `ENOENT: no such file${isAbsolute(path) ? "" : ` (the working directory is ${resolve()})`}`;
 }
 
-/** Without a byte order mark, UTF-16 is recognized by its first character, which is ASCII. */
-function encodingOf([first, second]: Uint8Array): string {
-  if ((first === 0xff && second === 0xfe) || second === 0) return "UTF-16LE";
-  return (first === 0xfe && second === 0xff) || first === 0 ? "UTF-16BE" : "UTF-8";
-}
-
-/** Decodes UTF-8 or UTF-16. Invalid bytes become U+FFFD. */
-export function decodeText(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
-}
-
-/** Decodes UTF-8 or UTF-16. @throws Error that names the first line with invalid bytes */
+/** @throws Error that says why the file is not text, and names the first line with invalid bytes */
 export function decodeValidText(bytes: Uint8Array): string {
   const text = decodeText(bytes);
-  if (text.includes("\0")) {
-    throw new Error("it contains NUL bytes (binary, compressed or UTF-32); save it as UTF-8 text");
-  }
-  const encoding = encodingOf(bytes);
+  if (text.includes("\0")) throw new Error(`${HAS_NUL_BYTES}; save it as UTF-8 text`);
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return decodeText(bytes, { fatal: true });
   } catch (cause) {
     const line = text.slice(0, text.indexOf("\uFFFD")).split(/\r\n?|\n/).length;
+    const encoding = getBOMEncoding(bytes)?.toUpperCase() ?? "UTF-8";
     throw new Error(`line ${line} is not valid ${encoding}; save the file as UTF-8`, { cause });
   }
 }

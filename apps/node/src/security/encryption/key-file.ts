@@ -7,10 +7,11 @@ import {
   reasonOf,
   replaceFile,
 } from "@titan/platform";
+import { decodeText } from "@titan/platform/text";
 import { z } from "zod";
 import { decodeJson } from "../../model/json.js";
 import { NodeError } from "../../model/node-error.js";
-import { decodeText, readSettingsFile } from "../../model/settings/text-file.js";
+import { HAS_NUL_BYTES, readSettingsFile } from "../../model/settings/text-file.js";
 import { DataKeys } from "./data-keys.js";
 
 const MAX_FILE_BYTES = 16 * 1024;
@@ -50,6 +51,7 @@ function decodeKey(text: string): Buffer | undefined {
 }
 
 function problemOf(line: string): string {
+  if (line.includes("\0")) return HAS_NUL_BYTES;
   if (/[^\t -~]/.test(line)) return "it contains binary data or non-ASCII characters";
   if (line.startsWith("-----BEGIN")) return "it is a PEM file";
   if (/["']/.test(line)) return "it contains quotes";

@@ -10,10 +10,10 @@ import {
 } from "node:tls";
 import { existingPart, reasonOf, reasonWithoutPath } from "@titan/platform";
 import {
-  decodeText,
   type Pem,
   parseCertificates,
   parseKeyPair,
+  pemText,
   TLS_PROTOCOL,
   trustOptions,
 } from "@titan/platform/tls";
@@ -132,7 +132,7 @@ function quoted(name = ""): string {
 async function read(flag: string, path: string, { readFile }: CertificatePorts): Promise<Pem> {
   const source = `${flag} ${path}`;
   try {
-    return { source, text: decodeText(await readFile(path)) };
+    return { source, text: pemText(await readFile(path)) };
   } catch (error) {
     // A certificate's file may hold its private key too.
     const shown = flag === "--tls-ca-file" ? path : existingPart(path);

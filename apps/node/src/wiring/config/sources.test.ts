@@ -118,9 +118,14 @@ test.each<[string, Input]>([
 
 const SAMPLE = '{ // note\r\n"dataDir":"/é", "replaceAfter":"1d1.5h", "cacheBytes":"1.5Gi",}';
 
-test.each(["", "\uFEFF"])("UTF-8 and UTF-16 are read, with the prefix %j", (mark) => {
-  const utf16 = (): Buffer => Buffer.from(mark + SAMPLE, "utf16le");
-  for (const file of [mark + SAMPLE, utf16(), utf16().swap16()]) {
+test("UTF-16 without a byte order mark is refused", () => {
+  const file = Buffer.from(SAMPLE.replace("é", "e"), "utf16le");
+  expect(() => load({ file })).toThrow("UTF-16 without a byte order mark); save it as UTF-8");
+});
+
+test("UTF-8 is read, and so is UTF-16 with a byte order mark", () => {
+  const utf16 = (): Buffer => Buffer.from(`\uFEFF${SAMPLE}`, "utf16le");
+  for (const file of [SAMPLE, `\uFEFF${SAMPLE}`, utf16(), utf16().swap16()]) {
     const expected = { dataDir: "/é", replaceAfter: 91_800_000, cacheBytes: 1_610_612_736 };
     expect(load({ file }).settings).toMatchObject(expected);
   }
