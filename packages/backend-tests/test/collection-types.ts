@@ -137,6 +137,10 @@ export async function refused(db: TitanClient, zurich: z.input<typeof City>): Pr
   await cities.by.size.list({ prefix: ["CH"], startsWith: "1" });
   // @ts-expect-error the prefix has too many values
   await cities.by.slug.list({ prefix: ["a", "b"] });
+  // @ts-expect-error a client is no transaction
+  cities.in(db);
+  // @ts-expect-error a transaction is no store
+  await db.transaction((tx) => openCollection(tx, "a", { key: "id" }));
   // @ts-expect-error fields are missing
   await cities.put({ id: 1 });
 }

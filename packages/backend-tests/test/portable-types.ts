@@ -74,32 +74,32 @@ export function countAll(db: TitanStore<User>): Promise<number> {
   return db.view(bytes).count({ prefix: "users/", limit: 10 });
 }
 
-type Released = KeyValueStore<User>;
+type Store = KeyValueStore<User>;
 
-/** A user's own store, with exactly the members that the interface had in release 0.3.0. */
+/** A user's own store, which a further member of the interface would break. */
 export declare class OwnStore implements KeyValueStore<User>, OfStore<User>, OfFetch<User> {
-  get: Released["get"];
-  getEntry: Released["getEntry"];
-  getMany: Released["getMany"];
-  has: Released["has"];
-  put: Released["put"];
-  putMany: Released["putMany"];
-  delete: Released["delete"];
-  batch: Released["batch"];
-  cas: Released["cas"];
-  txn: Released["txn"];
-  transaction: Released["transaction"];
-  update: Released["update"];
-  increment: Released["increment"];
-  expire: Released["expire"];
-  persist: Released["persist"];
-  take: Released["take"];
-  deleteRange: Released["deleteRange"];
-  entries: Released["entries"];
-  keys: Released["keys"];
-  values: Released["values"];
-  watch: Released["watch"];
-  close: Released["close"];
-  view: Released["view"];
+  get: Store["get"];
+  getEntry: Store["getEntry"];
+  getMany: Store["getMany"];
+  has: Store["has"];
+  put: Store["put"];
+  putMany: Store["putMany"];
+  delete: Store["delete"];
+  batch: Store["batch"];
+  cas: Store["cas"];
+  txn: Store["txn"];
+  transaction: Store["transaction"];
+  update: Store["update"];
+  increment: Store["increment"];
+  expire: Store["expire"];
+  persist: Store["persist"];
+  take: Store["take"];
+  deleteRange: Store["deleteRange"];
+  entries: Store["entries"];
+  keys: Store["keys"];
+  values: Store["values"];
+  watch: Store["watch"];
+  close: Store["close"];
+  view: Store["view"];
   [Symbol.asyncDispose](): Promise<void>;
 }

@@ -1,10 +1,10 @@
 /** Seeded random calls of `TitanStore`, some of them with one wrong argument. */
 import { createHash } from "node:crypto";
-import { type ActiveTransaction, encodeKey, keyPrefix, REMOVE } from "@titan/client";
+import { encodeKey, keyPrefix, REMOVE, type Transaction } from "@titan/client";
 import type { Db } from "./backends.js";
 
 type Method = Exclude<keyof Db, "view" | "close" | symbol>;
-type Step = (tx: ActiveTransaction<unknown>) => unknown;
+type Step = (tx: Transaction<unknown>) => unknown;
 
 export interface Call {
   readonly values: "json" | "string";

@@ -1,6 +1,5 @@
 export {
   type ActiveTransaction,
-  type ActiveTransactionCallback,
   bytesValues,
   type Change,
   // Programs may rely on the members of this union, so it has no serializers.

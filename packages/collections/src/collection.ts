@@ -1,5 +1,5 @@
 /** Assembles the methods of an open collection. */
-import { CALL_OPTIONS, type CallOptions } from "@titan/kv-common";
+import { CALL_OPTIONS, type CallOptions, type Transaction } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { indexFields } from "./format/layout.js";
 import { awaitsMigration } from "./format/migration-states.js";
@@ -55,7 +55,8 @@ export function createCollection(context: Context): Collection<unknown> {
       if (typeof tx?.view !== "function" || !("attempt" in tx)) {
         throw new TypeError("in() requires the argument of a transaction's callback");
       }
-      const scope = transactionScope(context, tx, tx.view({ values: "string" }), isDeleting);
+      const view = (tx as Transaction<unknown>).view({ values: "string" });
+      const scope = transactionScope(context, tx, view, isDeleting);
       return records(scope, new RecordWriter(context, scope));
     },
     watch: (options) => watchRecords(context, options),

@@ -1,4 +1,4 @@
-import { classifyError, isStandardSchema, type Key, type KeyValueStore } from "@titan/kv-common";
+import { classifyError, isStandardSchema, type KeyValueStore } from "@titan/kv-common";
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
 import { createCollection } from "./collection.js";
 import { checkCondition, fieldsReadBy, toStoredCondition } from "./format/conditions.js";
@@ -13,6 +13,7 @@ import type {
   CheckedIndexes,
   Collection,
   CollectionOptions,
+  Database,
   GenericOptions,
   IndexOptions,
   LooseIndexes,
@@ -28,7 +29,6 @@ import { KeyLimit } from "./records/context/key-limit.js";
 import { seenDefaults } from "./records/context/varying-defaults.js";
 
 export type NoIndexes = { readonly [Name in never]: never };
-export type Database = Pick<KeyValueStore<unknown, Key, never>, "view">;
 type AnyOptions = {
   readonly [Name in keyof CollectionOptions<unknown, unknown, string, unknown>]?: unknown;
 };
@@ -139,7 +139,7 @@ export async function openCollection(
     signal,
   } = options;
   const migrations = parseMigrations(given);
-  const store = db.view({ values: "string", keys: "string" });
+  const store = (db as KeyValueStore<unknown>).view({ values: "string", keys: "string" });
   const layout = new Layout(name, key);
   const paths = pathsAlong(indexes.flatMap(fieldsReadBy));
   const definitions = new DefinitionParser(layout, migrations);

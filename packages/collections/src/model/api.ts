@@ -2,18 +2,20 @@
  * The public types. Records are read as `T` and written as `W`. `K` is the path of the primary key,
  * and `I` has the definitions of the indexes.
  */
-import type {
-  CallOptions,
-  Change,
-  Key,
-  StandardSchema,
-  Transaction,
-  TransactionOptions,
-  Watch,
-  WatchOptions,
-  WatchPosition,
-} from "@titan/kv-common";
+import type { CallOptions, Change, StandardSchema, Watch, WatchPosition } from "@titan/kv-common";
 import type { At, FieldPath, FieldValue, KeyPath, KeyValue, Leaf, Scalar } from "./field-types.js";
+
+/** A store, shared store or client, with any type of keys and values. */
+export interface Database {
+  view(options: { readonly values: "string"; readonly keys: "string" }): {
+    readonly transaction: unknown;
+  };
+}
+
+/** The argument of a transaction's callback, with any type of keys and values. */
+export interface AnyTransaction {
+  view(options: { readonly values: "string" }): { readonly attempt: number };
+}
 
 export interface IndexOptions<Path = string> {
   /**
@@ -57,8 +59,10 @@ export type CheckedIndexes<T, I> = {
     >;
 };
 
-/** `independent` allows a call within the function of an `update` or transaction, but outside it. */
-export type RecordOptions = Pick<TransactionOptions, "timeoutMs" | "signal" | "independent">;
+export interface RecordOptions extends CallOptions {
+  /** Allows a call within the function of an `update` or transaction, but outside it. @default false */
+  readonly independent?: boolean | undefined;
+}
 
 /** Turns a stored record, as JSON data, into its next form. It may be called more than once. */
 // biome-ignore lint/suspicious/noExplicitAny: the program no longer has the types of earlier records
@@ -208,6 +212,13 @@ export interface Index<T, Values> {
    * @example const deleted = await cities.by.size.deleteMany({ prefix: ["CH"], lt: 1000 });
    */
   deleteMany(query: Query<Values, T, string | null>): Promise<number>;
+  /**
+   * Yields the page that `list` gives, and a new one whenever it changes, also after outages and
+   * deploys. A slow reader skips pages. Once writes stop, the last page is current.
+   * @throws TypeError if it is called on `in(tx)`
+   * @example for await (const { items } of cities.by.size.live({ prefix: ["CH"] })) console.log(items);
+   */
+  live(query?: LiveQuery<Values>): LiveView<T>;
 }
 
 export interface UniqueIndex<T, Values> extends Index<T, Values> {
@@ -239,17 +250,6 @@ export interface LiveView<T> extends AsyncIterableIterator<Page<T>>, AsyncDispos
   return(): Promise<IteratorResult<Page<T>, undefined>>;
 }
 
-/** This is not part of `Index`, so that programs which implement that interface need no `live`. */
-export interface Live<T, Values> {
-  /**
-   * Yields the page that `list` gives, and a new one whenever it changes, also after outages and
-   * deploys. A slow reader skips pages. Once writes stop, the last page is current.
-   * @throws TypeError if it is called on `in(tx)`
-   * @example for await (const { items } of cities.by.size.live({ prefix: ["CH"] })) console.log(items);
-   */
-  live(query?: LiveQuery<Values>): LiveView<T>;
-}
-
 export type ValuesOf<T, W, Paths, Options> = {
   -readonly [At in keyof Paths]:
     | FieldValue<T, W, Paths[At]>
@@ -259,8 +259,8 @@ export type ValuesOf<T, W, Paths, Options> = {
 export type Indexes<T, W, I> = {
   readonly [Name in keyof I]: I[Name] extends { readonly fields: infer Paths }
     ? I[Name] extends { readonly unique: true }
-      ? UniqueIndex<T, ValuesOf<T, W, Paths, I[Name]>> & Live<T, ValuesOf<T, W, Paths, I[Name]>>
-      : Index<T, ValuesOf<T, W, Paths, I[Name]>> & Live<T, ValuesOf<T, W, Paths, I[Name]>>
+      ? UniqueIndex<T, ValuesOf<T, W, Paths, I[Name]>>
+      : Index<T, ValuesOf<T, W, Paths, I[Name]>>
     : never;
 };
 
@@ -268,9 +268,7 @@ export type Indexes<T, W, I> = {
  * Reads and writes records. `list`, `iterate`, `count` and `deleteMany` go by primary key. Within a transaction,
  * its `timeoutMs` and `signal` apply instead of those of the call.
  */
-export interface Records<T, W = T, K = string, I = unknown>
-  extends Index<T, [KeyValue<T, K>]>,
-    Live<T, [KeyValue<T, K>]> {
+export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [KeyValue<T, K>]> {
   /** The indexes that this program declared. */
   readonly by: Indexes<T, W, I>;
   /** @example const city = await cities.get(7); */
@@ -344,11 +342,17 @@ export type Patch<T> = {
   readonly [Name in keyof T]?: T[Name] | (undefined extends T[Name] ? undefined : never);
 };
 
-export interface CollectionWatchOptions<Id>
-  extends Pick<
-    WatchOptions,
-    "initial" | "from" | "progressIntervalMs" | "giveUpAfterMs" | "timeoutMs" | "signal"
-  > {
+export interface CollectionWatchOptions<Id> extends CallOptions {
+  /** Begins with the stored records, as `put` events. The first `progress` follows. @default false */
+  readonly initial?: boolean | undefined;
+  /** Resumes after an earlier watch's position. Only a cluster keeps a history. @default now */
+  readonly from?: WatchPosition | undefined;
+  /** The most milliseconds between `progress` events when idle; at least 100. @default 5_000 */
+  readonly progressIntervalMs?: number | undefined;
+  /** On a client, the watch fails if no node answers for this many milliseconds. @default 60_000 */
+  readonly giveUpAfterMs?: number | undefined;
+  /** The deadline for the watch to begin. It does not limit how long the watch runs. */
+  readonly timeoutMs?: number | undefined;
   /** Watches only the record with this primary key. */
   readonly key?: Id | undefined;
   /** Receives the error of each record that cannot be read. @default the watch ends with it */
@@ -399,7 +403,7 @@ export interface Collection<T, W = NoInfer<T>, K = string, I = unknown>
    * The collection within a transaction of its store or client. Await every call, including writes.
    * @example await db.transaction((tx) => cities.in(tx).delete(7));
    */
-  in(tx: Pick<Transaction<unknown, Key, never>, "view">): Records<T, W, K, I>;
+  in(tx: AnyTransaction): Records<T, W, K, I>;
   /**
    * Yields the changes of records, in order for each record.
    * @example for await (const event of cities.watch({ initial: true })) console.log(event.type);

@@ -2,10 +2,7 @@
  * The public types of queues. They use only what the main entry point exports, so that its declarations
  * stay in one file.
  */
-import type { openCollection, RecordOptions, StandardSchema } from "../index.js";
-
-export type AnyTransaction = Parameters<Awaited<ReturnType<typeof openCollection>>["in"]>[0];
-export type CallOptions = Omit<RecordOptions, "independent">;
+import type { AnyTransaction, CallOptions, RecordOptions, StandardSchema } from "../index.js";
 
 /** `timeoutMs` and `signal` apply only to the opening. */
 export interface QueueOptions<T = unknown, W = T> extends CallOptions {
@@ -131,9 +128,10 @@ export interface Queue<T = unknown, W = T> {
    */
   add(job: W | T, options?: AddOptions): Promise<string>;
 
-  /** Adds jobs that exist if and only if the transaction commits. */
+  /** Adds and cancels jobs if and only if the transaction commits. Await each call that has a key. */
   in(tx: AnyTransaction): {
-    add(job: W | T, options?: Pick<AddOptions, "delayMs">): Promise<string>;
+    add(job: W | T, options?: Pick<AddOptions, "delayMs" | "key" | "replace">): Promise<string>;
+    cancel(key: string): Promise<boolean>;
   };
 
   /**
@@ -150,24 +148,12 @@ export interface Queue<T = unknown, W = T> {
 
   /** Makes a dead letter due now, with all its attempts. Returns false if none has this ID. */
   retry(id: string, options?: RecordOptions): Promise<boolean>;
-}
 
-/** A {@link Queue} with the calls for its operator. */
-export interface StoredQueue<T = unknown, W = T> extends Queue<T, W> {
   /** Shows whether the workers keep up. It reads no values, and its time grows with the number of jobs. */
   stats(options?: CallOptions): Promise<QueueStats>;
 
   /** Deletes a dead letter. Returns false if none has this ID. */
   discard(id: string, options?: RecordOptions): Promise<boolean>;
-}
-
-/** What `openQueue` returns: a {@link StoredQueue} with the calls for keys and schedules. */
-export interface JobQueue<T = unknown, W = T> extends StoredQueue<T, W> {
-  /** Adds and cancels jobs if and only if the transaction commits. Await each call that has a key. */
-  in(tx: AnyTransaction): {
-    add(job: W | T, options?: Pick<AddOptions, "delayMs" | "key" | "replace">): Promise<string>;
-    cancel(key: string): Promise<boolean>;
-  };
 
   /**
    * Deletes the waiting job or the schedule that has this key. Returns false if there is none, as when
@@ -186,3 +172,9 @@ export interface JobQueue<T = unknown, W = T> extends StoredQueue<T, W> {
   /** Lists the schedules, in the order of their keys. */
   schedules(options?: CallOptions): AsyncIterableIterator<Schedule<T>>;
 }
+
+/** @deprecated Use {@link Queue}. */
+export type JobQueue<T = unknown, W = T> = Queue<T, W>;
+
+/** @deprecated Use {@link Queue}. */
+export type StoredQueue<T = unknown, W = T> = Queue<T, W>;

@@ -1,7 +1,5 @@
 export type {
   AddOptions,
-  AnyTransaction,
-  CallOptions as QueueCallOptions,
   DeadLetter,
   JobContext,
   JobHandler,

@@ -1,8 +1,8 @@
-import { type CallOptions, classifyError } from "@titan/kv-common";
+import { type CallOptions, classifyError, type KeyValueStore } from "@titan/kv-common";
 import type { Database } from "../index.js";
 import { CollectionError } from "../model/errors.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
-import type { JobQueue, QueueOptions, StoredQueue } from "./api.js";
+import type { Queue, QueueOptions } from "./api.js";
 import { isolationOf } from "./isolation.js";
 import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
@@ -33,30 +33,19 @@ const EXISTING_QUEUE = Symbol.for("titan.existingQueue");
  * const mails = await openQueue<{ to: string }>(db, "mails");
  * await mails.add({ to: "ada@example.com" }, { delayMs: 60_000 });
  */
-export function openQueue<T = unknown, W = T>(
+export async function openQueue<T = unknown, W = T>(
   db: Database,
   name: string,
   options?: QueueOptions<T, W>,
-): Promise<JobQueue<T, W>>;
-// `ReturnType<typeof openQueue>` takes the last signature, and so keeps its released type.
-export function openQueue<T = unknown, W = T>(
-  db: Database,
-  name: string,
-  options?: QueueOptions<T, W>,
-): Promise<StoredQueue<T, W>>;
-export async function openQueue(
-  db: Database,
-  name: string,
-  options?: QueueOptions,
-): Promise<JobQueue> {
+): Promise<Queue<T, W>> {
   if (typeof db?.view !== "function" || "attempt" in db) {
     throw new TypeError("openQueue() requires an open store or a client as its first argument");
   }
   checkName(name);
   const settings = toSettings(options);
   const { schema, timeoutMs, signal } = options ?? {};
-  const store = db.view({ values: "bytes", keys: "bytes" });
-  const textStore = db.view({ values: "string", keys: "string" });
+  const store = (db as KeyValueStore<unknown>).view({ values: "bytes", keys: "bytes" });
+  const textStore = (db as KeyValueStore<unknown>).view({ values: "string", keys: "string" });
   const ports = portsOf(store);
   const keys = new QueueKeys(name, ports);
   const context: QueueContext = {
@@ -81,7 +70,7 @@ export async function openQueue(
     const message = `the queue ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${(cause as Error).message}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   }
-  return createQueue(context);
+  return createQueue(context) as Queue<T, W>;
 }
 
 /**

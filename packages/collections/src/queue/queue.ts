@@ -7,11 +7,12 @@ import {
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,
+  type Transaction,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { kindOf, wrongType } from "@titan/platform/portable-checks";
-import type { RecordOptions } from "../model/api.js";
-import type { AddOptions, AnyTransaction, JobQueue, ScheduleOptions } from "./api.js";
+import type { AnyTransaction, RecordOptions } from "../model/api.js";
+import type { AddOptions, Queue, ScheduleOptions } from "./api.js";
 import { parseTiming } from "./cron.js";
 import { listDeadLetters, removeDeadLetter } from "./dead-letters.js";
 import { addKeyedJob, type KeyUse, type NewJob, readKeyUse, removeKeyedJob } from "./keyed-jobs.js";
@@ -41,7 +42,7 @@ const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions> = {
 /** For each transaction of a caller, the latest unfinished call on each pointer or flag. */
 const callsOnKeys = new WeakMap<object, Map<string, Promise<unknown>>>();
 
-export function createQueue(context: QueueContext): JobQueue {
+export function createQueue(context: QueueContext): Queue {
   const checks = new WeakMap<object, Promise<void>>();
   return {
     name: context.name,
@@ -102,11 +103,11 @@ function inTransaction(
   context: QueueContext,
   given: AnyTransaction,
   checks: WeakMap<object, Promise<void>>,
-): ReturnType<JobQueue["in"]> {
+): ReturnType<Queue["in"]> {
   if (typeof given?.view !== "function" || !("attempt" in given)) {
     throw new TypeError("in() requires the argument of a transaction's callback");
   }
-  const tx = given.view({ values: "bytes" });
+  const tx = (given as Transaction<unknown>).view({ values: "bytes" });
   const check = (): Promise<void> | undefined => {
     if (!checks.has(given)) checks.set(given, checkWritable(context, tx));
     return checks.get(given);

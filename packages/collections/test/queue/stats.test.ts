@@ -1,6 +1,6 @@
 /** What an operator sees of a queue, and discarding its dead letters. */
-import { expect, expectTypeOf, test } from "vitest";
-import { openQueue, type Queue } from "../../src/queue/index.js";
+import { expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
 import { all, drain, gate, intercepted, manualStore, startWorker } from "./support.js";
 
 const fail = () => Promise.reject(new Error("failed"));
@@ -46,10 +46,4 @@ test("discard deletes one dead letter with its error, and never a job", async ()
   await expect(queue.discard(undefined as never)).rejects.toThrow("the ID");
   await expect(db.transaction(() => queue.discard(kept))).rejects.toThrow("independent");
   expect([await all(queue.deadLetters()), await db.count()]).toMatchObject([[{ id: kept }], 4]);
-});
-
-test("a custom implementation of the Queue type needs neither stats nor discard", () => {
-  expectTypeOf<keyof Queue>().toEqualTypeOf<
-    "name" | "add" | "in" | "work" | "count" | "deadLetters" | "retry"
-  >();
 });

@@ -3,7 +3,7 @@
 import type { Change, InputOf, UncheckedValues, ValueOf, ValuesOption } from "../values/values.js";
 import type * as kv from "./requests.js";
 import type { CallOptions, Key, KeyOr, KeysOption, StoredEntry } from "./requests.js";
-import type { ActiveTransaction, TransactionOptions } from "./transaction.js";
+import type { Transaction, TransactionOptions } from "./transaction.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch.js";
 
 /**
@@ -88,7 +88,7 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
    * @example await db.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""));
    */
   transaction<T>(
-    callback: (tx: ActiveTransaction<V, K, W>) => T | PromiseLike<T>,
+    callback: (tx: Transaction<V, K, W>) => T | PromiseLike<T>,
     options?: TransactionOptions,
   ): Promise<T>;
 

@@ -1,5 +1,3 @@
-/** Extends `KeyValueStore`, which is frozen, by the methods that were added after it. */
-
 import type { InputOf, UncheckedValues, ValueOf, ValuesOption } from "../values/values.js";
 import type { KeyValueStore } from "./key-value-store.js";
 import type { Key, KeyOr, KeysOption, ScanOptions } from "./requests.js";

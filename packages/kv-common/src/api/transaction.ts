@@ -47,6 +47,8 @@ export interface Transaction<V = string, K extends Key = string, W = V> {
   /** 1 in the first run of the callback, 2 after one conflict, and so on. */
   readonly attempt: number;
   get(key: Key): Promise<V | undefined>;
+  /** As `get`, with the time that the key had left to live when the transaction first read it. */
+  getEntry(key: Key): Promise<TransactionEntry<V, K> | undefined>;
   getMany(keys: readonly Key[]): Promise<(V | undefined)[]>;
   /**
    * Reads a range, with the transaction's writes as of the first `next()`. Another caller's insert,
@@ -63,32 +65,8 @@ export interface Transaction<V = string, K extends Key = string, W = V> {
   view<T>(options: { readonly values: UncheckedValues<T> }): Transaction<T, K>;
 }
 
-/** What `transaction()` passes to its callback. Programs can implement the smaller `Transaction`. */
-export interface ActiveTransaction<V = string, K extends Key = string, W = V>
-  extends Transaction<V, K, W> {
-  /** As `get`, with the time that the key had left to live when the transaction first read it. */
-  getEntry(key: Key): Promise<TransactionEntry<V, K> | undefined>;
-  view<const O extends ValuesOption>(options: {
-    readonly values: O;
-  }): ActiveTransaction<ValueOf<O>, K, InputOf<O>>;
-  view<T>(options: { readonly values: UncheckedValues<T> }): ActiveTransaction<T, K>;
-}
-
-/**
- * The intersection makes TypeScript compare this parameter in both directions, so that a client
- * whose `transaction` takes a `TransactionCallback` is still a client.
- *
- * `Fake` is `never` for callers, who get an `ActiveTransaction`. Inside a fake `transaction` it is
- * a type parameter, and the fake may pass a plain `Transaction`.
- */
-export type ActiveTransactionCallback<
-  T,
-  V = string,
-  K extends Key = string,
-  W = V,
-  Fake extends "tx" = never,
-> = ((tx: ActiveTransaction<V, K, W> | { tx: Transaction<V, K, W> }[Fake]) => T | PromiseLike<T>) &
-  CallableFunction;
+/** @deprecated Use {@link Transaction}. */
+export type ActiveTransaction<V = string, K extends Key = string, W = V> = Transaction<V, K, W>;
 
 export type TransactionCallback<T, V = string, K extends Key = string, W = V> = (
   tx: Transaction<V, K, W>,

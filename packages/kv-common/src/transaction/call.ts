@@ -11,7 +11,7 @@
 
 import { type ChurnSet, counted, runCallback, type Settled } from "@titan/platform";
 import { classifyError } from "../api/errors.js";
-import type { ActiveTransactionCallback, Key } from "../api/transaction.js";
+import type { Key, TransactionCallback } from "../api/transaction.js";
 import {
   AFTER,
   type EarlierCalls,
@@ -134,7 +134,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.backend.limits;
   }
 
-  run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+  run<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
     this.#shared.running.add(this);
     const work = (): Promise<T> => this.#runAttempts(callback);
     const write = this.#write;
@@ -165,7 +165,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     else this.unblock();
   }
 
-  async #runAttempts<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+  async #runAttempts<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
     let settled: Settled<T>;
     let result: CommitResult;
     let failure: unknown;

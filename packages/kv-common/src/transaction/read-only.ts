@@ -2,7 +2,7 @@
 
 import { type ChurnSet, runCallback, type Settled, sleep } from "@titan/platform";
 import { classifyError } from "../api/errors.js";
-import type { ActiveTransactionCallback, Key } from "../api/transaction.js";
+import type { Key, TransactionCallback } from "../api/transaction.js";
 import { COLLECTION, ONLY_PREFIX, type RunOptions } from "../calls/collections-contract.js";
 import type { Admission } from "../scheduling/admission.js";
 import { AdmittedCall } from "./admitted-call.js";
@@ -58,12 +58,12 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     return this.#current?.isIdle === true ? "callback" : undefined;
   }
 
-  run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+  run<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
     this.#readers.running.add(this);
     return this.whenAdmitted(() => this.#runOnce(callback));
   }
 
-  async #runOnce<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+  async #runOnce<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
     let settled: Settled<T>;
     let failure: unknown;
     try {

@@ -14,7 +14,7 @@ import {
   isError,
   isInsideCallback,
 } from "@titan/platform";
-import type { ActiveTransactionCallback, Key, TransactionOptions } from "../api/transaction.js";
+import type { Key, TransactionCallback, TransactionOptions } from "../api/transaction.js";
 import { checkPositive, TRANSACTION_OPTIONS } from "../calls/call-options.js";
 import {
   COLLECTION,
@@ -98,7 +98,7 @@ export class TransactionRunner {
   run<T, V, K extends Key, W, Read extends KeyRead>(
     backend: TransactionBackend<Read>,
     coding: TransactionCoding<V, K, W>,
-    callback: ActiveTransactionCallback<T, V, K, W>,
+    callback: TransactionCallback<T, V, K, W>,
     options: RunOptions = {},
   ): Promise<T> {
     return this.#start("writes", backend, callback, options, (lane) =>
@@ -109,7 +109,7 @@ export class TransactionRunner {
   runReadOnly<T, V, K extends Key, W, Read extends KeyRead>(
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
-    callback: ActiveTransactionCallback<T, V, K, W>,
+    callback: TransactionCallback<T, V, K, W>,
     options: TransactionOptions = {},
   ): Promise<T> {
     return this.#start("reads", backend, callback, options, ({ line }) =>

@@ -7,7 +7,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { sleep } from "@titan/platform";
 import { ManualClock, SeededRandom } from "@titan/platform/testing";
 import {
-  type ActiveTransaction,
   COLLECTION,
   type KeyRead,
   LeaderTurns,
@@ -15,6 +14,7 @@ import {
   type RecordWrite,
   type RemoteTurn,
   TRANSACTION_SLOTS,
+  type Transaction,
   type TransactionBackend,
   type TransactionCall,
   type TransactionCoding,
@@ -153,7 +153,7 @@ export class World {
       made.startedMs ??= this.nowMs;
       made.hadOtherContext ||= this.#context.getStore() !== made;
     };
-    const callback = async (tx: ActiveTransaction<string, string, string>) => {
+    const callback = async (tx: Transaction<string, string, string>) => {
       noteStart();
       made.attempts = tx.attempt;
       await tx.getMany(keys);

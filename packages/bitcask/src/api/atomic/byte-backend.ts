@@ -1,9 +1,9 @@
 import type {
-  ActiveTransactionCallback,
   Change,
   ResolvedCodec,
   RunOptions,
   ScanAndFetch,
+  TransactionCallback,
   TransactionCoding,
 } from "@titan/kv-common";
 import type { Coding } from "../../model/coding.js";
@@ -43,9 +43,9 @@ export interface ByteBackend {
     change: Change<V, W>,
     options?: UpdateOptions,
   ): Promise<V | undefined>;
-  transaction<T, V, K extends Key, W, Fake extends "tx">(
+  transaction<T, V, K extends Key, W>(
     coding: TransactionCoding<V, K, W>,
-    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
+    callback: TransactionCallback<T, V, K, W>,
     limits: RunOptions,
     sync: SyncMode,
   ): Promise<T>;

@@ -1,10 +1,10 @@
 /** The public interface of the client. */
 
 import type {
-  ActiveTransactionCallback,
   Change,
   InputOf,
   KeyOr,
+  TransactionCallback,
   TransactionOptions,
   UncheckedValues,
   ValueOf,
@@ -161,8 +161,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put
    * @example await client.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""));
    */
-  transaction<T, Fake extends "tx" = never>(
-    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
+  transaction<T>(
+    callback: TransactionCallback<T, V, K, W>,
     options?: TransactionOptions,
   ): Promise<T>;
 

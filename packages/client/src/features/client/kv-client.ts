@@ -4,13 +4,13 @@
  */
 
 import {
-  type ActiveTransactionCallback,
   type Change,
   listEntries,
   ORIGIN,
   type Origin,
   offerScanAndFetch,
   resolveValues,
+  type TransactionCallback,
   type TransactionOptions,
   type ValuesOption,
   WATCH_OPTIONS,
@@ -263,10 +263,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return txn(this.shared, request, options);
   }
 
-  transaction<T>(
-    callback: ActiveTransactionCallback<T, V, K>,
-    options?: TransactionOptions,
-  ): Promise<T> {
+  transaction<T>(callback: TransactionCallback<T, V, K>, options?: TransactionOptions): Promise<T> {
     return this.shared.transactions.run(this.shared, callback, options);
   }
 

@@ -1,12 +1,12 @@
 /** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
 import {
-  type ActiveTransactionCallback,
   type FetchOptions,
   type FetchOutcome,
   type FetchRequest,
   resolveValues,
   spanOf,
   TRANSACTION_SLOTS,
+  type TransactionCallback,
   type TransactionCoding,
   type TransactionOptions,
   TransactionRunner,
@@ -66,7 +66,7 @@ export class Transactions {
 
   run<T, V, K extends Key>(
     { codec, keyspace }: { readonly codec: MessageCodec<V, K>; readonly keyspace: string },
-    callback: ActiveTransactionCallback<T, V, K>,
+    callback: TransactionCallback<T, V, K>,
     options: TransactionOptions | undefined,
   ): Promise<T> {
     const { caller } = this.#deps;

@@ -78,7 +78,9 @@ export function queryMethods(
   scope: Scope,
   writer: RecordWriter,
   target: QueryTarget,
-): Index<unknown, []> & { get(value: unknown, options?: RecordOptions): Promise<unknown> } {
+): Omit<Index<unknown, []>, "live"> & {
+  get(value: unknown, options?: RecordOptions): Promise<unknown>;
+} {
   const querying = { context, scope, target };
   const decode = (row: Row): unknown => decodeRow(context, row);
   const read = pageReader(context, scope, target);
