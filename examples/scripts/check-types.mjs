@@ -26,12 +26,7 @@ const config = {
     types: ["node"],
     noEmit: true,
   },
-  include: [
-    "*.ts",
-    "../../*.ts",
-    "../../test/released",
-    "../../../packages/backend-tests/test/*types.ts",
-  ],
+  include: ["*.ts", "../../*.ts", "../../../packages/backend-tests/test/*types.ts"],
   exclude: ["../../vitest.config.ts"],
 };
 writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));

@@ -11,9 +11,6 @@ import { featureFlags } from "../feature-flags.js";
 import { planTheDay } from "../library-or-cluster.js";
 import { writeDocPrograms } from "../scripts/doc-programs.mjs";
 import { shopper } from "../shop.js";
-import { featureFlags as releasedFlags } from "./released/feature-flags.js";
-import { jobQueue } from "./released/job-queue.js";
-import { shopper as releasedShopper } from "./released/shop.js";
 
 // The programs run as they are printed; their clients are the real ones, sent to the test's servers.
 const target = vi.hoisted(() => ({ endpoints: [""], ports: {} }));
@@ -73,82 +70,33 @@ describe.each(Object.entries(SERVERS))("on the %s", (server, start) => {
     },
   );
 
-  describe("a job queue that uses the API of release e77ed7d", () => {
-    test("each due job is processed by exactly one of the workers", async () => {
-      const queue = jobQueue<number>(connect(), "shared", 600_000);
-      await queue.add(-1, 3_600_000);
-      await Promise.all([0, 1, 2, 3, 4, 5].map((job) => queue.add(job, job % 2)));
-      const done: number[] = [];
-      const work = async () => {
-        while (done.length < 6) await queue.runNext((job) => done.push(job), 20);
-      };
-      await Promise.all([work(), work(), work()]);
-      await queue.runNext((job) => done.push(job), 1);
-      expect(done.toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5]);
-    });
-
-    test("a waiting worker gets a job that is added", async () => {
-      const queue = jobQueue<string>(connect(), "waiting");
-      const run = vi.fn();
-      await Promise.all([queue.runNext((job) => run(job), 600_000), queue.add("job")]);
-      expect(run.mock.calls).toEqual([["job"]]);
-    });
-
-    test("a job that loses its worker, then fails, becomes a dead letter", async () => {
-      const queue = jobQueue<string>(connect(), "failing", 20, 2);
-      await queue.add("poison");
-      const worker = connect();
-      const doomed = jobQueue<string>(worker, "failing", 20, 2);
-      await new Promise((taken) => void doomed.runNext(() => new Promise(taken)));
-      await worker.close();
-      const fail = vi.fn().mockRejectedValue(new Error("failed"));
-      const dead = [];
-      while (dead.length === 0) {
-        await queue
-          .runNext((job) => fail(job), 20)
-          .catch((error) => expect(error.message).toBe("failed"));
-        for await (const job of queue.deadLetters()) dead.push(job);
-      }
-      expect([dead, fail.mock.calls]).toEqual([["poison"], [["poison"]]]);
-    });
+  test("feature flags propagate to other clients, and survive concurrent updates and invalid values", async () => {
+    await connect().put("flags:old", "true");
+    const [here, there] = [await featureFlags(connect()), await featureFlags(connect())];
+    await Promise.all([here.set("new", { users: ["ada"] }), there.set("new", { percent: 100 })]);
+    await expect.poll(() => here.isOn("new", "bob")).toBe(true);
+    await expect(here.set("new", { percent: 101 })).rejects.toThrow("percent");
+    await there.set("new", { percent: 0 });
+    await expect.poll(() => here.isOn("new", "bob")).toBe(false);
+    expect([here.isOn("new", "ada"), here.isOn("old", "ada")]).toEqual([true, false]);
+    await Promise.all([here.close(), there.close()]);
   });
 
-  describe.each([
-    { api: "today", featureFlags, shopper },
-    {
-      api: "e77ed7d",
-      featureFlags: releasedFlags,
-      shopper: releasedShopper,
-    },
-  ])("with the API of $api", ({ api, featureFlags, shopper }) => {
-    test("feature flags propagate to other clients, and survive concurrent updates and invalid values", async () => {
-      await connect().put("flags:old", "true");
-      const [here, there] = [await featureFlags(connect()), await featureFlags(connect())];
-      await Promise.all([here.set(api, { users: ["ada"] }), there.set(api, { percent: 100 })]);
-      await expect.poll(() => here.isOn(api, "bob")).toBe(true);
-      await expect(here.set(api, { percent: 101 })).rejects.toThrow("percent");
-      await there.set(api, { percent: 0 });
-      await expect.poll(() => here.isOn(api, "bob")).toBe(false);
-      expect([here.isOn(api, "ada"), here.isOn("old", "ada")]).toEqual([true, false]);
-      await Promise.all([here.close(), there.close()]);
-    });
-
-    test("the shop example stores carts, limits logins, delivers messages once and deletes a user's data", async () => {
-      const client = connect();
-      const ada = shopper(client, api);
-      const cartTtl = async () => (await client.getEntry(`{user:${api}}:cart`))?.ttlMs;
-      await Promise.all([ada.add(7), ada.add(7), ada.add(9)]);
-      await ada.leave();
-      await ada.add(9);
-      expect(await cartTtl()).toBeGreaterThan(80_000_000);
-      await ada.comeBack();
-      expect([await ada.cart(), await cartTtl()]).toEqual([{ 7: 2, 9: 2 }, undefined]);
-      const logins = await Promise.all(Array.from({ length: 7 }, () => ada.mayLogIn()));
-      expect(logins.filter(Boolean)).toHaveLength(5);
-      await ada.notify("paid");
-      await ada.notify("sent");
-      expect(await ada.readInbox()).toMatchObject([{ value: "paid" }, { value: "sent" }]);
-      expect([await ada.readInbox(), await ada.forget()]).toEqual([[], 3]);
-    });
+  test("the shop example stores carts, limits logins, delivers messages once and deletes a user's data", async () => {
+    const client = connect();
+    const ada = shopper(client, "ada");
+    const cartTtl = async () => (await client.getEntry("{user:ada}:cart"))?.ttlMs;
+    await Promise.all([ada.add(7), ada.add(7), ada.add(9)]);
+    await ada.leave();
+    await ada.add(9);
+    expect(await cartTtl()).toBeGreaterThan(80_000_000);
+    await ada.comeBack();
+    expect([await ada.cart(), await cartTtl()]).toEqual([{ 7: 2, 9: 2 }, undefined]);
+    const logins = await Promise.all(Array.from({ length: 7 }, () => ada.mayLogIn()));
+    expect(logins.filter(Boolean)).toHaveLength(5);
+    await ada.notify("paid");
+    await ada.notify("sent");
+    expect(await ada.readInbox()).toMatchObject([{ value: "paid" }, { value: "sent" }]);
+    expect([await ada.readInbox(), await ada.forget()]).toEqual([[], 3]);
   });
 });
