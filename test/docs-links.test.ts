@@ -4,36 +4,17 @@ import { join, posix } from "node:path";
 import { expect, test } from "vitest";
 import { listFiles } from "../scripts/files.mjs";
 import { readProject } from "../scripts/project.mjs";
+import { anchorsIn, withoutCodeBlocks } from "./support/markdown-anchors.js";
 
 const ROOT = join(import.meta.dirname, "..");
 /** Published READMEs link by this address, because npm shows them outside the repository. */
 const OWN_ADDRESS = new RegExp(`^${readProject().url}/(?:blob|tree)/main(?=/)`);
-
-function withoutCodeBlocks(markdown: string): string {
-  return markdown.replaceAll(/^ *```.*?^ *```/gms, "");
-}
 
 /** The targets of inline links and of link definitions. */
 function linksIn(markdown: string): string[] {
   const prose = withoutCodeBlocks(markdown).replaceAll(/`[^`\n]*`/g, "");
   const links = prose.matchAll(/\]\(([^)\s]+)[^)]*\)|^\[[^\]^]+\]: +(\S+)/gm);
   return Array.from(links, ([, inline, defined]) => inline ?? defined ?? "");
-}
-
-/** The anchors that GitHub gives the headings. It numbers those that repeat. */
-function anchorsIn(markdown: string): Set<string> {
-  const anchors = new Set<string>();
-  for (const [, heading = ""] of withoutCodeBlocks(markdown).matchAll(/^#+ +(.*)$/gm)) {
-    const slug = heading
-      .replaceAll(/\]\([^)]*\)/g, "")
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
-      .replaceAll(" ", "-");
-    let anchor = slug;
-    for (let count = 1; anchors.has(anchor); count += 1) anchor = `${slug}-${count}`;
-    anchors.add(anchor);
-  }
-  return anchors;
 }
 
 function brokenLinks(files: readonly string[], read: (file: string) => string): string[] {

@@ -2,7 +2,7 @@
  * A folder in which README snippets run as a reader would run them: the built packages are installed
  * beside them, the commands are on the PATH, and a node serves on a port of its own.
  */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import {
   existsSync,
   mkdirSync,
@@ -20,6 +20,8 @@ export const ROOT = join(import.meta.dirname, "..", "..");
 
 /** The address that READMEs use; replaced by the node's real one. */
 const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
+/** The start of a client's options, if they fit on one line and leave the address to its default. */
+const WITHOUT_ADDRESS = /new TitanClient(<.*>)?\(\{(?!.*\b(endpoints|url)\b)(?=.*\}\))/g;
 const DOCUMENTED_API = /\b(127\.0\.0\.1|localhost):7460\b/g;
 /** The addresses that the READMEs' own programs listen on. Each is replaced by a free one. */
 const DOCUMENTED_PEERS = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
@@ -96,6 +98,7 @@ export class Workshop {
       (text, address, at) => text.replaceAll(address, this.#peers[at] ?? address),
       code,
     )
+      .replaceAll(WITHOUT_ADDRESS, `$& endpoints: ["${this.#endpoint}"],`)
       .replaceAll(DOCUMENTED_ENDPOINT, this.#endpoint)
       .replaceAll(DOCUMENTED_API, this.#api)
       .replaceAll("node_modules/.bin/", "");
@@ -103,7 +106,7 @@ export class Workshop {
 
   /** Runs a command in the folder; gives its standard output, throws when it fails. */
   run(command: string, args: readonly string[]): string {
-    return execFileSync(command, args, {
+    const { status, error, stdout, stderr } = spawnSync(command, args, {
       cwd: this.directory,
       encoding: "utf8",
       timeout: 240_000,
@@ -116,6 +119,9 @@ export class Workshop {
         TITAN_ENDPOINTS: this.#endpoint,
       },
     });
+    if (status === 0) return stdout;
+    // The compiler reports its errors on standard output.
+    throw new Error(`${command} failed:\n${stdout}${stderr}`, { cause: error });
   }
 
   async stop(): Promise<void> {

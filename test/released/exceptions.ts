@@ -1,0 +1,14 @@
+/** The examples of the last release's manual that this build breaks on purpose. */
+
+export interface Exception {
+  /** The page, and the line of the example's opening fence, in the release's commit. */
+  readonly place: string;
+  /** The anchor of the upgrade step's heading in docs/operate/upgrade.md. */
+  readonly step: string;
+  /** How the unchanged example fails. */
+  readonly error: RegExp;
+  /** The step, as replacements in the example's code and output. With them, it has to pass. */
+  readonly edits: readonly (readonly [before: string, after: string])[];
+}
+
+export const EXCEPTIONS: readonly Exception[] = [];
