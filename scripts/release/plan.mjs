@@ -97,11 +97,6 @@ function addChangesets(root, named) {
   }
 }
 
-/** Compares two versions without their prerelease parts. */
-function isBelow(one, other) {
-  return one.split("-")[0].localeCompare(other.split("-")[0], "en", { numeric: true }) < 0;
-}
-
 /**
  * Prepares the manifests and changesets for `changeset version`. The caller restores them if it throws.
  * @param {string} root
@@ -140,9 +135,12 @@ export async function prepareRelease(root) {
   }
   if (Object.keys(released).length === 0)
     throw new Error("nothing has changed since the last release");
+  // Imported late, because a fresh clone installs it first.
+  const { default: semver } = await import("semver");
   for (const { name, version } of before.map(({ manifest }) => manifest)) {
     const next = released[name] ?? last.get(name) ?? version;
-    if (isBelow(next, version)) {
+    // Without their prerelease parts, because 1.2.0-rc.0 may follow the unreleased 1.2.0.
+    if (semver.lt(semver.coerce(next), semver.coerce(version))) {
       throw new Error(
         `${name} would go down from ${version} to ${next}; add a changeset that raises it`,
       );
