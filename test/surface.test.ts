@@ -23,11 +23,13 @@ test("a listing has each export and public member, and declares a shared export 
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const files = {
     main: `
-      declare class Store$1 {
+      interface Base { close(): void }
+      interface Engine {}
+      declare class Store$1 implements Base {
         #private;
         private engine;
         /** @internal */
-        tune(): void;
+        tune(engine: Engine): void;
         /** Reads. */
         get(key: string): string;
       }
@@ -42,8 +44,10 @@ test("a listing has each export and public member, and declares a shared export 
   });
   expect(surfaceOf(entries, { namesOnly: false }).split("\n\n").slice(1)).toEqual([
     "// main",
-    "const LIMIT: number;\nexport { LIMIT as MAX };\nclass Store {\n  get(key: string): string;\n}",
+    "const LIMIT: number;\nexport { LIMIT as MAX };\nclass Store implements Base {\n  get(key: string): string;\n}",
     "// other",
-    "export { Ring };\nexport { Store };\n",
+    "export { Ring };\nexport { Store };",
+    "// Not exported",
+    "interface Base {\n  close(): void;\n}\n",
   ]);
 });
