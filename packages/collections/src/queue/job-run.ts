@@ -20,7 +20,6 @@ import {
   shorten,
 } from "./failures.js";
 import type { IsolatedRun } from "./isolation.js";
-import { LeaseSignal } from "./lease-signal.js";
 import type { Move } from "./moves.js";
 import { defaultTtlRefusal, type QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, type JobStatus, occurrenceOf, toBytes, toText } from "./queue-keys.js";
@@ -40,11 +39,6 @@ export interface RunOwner {
   report(error: unknown, job?: Omit<JobContext, "signal">): void;
 }
 
-/** What is known, at the moment that a handler returns, of whether its signal made it return. */
-interface Return {
-  readonly mayHaveStopped: boolean;
-}
-
 export class JobRun implements IsolatedRun {
   readonly id: string;
   readonly isolationMs: number;
@@ -55,7 +49,7 @@ export class JobRun implements IsolatedRun {
   readonly #plan: AttemptPlan;
   /** The job's status before this attempt. `reserve` keeps it in the key of an interrupted job. */
   readonly #interrupted: JobStatus;
-  readonly #lost = new LeaseSignal();
+  readonly #lost = new AbortController();
   #key: Key;
   /** What the first move deletes besides the job's key. Afterwards, they may be another job's. */
   #releases: readonly string[];
@@ -132,7 +126,7 @@ export class JobRun implements IsolatedRun {
 
   abort(reason: unknown): void {
     this.#context.isolation.stopWaitingFor(this);
-    if (!this.#hasHandled) this.#lost.fire(reason);
+    if (!this.#hasHandled) this.#lost.abort(reason);
   }
 
   /**
@@ -153,9 +147,9 @@ export class JobRun implements IsolatedRun {
 
     // Another worker has taken the job, and may have made it a dead letter.
     if (outcome.status === "fulfilled") {
-      // If the handler has only returned because of its signal, the dead letter is the last copy
-      // of an unfinished job.
-      if (outcome.value.mayHaveStopped) return;
+      // The handler may have returned only because of its signal. The dead letter is then the last
+      // copy of an unfinished job.
+      if (this.#lost.signal.aborted) return;
       await this.#repeat(() => recordLateSuccess(this.#context, this.id), isOversized);
     } else if (this.#attempt > backoffMs.length) {
       const error = describeFailure(outcome.reason);
@@ -164,7 +158,7 @@ export class JobRun implements IsolatedRun {
   }
 
   /** @returns false if the job's key was gone */
-  #storeOutcome(outcome: PromiseSettledResult<Return>): Promise<boolean> {
+  #storeOutcome(outcome: PromiseSettledResult<void>): Promise<boolean> {
     if (outcome.status === "fulfilled") return this.#move(() => []);
     const { interruptions, extras, pauseMs } = this.#plan;
     if (pauseMs === undefined) return this.#bury(describeFailure(outcome.reason), this.#attempt);
@@ -173,12 +167,11 @@ export class JobRun implements IsolatedRun {
     return this.#move(() => [{ key, value: this.#value }]);
   }
 
-  async #handle(): Promise<Return> {
+  async #handle(): Promise<void> {
     const { handler } = this.#owner;
     const job = this.#describe(this.#attempt);
     try {
-      await handler(this.#context.codec.decode(this.#value), this.#lost.contextOf(job));
-      return { mayHaveStopped: this.#lost.mayBeNoticed };
+      await handler(this.#context.codec.decode(this.#value), { ...job, signal: this.#lost.signal });
     } catch (error) {
       this.#owner.report(error, job);
       throw error;
@@ -220,7 +213,7 @@ export class JobRun implements IsolatedRun {
   }
 
   #onLeaseLost(): void {
-    if (this.#lost.hasFired) return;
+    if (this.#lost.signal.aborted) return;
     const error = new Error(
       `the job's lease of ${this.#context.leaseMs} ms (leaseMs) was not renewed in time, so another worker may run it`,
     );

@@ -62,14 +62,11 @@ const returnsIfAborted: Handler = async ({ signal }, work) => {
   throw new Error("the signal has not fired");
 };
 
-const NEVER_TAKE: Record<string, Handler> = {
+const HANDLERS: Record<string, Handler> = {
   "ignores its context": (_, work) => work(),
   "destructures other fields": ({ id, attempt }, work) => work().then(() => [id, attempt]),
   "passes its context on": (context, work) => work().then(() => context),
   "lists the names in its context": (context, work) => work().then(() => Object.keys(context)),
-};
-
-const TAKE: Record<string, Handler> = {
   "destructures its signal": returnsIfAborted,
   "passes its context to a function that takes the signal": async (context, work) => {
     await work();
@@ -84,15 +81,7 @@ const TAKE: Record<string, Handler> = {
     new Promise((resolve) => AbortSignal.any([signal]).addEventListener("abort", resolve)),
 };
 
-test.each(Object.entries(NEVER_TAKE))(
-  "the late success of a handler that %s deletes its dead letter",
-  async (_, handler) => {
-    const { queue, errors } = await runThroughOutage(handler, { hasRival: true });
-    expect([errors, await queue.count()]).toEqual([[], 0]);
-  },
-);
-
-test.each(Object.entries(TAKE))(
+test.each(Object.entries(HANDLERS))(
   "the dead letter stays if a handler %s, and returns after the signal has fired",
   async (_, handler) => {
     const { errors } = await runThroughOutage(handler, { hasRival: true });
