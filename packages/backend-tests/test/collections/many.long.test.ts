@@ -424,18 +424,19 @@ test("a bulk write reads its iterator one batch ahead, and closes it after a fai
   expect(await things.by.at.count({ prefix: [-1] })).toBe(600);
 });
 
-test("insertMany starts writing after 32 MiB of a generator, while putMany reads all of it first", async () => {
-  const things = await open(await openStore());
-  function* source() {
-    for (const item of items(40)) yield { ...item, text: "x".repeat(MIB) };
-    throw new Error("the source has failed");
-  }
-  await expect(things.putMany(source())).rejects.toThrow(/^the source has failed$/);
-  expect(await things.count()).toBe(0);
-  const error = await failureOf(things.insertMany(source()));
-  expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 31 });
-  expect([error.remaining?.length, await things.count()]).toEqual([9, 31]);
-});
+test.each(["putMany", "insertMany"] as const)(
+  "%s starts writing after 32 MiB of a generator",
+  async (method) => {
+    const things = await open(await openStore());
+    function* source() {
+      for (const item of items(40)) yield { ...item, text: "x".repeat(MIB) };
+      throw new Error("the source has failed");
+    }
+    const error = await failureOf(things[method](source()));
+    expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 31 });
+    expect([error.remaining?.length, await things.count()]).toEqual([9, 31]);
+  },
+);
 
 test("bulk operations read a bounded number of bytes in each transaction", async () => {
   const db = await openStore();

@@ -16,7 +16,7 @@ import {
   RECORD_OVERHEAD,
   STEP_BYTES,
 } from "../context/bounded-reads.js";
-import { host, yieldToEventLoop } from "../context/context.js";
+import { yieldToEventLoop } from "../context/context.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import type { RecordWriter, Release, Transact } from "./record-writer.js";
 
@@ -25,10 +25,8 @@ import type { RecordWriter, Release, Transact } from "./record-writer.js";
  * change them as soon as the call has returned.
  */
 const IN_MEMORY = /^\[object (Array|Set|Map)( Iterator)?\]$/;
-/** For other synchronous sources, at least this many bytes are validated before the first write. */
+/** For other synchronous sources, this many bytes are validated before the first write. */
 const READ_AHEAD = 32 * 2 ** 20;
-/** The part of the heap's limit that is set aside for V8's young generation. */
-const YOUNG_HEAP = 256 * 2 ** 20;
 /** The generators that a failed call has closed. They would look empty, so they are refused. */
 const closed = new WeakSet<object>();
 
@@ -96,15 +94,7 @@ class Load {
   }
 
   get isReadingAhead(): boolean {
-    if (this.#written > 0) return false;
-    if (this.#bytes + this.#batch.length * RECORD_OVERHEAD <= READ_AHEAD) return true;
-    if (this.#mode.mustBeNew) return false;
-    // Programs of release 0.3.0 rely on `putMany` validating all records before it writes any. So
-    // it keeps reading for as long as the heap has room.
-    const heap = host?.getBuiltinModule?.("node:v8")?.getHeapStatistics();
-    return (
-      !heap?.heap_size_limit || heap.used_heap_size < 0.75 * (heap.heap_size_limit - YOUNG_HEAP)
-    );
+    return this.#written === 0 && this.#bytes + this.#batch.length * RECORD_OVERHEAD <= READ_AHEAD;
   }
 
   /** Encodes a record into the batch. @returns whether the batch now holds more than one step */
