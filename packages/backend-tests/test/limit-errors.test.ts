@@ -72,7 +72,7 @@ test("a collection refuses ttlMs, and points to the documentation on expiring re
   expect(await notes.count()).toBe(1);
 });
 
-test("a collection ignores a class's getter for ttlMs, as 0.4.0 did", async () => {
+test("a collection also refuses a ttlMs that is a getter of a class", async () => {
   await using db = await Bitcask.open(":memory:");
   const notes = await openCollection(db, "notes", { key: "id" });
   class Settings {
@@ -80,6 +80,6 @@ test("a collection ignores a class's getter for ttlMs, as 0.4.0 did", async () =
       return 5;
     }
   }
-  await notes.put({ id: 1 }, new Settings() as object);
-  expect(await notes.get(1)).toEqual({ id: 1 });
+  await expect(notes.put({ id: 1 }, new Settings() as object)).rejects.toThrow("ttlMs");
+  expect(await notes.get(1)).toBeUndefined();
 });

@@ -6,8 +6,6 @@ import { isRecord, unknownOption } from "@titan/platform";
  */
 export function refuseTtl(options: unknown, known: object, call: string): void {
   if (!isRecord(options) || options["ttlMs"] === undefined) return;
-  // Like other unknown options, a getter of a class is ignored.
-  if (!Object.keys(options).includes("ttlMs")) return;
   const { message } = unknownOption("ttlMs", known, call);
   throw new TypeError(`${message}; see the recipe "Records that expire" in docs/recipes.md`);
 }
