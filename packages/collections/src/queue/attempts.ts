@@ -54,8 +54,8 @@ export function planAttempt(context: QueueContext, job: JobFields): AttemptPlan 
     const reason = "the last attempt failed, and this worker's backoffMs allows no further one";
     return refuse(reason, extras);
   }
-  // An interrupted job needs a record that other jobs ran beside it. There is none from release
-  // 0.5.0, or for an attempt that became the last one only because `backoffMs` was shortened.
+  // An interrupted job needs a record that other jobs ran beside it. There is none in a key without
+  // a state, or for an attempt that became the last one only because `backoffMs` was shortened.
   const qualifies = allowsExtras && (job.state === "shared" || job.state === "waiting");
   if (!qualifies || extras >= MAX_EXTRA_ATTEMPTS) return refuse(UNFINISHED, extras);
   return {

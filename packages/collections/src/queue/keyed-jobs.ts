@@ -3,10 +3,10 @@
  * the stored key of the job, and its *label* leads back.
  *
  * The job waits for exactly as long as that stored key exists, because every claim deletes it. So a
- * cancellation and a claim exclude each other, even in a worker of 0.7.0, which knows no keys.
+ * cancellation and a claim exclude each other.
  *
  * Invariant: a pointer and its label are written and deleted together. A claim deletes both, and
- * `removeStaleLabels` removes those that an older worker has left. A restore can bring back a label
+ * `removeStaleLabels` removes those that a worker has left. A restore can bring back a label
  * without its pointer, so both first check where the pointer leads.
  */
 import { COLLECTION, type RunOptions } from "@titan/kv-common";
@@ -109,7 +109,7 @@ export async function readLabels(
   try {
     return await entriesOfJobs(keys, jobKeys, (wanted) => store.getMany(wanted, { signal }));
   } catch (error) {
-    // A worker whose grants cover only the jobs leaves their labels, as one of 0.7.0 does.
+    // A worker whose grants cover only the jobs leaves their labels.
     if (isDenial(error)) return new Map();
     throw error;
   }

@@ -67,7 +67,7 @@ export async function openQueue<T = unknown, W = T>(
   } catch (cause) {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
       throw explainDenial(context, cause);
-    const message = `the queue ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${(cause as Error).message}`;
+    const message = `the queue ${name} needs transactions and ordered keys, which quorum keyspaces and unordered stores lack: ${(cause as Error).message}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   }
   return createQueue(context) as Queue<T, W>;

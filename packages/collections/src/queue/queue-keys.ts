@@ -76,7 +76,7 @@ export interface JobStatus {
 
 export interface JobFields extends KeyFields, Omit<JobStatus, "state"> {
   /**
-   * The state is undefined for a new job, and for one whose key was last written by release 0.5.0.
+   * The state is undefined for a new job, and a stored key of any other job may lack it too.
    */
   readonly state: JobStatus["state"] | undefined;
 }

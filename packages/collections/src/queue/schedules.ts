@@ -1,6 +1,6 @@
 /**
  * A schedule is a record with its job and its next occurrence, and a *timer*, whose key sorts by that
- * time. Both are outside the range of jobs, so a worker of 0.7.0 cannot end a series.
+ * time. Both are outside the range of jobs, so no attempt of a job can end a series.
  *
  * Invariant: a job is added in the transaction that moves the timer past its occurrence, and a timer
  * never returns to an occurrence that has had a job.

@@ -28,7 +28,7 @@ export class ObservedStore {
   /** Runs before each event of a watch. If it throws, the watch ends and the event is lost. */
   beforeEvent: Hook | undefined;
 
-  /** @param isOpaque hides which store it wraps, as the stores of earlier releases do */
+  /** @param isOpaque hides which store it wraps, as a program's own wrapper does */
   constructor(db: Db, isOpaque = false) {
     this.db = this.#wrap(db, isOpaque);
   }

@@ -185,7 +185,7 @@ test("a job whose extra attempt throws becomes a dead letter with that error", a
   ]);
 });
 
-test("a job whose last attempt a 0.5.0 worker did not finish gets no extra attempt", async () => {
+test("a job with a random token whose last attempt did not finish gets no extra attempt", async () => {
   const { db, start, finish, log } = await setUp([0, 0]);
   await db.put(SUSPECT_KEY.replace("#e512", "#00c0"), JSON.stringify(faulty));
   await start({ q: 1 });

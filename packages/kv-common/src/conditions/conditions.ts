@@ -20,10 +20,7 @@ import {
   toDecimal,
 } from "./exact-json.js";
 
-/**
- * Returns a corrected `order` for the stored `bytes`. The first two parameters must not change,
- * because the server's `router` exposes them in a released API.
- */
+/** Returns a corrected `order` for the stored `bytes`. */
 export type Refine = (bytes: Uint8Array, order: number, stored: ComparedValue) => number;
 
 export type { Comparison };

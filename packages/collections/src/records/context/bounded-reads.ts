@@ -76,7 +76,7 @@ export class BoundedReader {
   ): TextTransaction {
     const expect = guessesSizes && tx.attempt === 1 ? tx[EXPECT] : undefined;
     const isRecord = (key: string): boolean => key !== layout.definitionKey;
-    const expectSmall = expect?.knowsSmall
+    const expectSmall = expect
       ? (keys: string[]) => expect(keys.filter(isRecord), "small")
       : undefined;
     const getMany = async (keys: readonly Key[]): Promise<(string | undefined)[]> => {

@@ -3,9 +3,7 @@ import { nameInKeyspace, ORIGIN, type Origin } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";
 import type { Context } from "./context.js";
 
-/**
- * The fallback timers, for wrappers and stores of earlier releases that do not expose their clock.
- */
+/** The timers for wrappers, which do not expose their clock. */
 const HOST_TIMERS: Timers = {
   monotonicMs: () => performance.now(),
   schedule(delayMs, callback) {

@@ -79,7 +79,7 @@ export class PendingWrite {
       if (this.order.isInUpdate === true && other.order.isInUpdate !== true) continue;
       const end = other.whenDoneWith(ids);
       if (end === undefined) continue;
-      if (this.order.turn?.isUrgent === true) other.order.turn?.urge?.();
+      if (this.order.turn?.isUrgent === true) other.order.turn?.urge();
       ends.push(end);
     }
     return ends;

@@ -70,7 +70,7 @@ const WAIT_REASONS = {
   owner: "earlier writes of the record that has its unique value",
 };
 
-/** The clock for wrappers and earlier releases, which do not expose their own. */
+/** The clock for wrappers, which do not expose their own. */
 const HOST_CLOCK: Pick<Origin["clock"], "monotonicMs"> = { monotonicMs: () => performance.now() };
 
 export interface RunningDeletion {
@@ -122,7 +122,7 @@ export class RecordWriter {
   constructor(context: Context, scope: Scope) {
     this.#context = context;
     this.#scope = scope;
-    // Wrappers, and the views of earlier releases, do not tell which store or client they belong to.
+    // Wrappers do not tell which store or client they belong to.
     const origin = Reflect.get(context.db, ORIGIN) as Origin | undefined;
     this.#clock = origin?.clock ?? HOST_CLOCK;
     const owner = origin?.owner ?? context.db;
@@ -274,9 +274,7 @@ export class RecordWriter {
     const release: Release = (count) => {
       const first = write.storedCount;
       write.noteStored(count);
-      order.turn?.release?.(
-        orderedKeys(this.#context, changes.slice(first, count), indexes, first),
-      );
+      order.turn?.release(orderedKeys(this.#context, changes.slice(first, count), indexes, first));
     };
     writes.add(write);
     try {
