@@ -1,7 +1,7 @@
 /** `titan queue` shows the state and schedules of a job queue, and retries or discards its dead letters. */
 
 import { Buffer } from "node:buffer";
-import type { DeadLetter, JobQueue, Schedule } from "@titan/collections/queue";
+import type { DeadLetter, Queue, Schedule } from "@titan/collections/queue";
 import { escapeControls } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
@@ -68,12 +68,12 @@ function planQueue(action: Action, name: string, id: string | undefined): Work {
   });
 }
 
-function withQueue(name: string, use: (context: CommandContext, queue: JobQueue) => Ending): Work {
+function withQueue(name: string, use: (context: CommandContext, queue: Queue) => Ending): Work {
   return async (context) => {
     const { client, call, print } = context;
     // Other commands do not need to load this package.
     const { openQueue } = await import("@titan/collections/queue");
-    let queue: JobQueue;
+    let queue: Queue;
     try {
       queue = await openQueue(client, name, { ...call, ...EXISTING_QUEUE });
     } catch (error) {
@@ -87,7 +87,7 @@ function withQueue(name: string, use: (context: CommandContext, queue: JobQueue)
   };
 }
 
-async function printStats({ call, print }: CommandContext, queue: JobQueue): Ending {
+async function printStats({ call, print }: CommandContext, queue: Queue): Ending {
   const stats = await queue.stats(call);
   const { due, delayedOrRunning, dead, oldestWaitMs } = stats;
   const head = ["DUE", "DELAYED OR RUNNING", "DEAD", "OLDEST WAIT"];
@@ -96,7 +96,7 @@ async function printStats({ call, print }: CommandContext, queue: JobQueue): End
   await print.answer({ queue: queue.name, ...stats }, (colors) => table(head, [row], colors));
 }
 
-async function printSchedules({ call, print }: CommandContext, queue: JobQueue): Ending {
+async function printSchedules({ call, print }: CommandContext, queue: Queue): Ending {
   let isEmpty = true;
   for await (const schedule of queue.schedules(call)) {
     isEmpty = false;
@@ -112,7 +112,7 @@ async function printSchedules({ call, print }: CommandContext, queue: JobQueue):
   if (isEmpty) await print.hint("no schedules");
 }
 
-async function printDeadLetters({ call, print }: CommandContext, queue: JobQueue): Ending {
+async function printDeadLetters({ call, print }: CommandContext, queue: Queue): Ending {
   let isEmpty = true;
   for await (const letter of queue.deadLetters(call)) {
     isEmpty = false;

@@ -4,7 +4,7 @@
  * Other receipts show which keyed jobs were cancelled or replaced.
  */
 import type { CallOptions, TitanClient } from "@titan/client";
-import type { DeadLetter, JobContext, JobQueue } from "@titan/collections/queue";
+import type { DeadLetter, JobContext, Queue } from "@titan/collections/queue";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { scanAll } from "../workloads/workload.js";
@@ -47,8 +47,8 @@ export class Jobs {
   readonly series: Series = new Series((sdk, options) => this.#open(sdk, options));
   readonly #cluster: SimCluster;
   readonly #jobs = new Map<string, Job>();
-  readonly #queues = new Map<TitanClient, JobQueue<string>>();
-  readonly #workers: BackgroundTask<JobQueue<string>>[];
+  readonly #queues = new Map<TitanClient, Queue<string>>();
+  readonly #workers: BackgroundTask<Queue<string>>[];
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
@@ -213,7 +213,7 @@ export class Jobs {
     return job;
   }
 
-  #startWorker(client: SimClient): BackgroundTask<JobQueue<string>> {
+  #startWorker(client: SimClient): BackgroundTask<Queue<string>> {
     return new BackgroundTask(client, "the worker", {
       open: (sdk, options) => this.#open(sdk, options),
       run: (queue, signal) =>
@@ -242,7 +242,7 @@ export class Jobs {
     job.hasSucceeded = true;
   }
 
-  async #open(sdk: TitanClient, options: CallOptions = {}): Promise<JobQueue<string>> {
+  async #open(sdk: TitanClient, options: CallOptions = {}): Promise<Queue<string>> {
     const { libraries, scenario } = this.#cluster;
     // The queue takes a collection's name, so that it shares the collection's hash tag, if any.
     const name = scenario.collections?.[0] as string;

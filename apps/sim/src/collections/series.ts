@@ -1,6 +1,6 @@
 /** One schedule, which several clients define, and whose occurrences must each get at most one job. */
 import type { CallOptions, TitanClient } from "@titan/client";
-import type { JobContext, JobQueue } from "@titan/collections/queue";
+import type { JobContext, Queue } from "@titan/collections/queue";
 import type { SimClient } from "../cluster/sim-client.js";
 import { waitUntil } from "./background-task.js";
 
@@ -9,7 +9,7 @@ export const SERIES = "series";
 const EXPRESSIONS = ["*/2 * * * * *", "0-58/2 * * * * *"];
 const PERIOD_MS = 2_000;
 
-type Open = (sdk: TitanClient, options?: CallOptions) => Promise<JobQueue<string>>;
+type Open = (sdk: TitanClient, options?: CallOptions) => Promise<Queue<string>>;
 
 export class Series {
   readonly #open: Open;
