@@ -80,8 +80,7 @@ module.exports = {
     ...ordered("^packages/backup/src/", BACKUP_LAYERS),
     ...ordered("^packages/kv-common/src/", COMMON_LAYERS),
     ...ordered("^packages/collections/src/", COLLECTION_LAYERS),
-    // The frozen guesses are kept in one folder, although they serve several layers.
-    ...ordered("^packages/collections/src/records/(?!guesses/)", RECORD_LAYERS),
+    ...ordered("^packages/collections/src/records/", RECORD_LAYERS),
     {
       name: "backup-without-the-sdk",
       severity: "error",

@@ -114,7 +114,8 @@ const FUNCTIONS: Record<string, (caller: Caller) => Promise<unknown>> = {
   async "a migration and onProgress"({ view, name, id, see }) {
     const old = await openCollection(view("string"), name + id, { key: "id" });
     await old.put({ id });
-    const options = { key: "id", migrations: [see], onProgress: see };
+    const migrations = [{ name: "see", up: see, olderVersions: "allow" }] as const;
+    const options = { key: "id", migrations, onProgress: see };
     await openCollection(view("string"), name + id, options);
   },
   async "the filter and schema of a deleteMany that a later write overtakes"(caller) {

@@ -17,8 +17,6 @@ import type {
   GenericOptions,
   IndexOptions,
   LooseIndexes,
-  Migration,
-  NamedMigration,
 } from "./model/api.js";
 import { CollectionError, messageOf, show } from "./model/errors.js";
 import { refuseTtl } from "./model/ttl-option.js";
@@ -79,7 +77,7 @@ export function openCollection<
 >(
   db: Database,
   name: string,
-  options: CollectionOptions<T, W, K, I, NamedMigration | Migration>,
+  options: CollectionOptions<T, W, K, I>,
 ): Promise<Collection<T, W, K, I>>;
 /** For a function that is generic in its records. The types of keys and query values are not checked. */
 export function openCollection<
@@ -96,7 +94,6 @@ export function openCollection<
   options: GenericOptions<T, W, K, F, I, Known, Declared>,
 ): Promise<Collection<T, W, string, LooseIndexes<I>>>;
 // The first signature is repeated, because the compiler reports the errors of the last one.
-// `Parameters<typeof openCollection>` also takes this one, with an unknown `T`, and keeps its released type.
 export function openCollection<
   T = Record<string, unknown>,
   W = object,
@@ -105,18 +102,12 @@ export function openCollection<
 >(
   db: Database,
   name: string,
-  options: CollectionOptions<
-    T,
-    W,
-    K,
-    I,
-    unknown extends T ? Migration : NamedMigration | Migration
-  >,
+  options: CollectionOptions<T, W, K, I>,
 ): Promise<Collection<T, W, K, I>>;
 export async function openCollection(
   db: Database,
   name: string,
-  options: CollectionOptions<unknown, unknown, string, unknown, unknown>,
+  options: CollectionOptions<unknown, unknown, string, unknown>,
 ): Promise<unknown> {
   if (typeof db?.view !== "function") {
     throw new TypeError(
@@ -144,7 +135,6 @@ export async function openCollection(
   const paths = pathsAlong(indexes.flatMap(fieldsReadBy));
   const definitions = new DefinitionParser(layout, migrations);
   const codec = new MigratingCodec(layout, schema, {
-    db,
     migrations,
     definitions,
     indexedPaths: paths,
@@ -171,7 +161,7 @@ export async function openCollection(
   const unsupported = (cause: unknown): never => {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
       throw cause;
-    const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${messageOf(cause)}`;
+    const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces and unordered stores lack: ${messageOf(cause)}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   };
   await deployOnOpen(context, build, { ...call, onProgress }).catch(unsupported);

@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { openCollection } from "../src/index.js";
+import { allow } from "./migrations.js";
 
 // oxlint-disable-next-line typescript/no-explicit-any
 type Data = any;
@@ -136,7 +137,7 @@ test("a migration's result is not encoded a second time", async () => {
   });
   const { db, things } = await open(schema);
   await things.put({ id: 1, a: "hi!" });
-  const migrations = [(record: object) => record];
+  const migrations = [allow("same", (record) => record)];
   const newer = await openCollection(db, "things", { key: "id", schema, migrations });
   expect(await newer.get(1)).toEqual({ id: 1, a: "hi!" });
 });

@@ -3,10 +3,10 @@
 import { Bitcask } from "@titan/bitcask";
 import { beforeEach, expect, test, vi } from "vitest";
 import { z } from "zod";
-import { type Migration, openCollection } from "../src/index.js";
+import { openCollection } from "../src/index.js";
+import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
-const allow = (name: string, up: Migration) => ({ name, up, olderVersions: "allow" }) as const;
 const lower = allow("lower", (user) => ({ ...user, mail: user.mail.toLowerCase() }));
 const same = allow("same", (user) => user);
 const BY_MAIL = { key: "id", indexes: { mail: { fields: ["mail"] } } } as const;
@@ -41,10 +41,10 @@ test("a migration's dry run finds duplicates even if it cannot store its tempora
 test.each([true, false])(
   "a migration's dry run works near the definition's size limit (build: %s)",
   async (build) => {
-    const db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 160 });
+    const db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 190 });
     const older = await openCollection(db, "c", { key: "id" });
     await older.putMany([{ id: 1, mail: "A" }, { id: 2 }]);
-    const deploy = () => openCollection(db, "c", { key: "id", migrations: [lower.up], build });
+    const deploy = () => openCollection(db, "c", { key: "id", migrations: [lower], build });
     await expect(deploy()).rejects.toThrow("not begun");
     expect(await older.get(1)).toEqual({ id: 1, mail: "A" });
     await older.delete(2);
@@ -116,7 +116,7 @@ test("an open collection handle does not migrate the records of a collection tha
   expect(await older.get(1)).toEqual({ id: 1, mail: "A" });
 });
 
-test("a record that release 0.4.0 has copied keeps its version under a strict schema", async () => {
+test("a copied record whose version the definition does not list keeps its version under a strict schema", async () => {
   const { db, json } = await openStore();
   const users = await openCollection(db, "c", { key: "id", schema: WithDefault.strict() });
   await db.put("c#r#n:a1", '{"id":1,"mail":"A","#version":1}');

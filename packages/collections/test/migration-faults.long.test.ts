@@ -1,40 +1,26 @@
-/** Migrations that fail or cannot be repeated, and older records that do not fit them. */
+/** Migrations that fail, and older records that do not fit them. */
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import * as v from "valibot";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { type Migration, openCollection } from "../src/index.js";
+import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const BARE = { key: "id" } as const;
-const addLogin: Migration = (user) => ({ ...user, login: user.email.toLowerCase() });
+const addLogin = allow("login", (user) => ({ ...user, login: user.email.toLowerCase() }));
 const LOGINS = {
   key: "id",
   migrations: [addLogin],
   indexes: { login: { fields: ["login"], unique: true } },
 } as const;
-const toCents: Migration = (item) => ({ ...item, price: item.price * 100 });
 
 async function withOldWriter(backend?: string) {
   const store = await openStore(backend);
   return { ...store, old: await openCollection(store.db, "c", BARE) };
 }
-
-test.each([0, 1])(
-  "a newer program's put detects a migration that is not idempotent (%i records with price 0)",
-  async (count) => {
-    const { db, old } = await withOldWriter();
-    await old.putMany(range(count).map((id) => ({ id, price: 0 })));
-    const items = await openCollection(db, "c", { ...BARE, migrations: [toCents] });
-    await items.put({ id: 1, price: 500 });
-    await expect(old.put({ id: 1, price: 500 })).rejects.toThrow("with its migrations");
-    const repair = await openCollection(db, "c", { ...BARE, migrations: [toCents], build: false });
-    await repair.update(1, (item) => ({ ...item, fixed: true }));
-    expect(await items.get(1)).toEqual({ id: 1, price: 500, fixed: true });
-  },
-);
 
 test.each([
   ["DECODE_FAILED", null],
@@ -131,7 +117,9 @@ test("a migration that moves unique values between records is refused, and runs 
   const options = { ...BARE, indexes: { no: { fields: ["no"], unique: true } } } as const;
   await (await openCollection(db, "c", options)).putMany(range(502).map((id) => ({ id, no: id })));
   const before = await dump();
-  const migrations: Migration[] = [(one) => ({ ...one, no: one.no < 499 ? -one.no : one.no + 1 })];
+  const migrations = [
+    allow("change", (one) => ({ ...one, no: one.no < 499 ? -one.no : one.no + 1 })),
+  ];
   const open = () => openCollection(db, "c", { ...options, migrations });
   await expect(open()).rejects.toThrow("drop their index first");
   expect(await dump()).toEqual(before);
@@ -144,8 +132,10 @@ test("update without a schema corrects a record on which a migration fails", asy
   const users = await openCollection(db, "c", LOGINS);
   await old.put({ id: 1 });
   const repair = await openCollection(db, "c", { ...BARE, migrations: [addLogin], build: false });
-  await expect(repair.update(1, (user) => ({ ...user, n: 1 }))).rejects.toThrow("migration 1");
-  await expect(repair.update(1, () => undefined)).rejects.toThrow("migration 1");
+  await expect(repair.update(1, (user) => ({ ...user, n: 1 }))).rejects.toThrow(
+    'migration "login"',
+  );
+  await expect(repair.update(1, () => undefined)).rejects.toThrow('migration "login"');
   await repair.update(1, (user) => ({ ...user, email: "A" }));
   expect(await users.by.login.get("a")).toEqual({ id: 1, email: "A", login: "a" });
   expect(await users.verify()).toMatchObject({ problems: [] });
@@ -173,7 +163,7 @@ test.each([0, 1])(
   async (count) => {
     const { db, old } = await withOldWriter();
     const schema = z.object({ id: z.number(), uid: z.string().default(() => crypto.randomUUID()) });
-    const migrations = range(count).map((): Migration => (one) => one);
+    const migrations = range(count).map(() => allow("same", (one) => one));
     const indexes = { uid: { fields: ["uid"], unique: true } } as const;
     const users = await openCollection(db, "c", { ...BARE, schema, migrations, indexes });
     await old.putMany([{ id: 1 }, { id: 2 }, { id: 3 }]);
@@ -185,7 +175,7 @@ test.each([0, 1])(
 
 test("a read stores the values that a migration generates before it returns them", async () => {
   const { db, old } = await withOldWriter();
-  const migrations: Migration[] = [(one) => ({ token: crypto.randomUUID(), ...one })];
+  const migrations = [allow("change", (one) => ({ token: crypto.randomUUID(), ...one }))];
   const links = await openCollection(db, "c", { ...BARE, migrations });
   await old.putMany(range(4).map((id) => ({ id })));
   const shown = [await links.get(0), ...(await links.getMany([1]))];
@@ -199,9 +189,9 @@ const addToken: Migration = (one) => ({ token: crypto.randomUUID(), ...one });
 
 test.each<Migration>([addToken, (one) => ({ at: new Date(), ...one })])(
   "a watch and a no-op update both return the stored value: %#",
-  async (migration) => {
+  async (up) => {
     const { db, json, old } = await withOldWriter();
-    const links = await openCollection(db, "c", { ...BARE, migrations: [migration] });
+    const links = await openCollection(db, "c", { ...BARE, migrations: [allow("change", up)] });
     await using watch = links.watch({ key: 1, initial: true });
     await old.putMany([{ id: 1 }, { id: 2 }]);
     let event = (await watch.next()).value;
@@ -258,7 +248,7 @@ test("a read that stores a generated value does not return the result of a later
 test("a timestamp that a migration converts is not mistaken for a generated value", async () => {
   const { db, old } = await withOldWriter();
   const convert: Migration = (one) => ({ ms: Date.parse(one.created), ...one });
-  const notes = await openCollection(db, "c", { ...BARE, migrations: [convert] });
+  const notes = await openCollection(db, "c", { ...BARE, migrations: [allow("ms", convert)] });
   const created = new Date();
   await old.put({ id: 1, created });
   const note = await db.transaction((tx) => notes.in(tx).get(1), { readOnly: true });
@@ -305,7 +295,7 @@ test("build() reads few records if the schema declares no indexed default", asyn
 
 test("a read fails if it cannot store the record's generated value", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
-  const options = { ...BARE, migrations: [addToken] };
+  const options = { ...BARE, migrations: [allow("token", addToken)] };
   const refusal = { code: "COLLECTION_DECODE_FAILED", key: 1 };
   {
     await using db = await Bitcask.open("/db", { ports });
@@ -382,7 +372,7 @@ test("a new index includes a default that only the last of 1,501 records needs",
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
 });
 
-test("a declared default is indexed for later writes, and build() indexes records written by release 0.3.0", async () => {
+test("a declared default is indexed for later writes, and build() indexes stored records that lack a marker", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);
   const tasks = await openCollection(db, "c", {
@@ -391,7 +381,6 @@ test("a declared default is indexed for later writes, and build() indexes record
   } as typeof BY_STATE);
   await old.put({ id: 1, kind: "b" });
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
-  // Release 0.3.0 writes no markers.
   await db.put("c#r#n:a2", '{"id":2,"kind":"b"}');
   await tasks.build();
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);

@@ -4,6 +4,7 @@ import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import { type Migration, openCollection, type Page } from "../src/index.js";
+import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
@@ -16,14 +17,14 @@ const BARE = { key: "id" } as const;
 const Note = z.object({ id: z.number(), title: z.string() });
 const Archivable = Note.extend({ archived: z.boolean().default(false) });
 const BY_ARCHIVED = { key: "id", indexes: { archived: { fields: ["archived"] } } } as const;
-const addSlug: Migration = (note) => ({ ...note, slug: note.title.toLowerCase() });
+const addSlug = allow("slug", (note) => ({ ...note, slug: note.title.toLowerCase() }));
 const SLUGS = {
   key: "id",
   schema: Note.extend({ slug: z.string() }),
   migrations: [addSlug],
   indexes: { slug: { fields: ["slug"], unique: true } },
 } as const;
-const toCents: Migration = (item) => ({ ...item, price: item.price * 100 });
+const toCents = allow("cents", (item) => ({ ...item, price: item.price * 100 }));
 
 async function withOldWriter(backend?: string) {
   const store = await openStore(backend);
@@ -37,7 +38,13 @@ test("a migration replaces the whole record, so a removed field is gone", async 
   const people = await openCollection(db, "people", {
     schema: z.object({ id: z.number(), first: z.string(), last: z.string() }),
     key: "id",
-    migrations: [({ id, name }) => ({ id, first: name.split(" ")[0], last: name.split(" ")[1] })],
+    migrations: [
+      allow("split", ({ id, name }) => ({
+        id,
+        first: name.split(" ")[0],
+        last: name.split(" ")[1],
+      })),
+    ],
   });
   const mira = { id: 1, first: "Mira", last: "Stone" };
   expect(await json("people#r#n:a1")).toEqual({ ...mira, "#version": 1 });
@@ -135,30 +142,9 @@ test("a read-only program refuses only the queries that would miss an unmigrated
   expect(await notes.by.slug.get("two")).toBeUndefined();
 });
 
-test("an older program cannot make a migration run again if that would change the record", async () => {
-  const { db } = await withOldWriter();
-  const options = { ...BARE, schema: z.object({ id: z.number(), price: z.number() }) };
-  const old = await openCollection(db, "items", options);
-  await old.put({ id: 1, price: 2 });
-  const items = await openCollection(db, "items", {
-    ...options,
-    migrations: [toCents],
-    build: false,
-  });
-  await items.update(1, (item) => item);
-  const refusal = code("DEFINITION_CHANGED", "migration 1");
-  await expect(old.put((await old.get(1))!)).rejects.toMatchObject(refusal);
-  await expect(old.update(1, () => ({ id: 1, price: 3 }))).rejects.toMatchObject(refusal);
-  await expect(old.insert({ ...(await old.get(1))!, id: 3 })).rejects.toMatchObject(refusal);
-  await (await openCollection(db, "items", options)).put({ id: 2, price: 4 });
-  await items.build();
-  expect((await items.list()).items.map(({ price }) => price)).toEqual([200, 400]);
-  expect(await old.delete(1)).toBe(true);
-});
-
 test("a record keeps its version for as long as it keeps that version's fields", async () => {
   const { db, old } = await withOldWriter();
-  const migrations: Migration[] = [(note) => ({ ...note, archived: false })];
+  const migrations = [allow("archived", (note) => ({ ...note, archived: false }))];
   const notes = await openCollection(db, "notes", { ...BARE, schema: Archivable, migrations });
   await notes.put({ id: 1, title: "a", archived: true });
   await old.update(1, (note) => note && { ...note, title: "b" });
@@ -180,7 +166,7 @@ test("the third version of a program finds the records of both earlier versions 
   const second = await openCollection(db, "notes", SLUGS);
   const third = await openCollection(db, "notes", {
     key: "id",
-    migrations: [addSlug, (note) => ({ ...note, size: note.slug.length })],
+    migrations: [addSlug, allow("size", (note) => ({ ...note, size: note.slug.length }))],
     indexes: { size: { fields: ["size"] } },
   });
   await old.put({ id: 1, title: "One" });
@@ -200,21 +186,36 @@ test.each<[string, Migration]>([
   ],
   ["must return the new record", () => undefined as never],
   ["cannot be asynchronous", async (note) => note],
-  ["must not change the primary key", (note) => ({ ...addSlug(note), id: 9 })],
+  ["must not change the primary key", (note) => ({ ...addSlug.up(note), id: 9 })],
   ["slug", (note) => note],
-])("a failed migration changes nothing, and can be corrected: %s", async (text, migration) => {
+])("a failed migration changes nothing, and can be corrected: %s", async (text, up) => {
   const { db, json, old } = await withOldWriter();
   await old.put({ id: 1, title: "One" });
-  const opening = openCollection(db, "notes", { ...SLUGS, migrations: [migration] });
+  const opening = openCollection(db, "notes", { ...SLUGS, migrations: [allow("slug", up)] });
   await expect(opening).rejects.toMatchObject(code("DECODE_FAILED", text));
-  await expect(opening).rejects.toThrow("migration 1 failed for record 1 of notes");
+  await expect(opening).rejects.toThrow('migration "slug" failed for record 1 of notes');
   expect(await json("notes#r#n:a1")).toEqual({ id: 1, title: "One" });
   expect(await (await openCollection(db, "notes", SLUGS)).by.slug.count()).toBe(1);
 });
 
-test("migrations must be an array of functions", async () => {
+test("a function in place of a migration is refused before any write, with the way out", async () => {
+  const { db, dump, old } = await withOldWriter();
+  await old.put({ id: 1, title: "One" });
+  const [before, up] = [await dump(), vi.fn(addSlug.up)];
+  for (const name of ["notes", "new"]) {
+    // @ts-expect-error a migration is an object
+    const opening = openCollection(db, name, { ...SLUGS, migrations: [toCents, up] });
+    await expect(opening).rejects.toThrow(TypeError);
+    await expect(opening).rejects.toThrow(
+      "migration 2 is a function; write { name, up, olderVersions } at the same position",
+    );
+  }
+  expect([await dump(), up.mock.calls]).toEqual([before, []]);
+});
+
+test("migrations must be an array of objects", async () => {
   const { db } = await withOldWriter();
-  for (const migrations of [addSlug, [1], { 1: addSlug }] as never[])
+  for (const migrations of [addSlug, addSlug.up, [1], Array(1), { 1: addSlug }] as never[])
     await expect(openCollection(db, "notes", { ...BARE, migrations })).rejects.toThrow("an array");
 });
 

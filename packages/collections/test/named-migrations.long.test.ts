@@ -3,23 +3,14 @@ import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { type Migration, type NamedMigration, openCollection } from "../src/index.js";
+import { type NamedMigration, openCollection } from "../src/index.js";
+import { allow, refuse } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const code = (name: string, text = "") => ({
   code: `COLLECTION_${name}`,
   message: expect.stringContaining(text),
-});
-const allow = (name: string, up: Migration): NamedMigration => ({
-  name,
-  up,
-  olderVersions: "allow",
-});
-const refuse = (name: string, up: Migration): NamedMigration => ({
-  name,
-  up,
-  olderVersions: "refuse",
 });
 const toCents = refuse("cents", (item) => ({ ...item, price: item.price * 100 }));
 const upperSku = allow("upper", (item) => ({ ...item, sku: item.sku.toUpperCase() }));
@@ -41,14 +32,14 @@ beforeEach(() => {
 
 async function withItems(count = 1, backend?: string) {
   const store = await openStore(backend);
-  const deploy = (migrations: (NamedMigration | Migration)[], more: object = {}) =>
+  const deploy = (migrations: NamedMigration[], more: object = {}) =>
     openCollection(store.db, "c", { key: "id", indexes, migrations, ...more });
   const older = await deploy([], { schema: Item });
   await older.putMany(range(count).map((id) => item(id)));
   return { ...store, deploy, older };
 }
 
-describe("a named migration", () => {
+describe("a migration", () => {
   test("is never run on records that were written with it from the start", async () => {
     const { db } = await openStore();
     const up = vi.fn(upperSku.up);
@@ -78,7 +69,7 @@ describe("a named migration", () => {
     await deploy([upperSku]);
     await deploy([]);
     const before = await dump();
-    for (const list of [[toCents], [toCents, upperSku], [toCents.up, upperSku]])
+    for (const list of [[toCents], [toCents, upperSku]])
       await expect(deploy(list)).rejects.toMatchObject(code("DEFINITION_CHANGED", '"upper"'));
     expect(await dump()).toEqual(before);
     expect(await (await deploy([upperSku, toCents])).get(0)).toEqual({
@@ -132,23 +123,6 @@ describe("a named migration", () => {
       { price: 9, token },
       { token: expect.any(String) },
     ]);
-  });
-
-  test("naming a previously unnamed migration lets older application versions write again", async () => {
-    const { deploy, older } = await withItems();
-    const bare = await deploy([addToken.up]);
-    const before = await bare.get(0);
-    await expect(older.put(item(0))).rejects.toMatchObject(code("DEFINITION_CHANGED"));
-    expect(await (await deploy([addToken])).get(0)).toEqual(before);
-    await bare.put(item(1));
-    await older.putMany([item(0), item(1)]);
-  });
-
-  test("an unnamed migration's idempotence is checked on every migrated record, but only 40 times in puts", async () => {
-    const { deploy } = await withItems(300);
-    const up = vi.fn(upperSku.up);
-    for (const id of range(30)) await (await deploy([up])).put(item(-1 - id));
-    expect(up).toHaveBeenCalledTimes(2 * 2 * 300 + 40);
   });
 
   test.each([
@@ -340,43 +314,25 @@ describe("a migration stores what it returns", () => {
   ];
   const Lines = z.array(z.object({ n: z.string().toLowerCase() })).min(1);
 
-  test.each([
-    ["named", same, {}],
-    [
-      "bare",
-      same.up,
-      {
-        role: "user",
-        at: { city: "", zip: "" },
-        lines: [
-          { n: "b", x: 2 },
-          { n: "a", x: 1 },
-        ],
-      },
-    ],
-  ])(
-    "a %s migration keeps the fields that the schema does not declare",
-    async (_, migration, converted) => {
-      const { deploy, json } = await withItems(0);
-      const given = { ...item(1), credit: 250, role: "owner", at: { city: "Bern" }, lines };
-      await (await deploy([])).put(given);
-      const schema = Item.extend({
-        sku: z.string().toUpperCase(),
-        role: z.enum(["user"]).catch("user"),
-        at: z.object({ city: z.string(), zip: z.string() }).catch({ city: "", zip: "" }),
-        plan: z.string().default("free"),
-        lines: Lines,
-      });
-      await deploy([migration], { schema, indexes: {} });
-      expect(await json("c#r#n:a1")).toEqual({
-        ...given,
-        ...converted,
-        sku: "SKU-1",
-        plan: "free",
-        "#version": 1,
-      });
-    },
-  );
+  test("a migration keeps the fields that the schema does not declare", async () => {
+    const { deploy, json } = await withItems(0);
+    const given = { ...item(1), credit: 250, role: "owner", at: { city: "Bern" }, lines };
+    await (await deploy([])).put(given);
+    const schema = Item.extend({
+      sku: z.string().toUpperCase(),
+      role: z.enum(["user"]).catch("user"),
+      at: z.object({ city: z.string(), zip: z.string() }).catch({ city: "", zip: "" }),
+      plan: z.string().default("free"),
+      lines: Lines,
+    });
+    await deploy([same], { schema, indexes: {} });
+    expect(await json("c#r#n:a1")).toEqual({
+      ...given,
+      sku: "SKU-1",
+      plan: "free",
+      "#version": 1,
+    });
+  });
 
   test("a migration is refused if the schema reorders array items that have undeclared fields", async () => {
     const { deploy } = await withItems(0);

@@ -3,6 +3,7 @@ import { Bitcask } from "@titan/bitcask";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { openCollection } from "../src/index.js";
+import { allow } from "./migrations.js";
 
 const schema = z.object({
   id: z.number(),
@@ -94,7 +95,7 @@ test("a patch is part of its transaction, with or without a schema", async () =>
 
 test("a record is migrated once, whichever version patches it", async () => {
   const { db, users } = await open();
-  const migrations = [(user: { name: string }) => ({ ...user, name: user.name.padEnd(4, "!") })];
+  const migrations = [allow("pad", (user) => ({ ...user, name: user.name.padEnd(4, "!") }))];
   const newer = await openCollection(db, "users", { key: "id", schema, migrations, build: false });
   await newer.patch(1, { unit: "CHF" });
   expect(await users.get(1)).toMatchObject({ name: "ada!", unit: "CHF" });

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openCollection } from "../src/index.js";
 import * as context from "../src/records/context/context.js";
 import { CITY_ENTRY, CODE_ENTRY, openShop, orderOf, RECORD, SHOP } from "./embedded-shop.js";
+import { allow } from "./migrations.js";
 
 type Db = Awaited<ReturnType<typeof openShop>>["db"];
 type Snapshot = ReturnType<Db["snapshot"]>;
@@ -116,7 +117,10 @@ test.each(["ABORTED", "CLOSED"])(
 
 test("verify reports a record that is neither migrated nor marked for migration", async () => {
   const { db } = await openShop(5);
-  const orders = await openCollection(db, "orders", { ...SHOP, migrations: [(order) => order] });
+  const orders = await openCollection(db, "orders", {
+    ...SHOP,
+    migrations: [allow("same", (order) => order)],
+  });
   await db.put(RECORD, JSON.stringify(orderOf(1)));
   expect((await orders.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
 });

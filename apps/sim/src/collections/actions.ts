@@ -71,17 +71,11 @@ const FIRST_SHELF = 10;
 /** The answer of a call that is refused because records lack the migration. */
 export const NOT_MIGRATED = "not migrated";
 
-/**
- * The two forms of the migration. A bare function must be idempotent. The named one is not, so
- * running it twice gives a wrong shelf.
- */
-export const MIGRATIONS = {
-  bare: withShelf,
-  named: {
-    name: "shelves",
-    up: (item: Item): Item => ({ ...item, shelf: FIRST_SHELF + (item.shelf ?? item.group) }),
-    olderVersions: "allow",
-  },
+/** The migration is not idempotent, so running it twice gives a wrong shelf. */
+export const MIGRATION = {
+  name: "shelves",
+  up: (item: Item): Item => ({ ...item, shelf: FIRST_SHELF + (item.shelf ?? item.group) }),
+  olderVersions: "allow",
 } as const;
 
 /** The error that the workload's callbacks throw. Its message holds the values that they read. */

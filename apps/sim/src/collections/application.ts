@@ -22,7 +22,7 @@ import {
   IDS,
   type Item,
   lookUp,
-  MIGRATIONS,
+  MIGRATION,
   NOT_MIGRATED,
   page,
   put,
@@ -404,11 +404,10 @@ export class Application {
     const handles = this.#handles.get(sdk) ?? new Map<string, Handle>();
     this.#handles.set(sdk, handles);
     const key = `${at} ${needsRank} ${isUpgraded}`;
-    const migration = MIGRATIONS[this.#cluster.scenario.seed % 5 < 2 ? "bare" : "named"];
     const declared = {
       ...options,
       indexes: needsRank ? ALL_INDEXES : FIRST_INDEXES,
-      migrations: isUpgraded ? [migration] : [],
+      migrations: isUpgraded ? [MIGRATION] : [],
       build: false,
     };
     const handle =

@@ -2,7 +2,7 @@
 import { createRequire } from "node:module";
 import {
   isCollectionError,
-  type Migration,
+  type NamedMigration,
   openCollection,
   type Records,
 } from "@titan/collections";
@@ -46,9 +46,13 @@ const CONDITIONS: Record<string, string> = {
   pa: "u is null and v is null",
 };
 /** The first runs while an older program writes. The second would show if it ran twice. */
-const MIGRATIONS: Migration[] = [
-  (row) => ({ ...row, c: row.tags[0] }),
-  (row) => ({ ...row, a: row.u, runs: (row.runs ?? 0) + 1 }),
+const MIGRATIONS: NamedMigration[] = [
+  { name: "first-tag", up: (row) => ({ ...row, c: row.tags[0] }), olderVersions: "allow" },
+  {
+    name: "copy-u",
+    up: (row) => ({ ...row, a: row.u, runs: (row.runs ?? 0) + 1 }),
+    olderVersions: "allow",
+  },
 ];
 const SECOND_MIGRATION =
   "update r set a = u, folded_a = u, json = json_set(json, '$.a', json -> '$.u', '$.runs', 1)";
@@ -209,7 +213,7 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
   });
   let migrations = MIGRATIONS.slice(0, 1);
   const row = (id: Value): Row =>
-    migrations.length === 1 ? oldRow(id) : (MIGRATIONS[0]!(oldRow(id)) as Row);
+    migrations.length === 1 ? oldRow(id) : (MIGRATIONS[0]!.up(oldRow(id)) as Row);
   const oracle = new Oracle();
   const db = view("string");
   await openCollection(db, "r", { key: "id", indexes: { v: INDEXES.v, pb: INDEXES.pb } });

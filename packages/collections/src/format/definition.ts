@@ -48,7 +48,7 @@ export interface Definition {
 /** An index as the program declares it. */
 export type DeclaredIndex = Omit<IndexStatus, "state">;
 
-/** The oldest format that can hold a definition, so that older releases work for as long as they can. */
+/** The oldest format that can hold a definition, so that a rollback of Titan can still read it. */
 export function formatOf(stored: StoredDefinition): number {
   const { indexes, declarations = [] } = stored;
   if (indexes.some(({ where }) => where !== undefined)) return FORMAT_VERSION;

@@ -1,7 +1,4 @@
-/**
- * Checks a program's list of migrations, and compares it with the names that the collection has
- * stored. A migration is either *named*, as in `{ name, up, olderVersions }`, or a *bare function*.
- */
+/** Checks a program's list of migrations, and compares it with the names that the collection has stored. */
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
 import type { Migration, NamedMigration } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
@@ -9,38 +6,40 @@ import { kindOf } from "./key-values.js";
 
 const OPTIONS: OptionNames<NamedMigration> = { name: true, up: true, olderVersions: true };
 const MAX_NAME_LENGTH = 128;
+const NOT_A_LIST = "migrations must be an array of { name, up, olderVersions }";
 
-/** The name and `olderVersions` of a migration, or `null` for a bare function. */
-export type Declaration = Omit<NamedMigration, "up"> | null;
+type Declaration = Omit<NamedMigration, "up">;
 
-export interface ListedMigration {
-  readonly up: Migration;
+export interface ListedMigration extends NamedMigration {
   /** The source text of `up`. */
   readonly source: string;
-  readonly declaration: Declaration;
 }
 
 /** The part of a stored definition that says which programs may use the collection. */
 export interface StoredDeclarations {
-  /** The declaration of each migration, in list order, up to the last one that has a name. */
-  readonly declarations?: readonly Declaration[];
   /**
-   * The position, from 1, of the last bare function that was seen to change a record again when it
-   * ran twice. Programs without it must not rewrite migrated records; see
-   * `records/guesses/repeatability.ts`.
+   * The declaration of each migration, in list order. A migration that was stored without one is
+   * *unnamed*: it has `null` or lies beyond the end, until a program declares its position.
+   */
+  readonly declarations?: readonly (Declaration | null)[];
+  /**
+   * The position, from 1, of an unnamed migration that must not run twice. Programs without it must
+   * not rewrite migrated records.
    */
   readonly oldestWriter?: number | undefined;
 }
 
 /** @throws TypeError */
 export function parseMigrations(given: unknown): ListedMigration[] {
-  const isOne = (one: unknown): boolean => typeof one === "function" || isRecord(one);
-  if (!Array.isArray(given) || ![...given].every(isOne)) {
-    throw new TypeError("migrations must be an array of { name, up, olderVersions }");
-  }
+  if (!Array.isArray(given)) throw new TypeError(NOT_A_LIST);
   const names = new Set<string>();
-  return given.map((one: Migration | Record<string, unknown>, at): ListedMigration => {
-    if (typeof one === "function") return { up: one, source: String(one), declaration: null };
+  return Array.from(given, (one: unknown, at): ListedMigration => {
+    if (typeof one === "function") {
+      throw new TypeError(
+        `migration ${at + 1} is a function; write { name, up, olderVersions } at the same position, with the function as up. It does not run again on migrated records. Say olderVersions: "refuse" if programs without it would misread or damage those, and otherwise "allow"`,
+      );
+    }
+    if (!isRecord(one)) throw new TypeError(NOT_A_LIST);
     checkOptions(one, OPTIONS, `migration ${at + 1}`);
     const { name, up, olderVersions } = one;
     if (typeof name !== "string" || name === "" || name.length > MAX_NAME_LENGTH) {
@@ -58,16 +57,12 @@ export function parseMigrations(given: unknown): ListedMigration[] {
         `olderVersions of migration ${show(name)} must be "allow" if programs without it can still read and write the records, or else "refuse"`,
       );
     }
-    return {
-      up: (up as Migration).bind(one),
-      source: String(up),
-      declaration: { name, olderVersions },
-    };
+    return { name, up: (up as Migration).bind(one), olderVersions, source: String(up) };
   });
 }
 
 /** Names the migration at a position in a message. */
-export function describeMigration(declaration: Declaration | undefined, at: number): string {
+export function describeMigration(declaration: Declaration | null | undefined, at: number): string {
   return `migration ${declaration ? show(declaration.name) : at + 1}`;
 }
 
@@ -80,7 +75,7 @@ export function checkAgainstStored(
   list: readonly ListedMigration[],
   { declarations = [] }: StoredDeclarations,
 ): void {
-  const names = list.map(({ declaration }) => declaration?.name);
+  const names = list.map(({ name }) => name);
   for (const [at, stored] of declarations.entries()) {
     if (stored === null || names[at] === stored.name) continue;
     const refuse = (reason: string): never => {
@@ -109,23 +104,22 @@ export function withDeclarations<Stored extends StoredDeclarations>(
 ): Stored {
   const declarations = [...(stored.declarations ?? [])];
   let hasChanged = false;
-  for (const [at, { declaration }] of list.entries()) {
+  for (const [at, { name, olderVersions }] of list.entries()) {
     const old = declarations[at];
-    if (declaration === null || old?.olderVersions === declaration.olderVersions) continue;
-    if (old && !isNewest) continue;
-    declarations[at] = declaration;
+    if (old && (old.olderVersions === olderVersions || !isNewest)) continue;
+    declarations[at] = { name, olderVersions };
     hasChanged = true;
   }
-  const next = { ...stored, declarations: Array.from(declarations, (one) => one ?? null) };
+  const next = { ...stored, declarations };
   const oldestWriter = oldestWriterOf(next) || undefined;
   return hasChanged || oldestWriter !== stored.oldestWriter ? { ...next, oldestWriter } : stored;
 }
 
 /**
  * The number of migrations that a program needs in order to overwrite a migrated record. Normally
- * this is `oldestWriter`. If that function has since been given a name, its `olderVersions` decides
- * for it, and the result is the position of the nearest bare function before it, which may also be
- * unsafe to run twice.
+ * this is `oldestWriter`. If that migration has since been declared, its `olderVersions` decides for
+ * it, and the result is the position of the nearest unnamed one before it, which may also be unsafe
+ * to run twice.
  */
 export function oldestWriterOf({
   declarations = [],

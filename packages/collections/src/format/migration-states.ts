@@ -50,8 +50,7 @@ export interface StoredMigrations {
 
 /**
  * Creates the entry of a version that is being checked. It stores half a version less, such as 1.5
- * for version 2, because release 0.4.0 would take version 2 as proof of a finished check. With 1.5,
- * that release still marks the records that lack the migrations.
+ * for version 2, since a whole version is proof of a finished check.
  */
 export function checkingEntry(version: number, check: StoredCheck): StoredMigration {
   return { id: `${version}`, version: version - 0.5, state: "checking", check };
@@ -73,8 +72,8 @@ export function entryOf(stored: StoredMigrations, version: number): StoredMigrat
 }
 
 /**
- * Whether the entry's check is unfinished. This tests for a fractional version, because release
- * 0.4.0 may have overwritten `state`.
+ * Whether the entry's check is unfinished. This tests for a fractional version, because a stored
+ * entry may have one with another `state`.
  */
 export function isChecking({ version }: StoredMigration): boolean {
   return !Number.isInteger(version);

@@ -262,7 +262,7 @@ class MarkedQuery {
       // A migration fails on this record. If it has entries in the index, a read that meets one
       // passes it to `onError`, so it is not reported here too.
       if (this.#plan.onError && this.#index?.entriesOfStored(before, id).length !== 0) return [];
-      const isMatch = this.#context.codec.isStrict && this.#matches(before, id).length > 0;
+      const isMatch = this.#context.codec.version > 0 && this.#matches(before, id).length > 0;
       return [{ id, problem, isMatch }];
     });
   }

@@ -19,6 +19,7 @@ import type { BuildOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import {
   type Context,
+  exceedsQuota,
   isReadOnly,
   type TextTransaction,
   warnOnce,
@@ -154,6 +155,11 @@ async function register(
       if (servesEarly) await checkWithoutWriting(context, call);
       return stored;
     }
+    // Names that refuse no program can wait until the store has room for them.
+    const canWait =
+      (exceedsLimit(error) || exceedsQuota(error)) &&
+      context.codec.migrations.every(({ olderVersions }) => olderVersions === "allow");
+    if (canWait && definition && !lacking && !needsCheck(definition)) return definition.stored;
     if (!isReadOnly(error)) throw error;
     if (definition && !lacking) {
       if (servesEarly) await checkWithoutWriting(context, call);
@@ -209,7 +215,7 @@ function firstLacking(context: Context, definition: Definition): string | undefi
   const [index] = missingIndexes(context, definition);
   if (hasMigrations(context, definition.stored)) return index && `index "${index.name}"`;
   const { migrations } = context.codec;
-  return describeMigration(migrations.at(-1)?.declaration, migrations.length - 1);
+  return describeMigration(migrations.at(-1), migrations.length - 1);
 }
 
 function warnIfOlder(context: Context, stored: StoredDefinition): void {

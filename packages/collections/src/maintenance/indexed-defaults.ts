@@ -16,9 +16,9 @@ import type { DeclaredIndex, StoredDefinition } from "../format/definition.js";
 import { entryOf, isMigrating, type StoredMigration } from "../format/migration-states.js";
 import { Memory } from "../model/memory.js";
 import type { Context } from "../records/context/context.js";
-import { sampleDefaults } from "../records/guesses/sampled-defaults.js";
 import { findUnstored } from "../records/writes/unstored-defaults.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
+import { sampleDefaults } from "./sampled-defaults.js";
 import { retrying } from "./sweep.js";
 
 const ALL = Number.POSITIVE_INFINITY;
@@ -31,7 +31,7 @@ export interface Defaults {
    * was no record to test it with.
    */
   readonly isUnknown: boolean;
-  /** Whether a record was found that lacks a default. Release 0.3.0 does not mark such records. */
+  /** Whether a record was found that lacks a default. A stored one may have no marker. */
   readonly isLacking?: boolean;
 }
 

@@ -261,7 +261,7 @@ export function withPassed(
  * depends on the source of the functions. If a bundler changes that, a check is merely repeated.
  */
 export function checkIdOf({ codec: { migrations }, declared, indexed }: Context): string {
-  const sources = migrations.map(({ declaration, source }) => [declaration?.name, source]);
+  const sources = migrations.map(({ name, source }) => [name, source]);
   return hashOf(JSON.stringify([sources, declared, indexed.filled]));
 }
 

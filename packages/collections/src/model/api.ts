@@ -64,7 +64,7 @@ export interface RecordOptions extends CallOptions {
   readonly independent?: boolean | undefined;
 }
 
-/** Turns a stored record, as JSON data, into its next form. It may be called more than once. */
+/** The `up` of a migration. It turns a stored record, as JSON data, into its next form. It may be called more than once. */
 // biome-ignore lint/suspicious/noExplicitAny: the program no longer has the types of earlier records
 export type Migration = (record: any) => object; // oxlint-disable-line no-explicit-any
 
@@ -96,15 +96,20 @@ export interface BuildOptions extends CallOptions {
   readonly onProgress?: ((progress: BuildProgress) => void) | undefined;
 }
 
-/** `M` is the type of the migrations. `openCollection` accepts both `NamedMigration` and `Migration`. */
-export interface CollectionOptions<T, W, K, I, M = Migration> extends BuildOptions {
+export interface CollectionOptions<T, W, K, I> extends BuildOptions {
   /** A synchronous Standard Schema that checks each write and read, or `unchecked<T>()`. */
   readonly schema?: StandardSchema<W, T> | undefined;
   /** The field with the primary key, which is a string or a number. */
   readonly key: KeyPath<T, K>;
   readonly indexes?: I | undefined;
   /** Each stored record passes through those that it has not had yet. Only ever append to the list. */
-  readonly migrations?: readonly M[] | undefined;
+  readonly migrations?:
+    | readonly (
+        | NamedMigration
+        // This member only puts the advice into the compiler's error.
+        | (NamedMigration & { "wrap a function as { name, up, olderVersions }": never })
+      )[]
+    | undefined;
   /** With `false`, new migrations and indexes are only registered, and `build()` completes them. @default true */
   readonly build?: boolean | undefined;
 }
@@ -122,10 +127,7 @@ export type GenericOptions<
   I,
   Known = unknown,
   Declared = unknown,
-> = Omit<
-  CollectionOptions<T, W, K, I, NamedMigration | Migration>,
-  "schema" | "key" | "indexes"
-> & {
+> = Omit<CollectionOptions<T, W, K, I>, "schema" | "key" | "indexes"> & {
   readonly schema: StandardSchema<W, T> &
     StandardSchema<unknown, { [Name in keyof Known]: Known[Name] } | object> &
     NoInfer<

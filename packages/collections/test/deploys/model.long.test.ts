@@ -71,8 +71,8 @@ async function deploy(world: World, release: Release): Promise<Program | undefin
 }
 
 function faultyAfter(releases: readonly Release[]): Release {
-  const { changes, isNamed, conditions } = releases.at(-1) as Release;
-  return new Release([...changes, FAULTY], isNamed, conditions);
+  const { changes, conditions } = releases.at(-1) as Release;
+  return new Release([...changes, FAULTY], conditions);
 }
 
 async function failCheck(world: World, faulty: Release): Promise<void> {

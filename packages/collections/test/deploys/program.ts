@@ -139,7 +139,6 @@ export class Program implements Writer {
 
   #migrationOf(change: Change): unknown {
     const { name, olderVersions } = change;
-    if (!this.release.isNamed) return (item: Item) => migrated(item, change);
     const up = (item: Item): Item => {
       this.#world.check("a migration sees only records that lack it", !(name in item), item);
       return migrated(item, change);
@@ -152,10 +151,6 @@ export class Program implements Writer {
     const excuseWrite: Excuse = (code, instant) => {
       if (code === "COLLECTION_INDEX_NOT_READY")
         return UNIQUE.some((index) => awaitsMigration(release, instant, index));
-      // If a bare migration function is not idempotent, the collection refuses writes by older
-      // releases.
-      if (code === "COLLECTION_DEFINITION_CHANGED")
-        return release.version < (instant.definition?.oldestWriter ?? 0) && this.#hasBareNewer;
       const written = IDS.flatMap((id) => call.writes?.(id, instant.records.get(id))?.item ?? []);
       const isTaken = written.some((item) => collides(release, instant, item));
       return code === "COLLECTION_DUPLICATE" && isTaken;
@@ -172,12 +167,6 @@ export class Program implements Writer {
       return code === "COLLECTION_INDEX_NOT_READY" && isUnready;
     };
     return call.writes === undefined ? excuseQuery : excuseWrite;
-  }
-
-  get #hasBareNewer(): boolean {
-    return [...this.#world.registered].some(
-      ({ isNamed, version }) => !isNamed && version > this.release.version,
-    );
   }
 
   #maintain(text: string, work: () => Promise<void>): Promise<boolean> {

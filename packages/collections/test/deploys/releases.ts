@@ -60,18 +60,15 @@ export function migrated(item: Item, { name, sets }: Change): Item {
 
 export class Release {
   readonly changes: readonly Change[];
-  /** Whether its migrations have names, or are bare functions. */
-  readonly isNamed: boolean;
   readonly migrations: readonly Change[];
   readonly indexes: readonly string[];
   readonly defaults: Readonly<Record<string, string>>;
   readonly conditions: Conditions;
   readonly #fields: readonly string[];
 
-  constructor(changes: readonly Change[], isNamed: boolean, conditions: Conditions) {
+  constructor(changes: readonly Change[], conditions: Conditions) {
     this.conditions = conditions;
     this.changes = changes;
-    this.isNamed = isNamed;
     this.migrations = changes.filter(({ sets }) => sets !== undefined);
     this.indexes = [...new Set(["email", "price", ...changes.flatMap(({ index }) => index ?? [])])];
     this.defaults = Object.assign({}, ...changes.map(({ defaults }) => defaults));
@@ -127,14 +124,14 @@ export class Release {
   isRefusedBy(other: Release): boolean {
     const refuses = (change: Change, at: number): boolean =>
       at < this.version
-        ? this.isNamed && change.name !== this.migrations[at]?.name
+        ? change.name !== this.migrations[at]?.name
         : change.olderVersions === "refuse";
-    return other.isNamed && other.migrations.some(refuses);
+    return other.migrations.some(refuses);
   }
 
   toString(): string {
     const describe = ({ name, sets, olderVersions }: Change): string =>
-      sets && this.isNamed ? `${name}:${olderVersions}` : name;
+      sets ? `${name}:${olderVersions}` : name;
     return `[${this.changes.map(describe).join(" ")}]`;
   }
 }
@@ -151,26 +148,21 @@ function planConditions(random: TestRandom, changes: readonly Change[]): Conditi
 }
 
 /**
- * Plans the releases, oldest first. The seed selects one of four kinds of history: only bare
- * migration functions, bare functions that later get names, named migrations, or two branches that
- * append different migrations, which only their names tell apart. Half of the histories of each
- * kind have partial indexes.
+ * Plans the releases, oldest first. In a quarter of the histories, two branches append different
+ * migrations, which only their names tell apart. Half of the histories have partial indexes.
  */
 export function planReleases(random: TestRandom): Release[] {
-  const kind = ["bare", "named later", "named", "branched"][random.seed % 4];
   const unused = random
     .shuffled(CHANGES)
     .map((change): Change => ({ ...change, olderVersions: random.oneIn(5) ? "refuse" : "allow" }));
   const changes = unused.splice(0, 2 + random.nextInt(3));
-  const firstNamed = kind === "named later" ? 2 : 0;
-  const rival = kind === "branched" ? unused.find(({ sets }) => sets) : undefined;
+  const rival = random.seed % 4 === 3 ? unused.find(({ sets }) => sets) : undefined;
   const contested = random.shuffled(changes).find(({ sets }) => sets);
   const conditions = random.seed % 8 < 4 ? {} : planConditions(random, changes);
-  const releases = [new Release([], false, conditions)];
+  const releases = [new Release([], conditions)];
   for (const [at, change] of changes.entries()) {
-    const isNamed = kind !== "bare" && at + 1 >= firstNamed;
     for (const last of rival && change === contested ? [change, rival] : [change])
-      releases.push(new Release([...changes.slice(0, at), last], isNamed, conditions));
+      releases.push(new Release([...changes.slice(0, at), last], conditions));
   }
   return releases;
 }

@@ -8,7 +8,7 @@
 
 import type { JsonPath } from "../values/json-path.js";
 import { attempt, contentOf, hasParts } from "../values/value-parts.js";
-import { idFieldOf } from "./guesses/array-items.js";
+import { idFieldOf } from "./array-items.js";
 
 interface Place {
   readonly path: JsonPath;

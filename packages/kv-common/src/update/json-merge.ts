@@ -12,7 +12,7 @@
 import { isRecord } from "@titan/platform";
 import type { JsonPath } from "../values/json-path.js";
 import { hasParts, isSameJson, mapParts } from "../values/value-parts.js";
-import { matchItems } from "./guesses/array-items.js";
+import { matchItems } from "./array-items.js";
 
 /**
  * A difference from the stored value that was caused by the schema, not by the update's function.

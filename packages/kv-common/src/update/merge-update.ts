@@ -15,9 +15,9 @@ import { formatPath, type JsonPath } from "../values/json-path.js";
 import { hasFallbackAt, usesFallbackAt } from "../values/schema-fields.js";
 import type { StandardSchema } from "../values/standard-schema.js";
 import { attempt, isSameJson } from "../values/value-parts.js";
-import { Prober } from "./guesses/schema-probes.js";
 import { type ItemTrace, traceItems } from "./item-identity.js";
 import { differences, type Effect, mergeJson, movableItems } from "./json-merge.js";
+import { Prober } from "./schema-probes.js";
 
 /** The input of {@link mergeUpdate}. All values are JSON data. */
 export interface Update {

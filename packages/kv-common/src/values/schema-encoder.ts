@@ -11,9 +11,9 @@
  */
 
 import { warnOnce } from "@titan/platform/portable-checks";
-import { SchemaInputs } from "./guesses/schema-inputs.js";
 import { featuresOf, unwrapped } from "./libraries/structure.js";
 import { mapFields, outputOf } from "./schema-fields.js";
+import { SchemaInputs } from "./schema-inputs.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { isPlainData, isSameJson } from "./value-parts.js";
 import { checkUnambiguous, isAmbiguous, readsBack, storedForm } from "./zod-codecs.js";

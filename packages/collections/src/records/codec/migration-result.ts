@@ -13,8 +13,6 @@ export interface Combining {
   addsDefaults(path: string): boolean;
   /** Whether the schema is known neither to reorder nor to filter the array at `path`. */
   keepsPlaces(path: string): boolean;
-  /** Whether array items may lose their unknown fields if the schema has rearranged the array. */
-  readonly mayLoseFields: boolean;
 }
 
 /**
@@ -43,7 +41,7 @@ export function combine(
     // The schema may have sorted or filtered the items.
     const kept = new Set(fieldsIn(output, path));
     const lost = fieldsIn(returned, path).find((field) => !kept.has(field));
-    if (converts && lost !== undefined && !how.mayLoseFields) {
+    if (converts && lost !== undefined) {
       throw new TypeError(
         `${show(lost)} would be lost, because the schema rearranges an indexed array; return its items as the schema gives them`,
       );

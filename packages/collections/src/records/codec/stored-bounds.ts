@@ -48,8 +48,7 @@ export function toStoredValue(
 
 /**
  * Warns if a value is stored as its own JSON, although its codec would encode it differently.
- * Records in the encoded form would not match. This cannot be an error, because release 0.4.0
- * accepted such codecs.
+ * Records in the encoded form would not match.
  */
 function warnOfTwoForms(codec: StandardSchema, path: string, value: unknown): void {
   const encoded = reverse(codec, value);

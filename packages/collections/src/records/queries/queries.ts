@@ -16,8 +16,6 @@ import {
   yieldToEventLoop,
 } from "../context/context.js";
 import { checkCall, type Scope } from "../context/scopes.js";
-import { coerced } from "../guesses/coerced-keys.js";
-import { checkBounds } from "../guesses/query-bounds.js";
 import { entriesWith, type FindPending } from "../plans/pending-entries.js";
 import {
   type AnyQuery,
@@ -27,8 +25,10 @@ import {
   type QueryPlan,
   type QueryTarget,
 } from "../plans/query-plan.js";
+import { coerced } from "../writes/coerced-keys.js";
 import type { RecordWriter } from "../writes/record-writer.js";
 import { markProvisional, storeRows } from "./provisional-rows.js";
+import { checkBounds } from "./query-bounds.js";
 import { countInStore, withinCollection } from "./query-counts.js";
 import { deleteMatches } from "./query-deletes.js";
 import { fetchCount, fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";

@@ -7,7 +7,7 @@ import type { Context } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import { isKeyTooLarge } from "../context/key-limit.js";
 import { storeScope } from "../context/scopes.js";
-import { checkWatchedKey } from "../guesses/coerced-keys.js";
+import { checkWatchedKey } from "../writes/coerced-keys.js";
 import { readRecord } from "../writes/generated-values.js";
 
 const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = KEY_WATCH_OPTIONS;

@@ -17,7 +17,7 @@ import type { Invoke } from "../context/call-order.js";
 import { type Context, learnVersions, type TextTransaction, warnOnce } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import { checkCall, type Scope } from "../context/scopes.js";
-import { coercedKeys } from "../guesses/coerced-keys.js";
+import { coercedKeys } from "./coerced-keys.js";
 import { isProvisional } from "./generated-values.js";
 import type { RecordWriter, Transact } from "./record-writer.js";
 import { type Replaced, writeRecords } from "./writes.js";

@@ -1,8 +1,8 @@
 /**
  * Guesses whether a value is the current time. Generated values are usually found by reading a
- * record twice (see `writes/generated-values.ts`), but a default or a bare migration that reads the
- * clock can give the same value both times. So a time within two seconds of now counts as
- * generated, unless the stored record has it.
+ * record twice (see `generated-values.ts`), but a default that reads the clock can give the same
+ * value both times. So a time within two seconds of now counts as generated, unless the stored
+ * record has it.
  */
 
 const TIMES = /\d{4}-\d\d-\d\dT[\d:.]+Z|\d{10,13}/g;

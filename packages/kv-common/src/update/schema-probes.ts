@@ -2,14 +2,10 @@
  * Guesses which stored values a schema ignores. A *probe* replaces a value by junk and runs the
  * schema. If the output stays the same, the value is an unknown field or is replaced by a fallback,
  * and `merge-update.ts` has to preserve it.
- *
- * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
- * must not be extended. Solve a new problem with an exact rule instead, as `patch` and the tracking
- * of object identity do.
  */
 
-import type { JsonPath } from "../../values/json-path.js";
-import { differences, type Effect } from "../json-merge.js";
+import type { JsonPath } from "../values/json-path.js";
+import { differences, type Effect } from "./json-merge.js";
 
 type Place = Pick<Effect, "kind" | "path" | "value">;
 type Places = readonly [Place, ...Place[]];

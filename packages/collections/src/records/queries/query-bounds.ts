@@ -18,8 +18,8 @@ import {
 import { CollectionError, show } from "../../model/errors.js";
 import { warnOnce } from "../context/context.js";
 import { isInRange, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
-import { readyIndex, storedRange } from "../queries/query-rows.js";
-import { coerced, probe } from "./coerced-keys.js";
+import { coerced, probe } from "../writes/coerced-keys.js";
+import { readyIndex, storedRange } from "./query-rows.js";
 
 const TYPES = new Map([
   ["#b:", "booleans"],

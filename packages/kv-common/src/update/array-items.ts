@@ -3,9 +3,6 @@
  * or removed. `json-merge.ts` needs this to restore each item's *hidden fields*, the stored fields
  * that the schema strips. An item's *labels* are the fields that may identify it: its id field if
  * it has one, or else its string fields.
- *
- * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
- * must not be extended.
  */
 import { isRecord } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
@@ -70,7 +67,7 @@ export function matchItems(
     const mayBeReplacement = storedAt !== undefined && losesLabel(before[owner], item, oldLabels);
     if (origins[at] === undefined && isChange && !mayBeReplacement) {
       // Two items that swap a string look exactly like two that are reordered and renumbered.
-      // Released programs get the right result for the latter, so this cannot be refused.
+      // The result is right for the latter.
       const hasRival = owner !== at && changed.has(at) && isAlike(before[at], item);
       if (storedAt && hasRival && idFieldOf(item) === undefined)
         warnOnce(AMBIGUOUS_ITEM, "TitanValueWarning");

@@ -1,12 +1,12 @@
 /** Finds the indexed defaults that a schema does not declare, by trying it on the first records. */
 import type { CallOptions } from "@titan/kv-common";
-import { remove } from "../../format/defaults.js";
-import { dataOf } from "../../format/layout.js";
-import { Memory } from "../../model/memory.js";
-import { versionOf } from "../codec/migrating-codec.js";
-import type { Context } from "../context/context.js";
-import { recordTexts, unstoredIn } from "../writes/unstored-defaults.js";
-import { fillDefaults } from "../writes/writes.js";
+import { remove } from "../format/defaults.js";
+import { dataOf } from "../format/layout.js";
+import { Memory } from "../model/memory.js";
+import { versionOf } from "../records/codec/migrating-codec.js";
+import type { Context } from "../records/context/context.js";
+import { recordTexts, unstoredIn } from "../records/writes/unstored-defaults.js";
+import { fillDefaults } from "../records/writes/writes.js";
 
 const SAMPLES = 8;
 const SEARCHED = 500;

@@ -19,7 +19,7 @@ import type { EncodedRecord } from "../codec/record-codec.js";
 import type { Context } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import type { Scope } from "../context/scopes.js";
-import { readRecord } from "../writes/generated-values.js";
+import { readRecord } from "./generated-values.js";
 
 /** A record for probes. If it may lack defaults or migrations, `complete` returns it with them. */
 type Sample =

@@ -1,14 +1,15 @@
-/** Deploys that programs for release 0.4.0 rely on. */
+/** Deploys over existing records: what their indexes hold, and which queries work meanwhile. */
 import { type } from "arktype";
 import * as v from "valibot";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { z } from "zod";
 import { type Migration, openCollection } from "../src/index.js";
+import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
 const NOT_READY = { code: "COLLECTION_INDEX_NOT_READY" };
-const named = (up: Migration) => ({ name: "change", up, olderVersions: "allow" }) as const;
 const same: Migration = (record) => record;
+const migration = allow("same", same);
 const range = (length: number) => Array.from({ length }, (_, id) => id);
 const warnings = () => vi.spyOn(process, "emitWarning").mock.calls.map(([text]) => String(text));
 
@@ -24,15 +25,6 @@ async function existing(records: object[], index?: object) {
 }
 
 beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue().mockClear());
-
-test("an unnamed migration locks out older writers even if it is non-idempotent only on the last records", async () => {
-  const { deploy } = await existing(range(200).map((id) => ({ id, off: id < 150 ? 0 : 4 })));
-  const older = await deploy({ schema: z.object({ id: z.number(), off: z.number() }) });
-  const up: Migration = (sale) => ({ currency: "EUR", ...sale, off: sale.off * 100 });
-  const sales = await deploy({ migrations: [up] });
-  await expect(older.put(await older.get(170))).rejects.toThrow("cannot be repeated");
-  expect(await sales.get(170)).toMatchObject({ off: 400 });
-});
 
 test.each([
   [
@@ -56,10 +48,7 @@ test.each([
   expect([await by.index.count({ prefix: ["free"] }), await by.added.count()]).toEqual([1, 1]);
 });
 
-describe.each([
-  ["bare", same],
-  ["named", named(same)],
-])("a %s migration", (_, migration) => {
+describe("a migration", () => {
   const orNothing = (text: string) => text || undefined;
 
   test.each([
@@ -88,62 +77,58 @@ describe.each([
     expect(JSON.stringify(await older.getMany([0, 1]))).toBe('[{"id":0,"phone":""},{"id":1}]');
   });
 
-  test("keeps an undeclared indexed field, and warns only if the migration is unnamed", async () => {
+  test("keeps an undeclared indexed field, without a warning", async () => {
     const records = range(3).map((id) => ({ id, password: "secret" }));
     const { deploy, older } = await existing(records, { fields: ["password"] });
     await deploy({ schema: z.object({ id: z.number() }), indexes: {}, migrations: [migration] });
     expect(await older.by.index.count()).toBe(3);
-    const warning = expect.stringMatching(/stay stored: "password"\. To erase them/);
-    expect(warnings()).toEqual(migration === same ? [warning] : []);
+    expect(warnings()).toEqual([]);
   });
 });
 
-test("a migration that release 0.4.0 has begun keeps its position when it is checked", async () => {
+test("a migration that has begun without a check keeps its position when it is checked", async () => {
   const { db, json, deploy } = await existing(range(1500).map((id) => ({ id })));
   const onProgress = () => {
     throw new Error("stopped");
   };
-  await expect(deploy({ migrations: [same], onProgress })).rejects.toThrow("stopped");
-  const opened = await deploy({ migrations: [same], build: false });
+  await expect(deploy({ migrations: [migration], onProgress })).rejects.toThrow("stopped");
+  const opened = await deploy({ migrations: [migration], build: false });
   await expect(opened.build({ onProgress })).rejects.toThrow("stopped");
   const migrations = [{ id: "1", version: 1, state: "building" }];
   await db.put("c#definition", JSON.stringify({ ...(await json("c#definition")), migrations }));
   const position = await db.get("c#build#1");
   expect(position).toBeDefined();
-  await deploy({ migrations: [same], build: false });
+  await deploy({ migrations: [migration], build: false });
   expect(await db.get("c#build#1")).toBe(position);
 });
 
 describe("while a migration changes a unique index", () => {
-  const trim: Migration = (user) => ({ ...user, mail: user.mail.trim() });
-  const start = async (migration: unknown) => {
+  const trim = allow("trim", (user) => ({ ...user, mail: user.mail.trim() }));
+  const start = async () => {
     const records = ["a", " b", " c"].map((mail, id) => ({ id, mail }));
     const store = await existing(records, { fields: ["mail"], unique: true });
-    return { ...store, users: await store.deploy({ migrations: [migration], build: false }) };
+    return { ...store, users: await store.deploy({ migrations: [trim], build: false }) };
   };
 
-  test.each([trim, named(trim)])(
-    "get finds records by their migrated values",
-    async (migration) => {
-      const { db, older, users } = await start(migration);
-      const find = async (from: typeof users, mails: string[]) =>
-        (await Promise.all(mails.map((mail) => from.by.index.get(mail)))).map((user) => user?.id);
-      const [mails, ids] = [
-        ["a", " b", "b", "x"],
-        [0, undefined, 1, undefined],
-      ];
-      expect(await db.transaction((tx) => find(users.in(tx), mails), { readOnly: true })).toEqual(
-        ids,
-      );
-      expect(await find(users, mails)).toEqual(ids);
-      await older.put({ id: 2, mail: " d" });
-      expect(await find(users, ["c", "d"])).toEqual([undefined, 2]);
-      await expect(users.by.index.list({ prefix: ["a"] })).rejects.toMatchObject(NOT_READY);
-    },
-  );
+  test("get finds records by their migrated values", async () => {
+    const { db, older, users } = await start();
+    const find = async (from: typeof users, mails: string[]) =>
+      (await Promise.all(mails.map((mail) => from.by.index.get(mail)))).map((user) => user?.id);
+    const [mails, ids] = [
+      ["a", " b", "b", "x"],
+      [0, undefined, 1, undefined],
+    ];
+    expect(await db.transaction((tx) => find(users.in(tx), mails), { readOnly: true })).toEqual(
+      ids,
+    );
+    expect(await find(users, mails)).toEqual(ids);
+    await older.put({ id: 2, mail: " d" });
+    expect(await find(users, ["c", "d"])).toEqual([undefined, 2]);
+    await expect(users.by.index.list({ prefix: ["a"] })).rejects.toMatchObject(NOT_READY);
+  });
 
   test("get fails instead of reporting a missing value if the dry run's keys were deleted", async () => {
-    const { db, users } = await start(trim);
+    const { db, users } = await start();
     await db.deleteRange({ prefix: "c#build##" });
     expect(await users.by.index.get("a")).toMatchObject({ id: 0 });
     await expect(users.by.index.get("b")).rejects.toMatchObject(NOT_READY);

@@ -3,15 +3,12 @@
  * }` where the schema takes an ISO string. So the value is tried in three forms: as it is, as JSON,
  * and converted field by field. A field's schema is also run on a plain imitation of an object, to
  * tell whether it accepts that object or merely coerces it.
- *
- * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
- * must not be extended. Solve a new problem with an exact rule instead, as codecs do.
  */
-import { featuresOf, reverse, unwrapped } from "../libraries/structure.js";
-import { mapFields, outputOf } from "../schema-fields.js";
-import { conform, type StandardSchema } from "../standard-schema.js";
-import { attempt, hasParts, isPlainData, mapParts } from "../value-parts.js";
-import { isSame } from "../zod-codecs.js";
+import { featuresOf, reverse, unwrapped } from "./libraries/structure.js";
+import { mapFields, outputOf } from "./schema-fields.js";
+import { conform, type StandardSchema } from "./standard-schema.js";
+import { attempt, hasParts, isPlainData, mapParts } from "./value-parts.js";
+import { isSame } from "./zod-codecs.js";
 
 export class SchemaInputs {
   readonly #schema: StandardSchema;
