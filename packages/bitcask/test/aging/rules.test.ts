@@ -92,13 +92,17 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
       await changing.put(`lasting:${1 + run}`, "changed");
       await changing.close();
       let hasMerged = false;
-      await machine.start({
+      let isKilled = false;
+      const opening = machine.start({
         autoMerge: true,
         onEvent: ({ type }) => {
-          if (type === "merge-begun" && hasMerged) machine.fileSystem.cutPower();
+          isKilled ||= type === "merge-begun" && hasMerged;
+          if (isKilled) machine.fileSystem.cutPower();
           hasMerged ||= type === "merge-ended";
         },
       });
+      // The power may fail while opening waits for the merge.
+      await opening.catch((error: unknown) => expect(isKilled, String(error)).toBe(true));
       await machine.pass(0);
     }
     await machine.start();

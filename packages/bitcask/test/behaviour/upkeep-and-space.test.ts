@@ -1,5 +1,6 @@
 /** Upkeep starts only if it fits on the disk, and never makes a write fail. */
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import type { CallOptions } from "@titan/kv-common";
 import { describe, expect, test } from "vitest";
 import { changesOf } from "../../src/api/bitcask.js";
 import type { Bitcask, BitcaskEvent } from "../../src/index.js";
@@ -58,7 +59,7 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
     expect(merge().bytesReclaimed).toBeGreaterThan(2 * MIB);
   });
 
-  describe("beside upkeep that does not end", () => {
+  describe("beside slow upkeep", () => {
     const full = { code: "BITCASK_DISK_FULL", outcome: "not-applied" };
     const large = Buffer.alloc(MIB);
 
@@ -66,8 +67,12 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
       const fixture = await storeWithDueFile(options);
       const db = await fixture.open({ ...options, autoMerge: false });
       const { queue } = changesOf(db).store;
-      let endUpkeep!: () => void;
-      void queue.upkeep.track(new Promise<void>((resolve) => (endUpkeep = resolve)));
+      let end!: () => void;
+      void queue.upkeep.track(new Promise<void>((resolve) => (end = resolve)));
+      const endUpkeep = (freedBytes: number): void => {
+        leaveFree(fixture, freedBytes);
+        end();
+      };
       leaveFree(fixture, 0);
       /** Lets the disk work before each step of the clock. */
       const pass = async (ms: number): Promise<void> => {
@@ -76,63 +81,63 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
           await fixture.clock.advanceAsync(1);
         }
       };
-      return { db, queue, pass, endUpkeep };
+      return { db, pass, endUpkeep };
     }
 
-    test("a write learns of the full disk within its time limit", async () => {
-      const { db, pass } = await fillDuringUpkeep();
-      const put = db.put("new", large, { timeoutMs: 200 }).catch((error: unknown) => error);
-      await pass(200);
-      expect(await put).toMatchObject(full);
+    test("a write's timeout ends only its own wait, with an unknown outcome", async () => {
+      const { db, pass, endUpkeep } = await fillDuringUpkeep();
+      const limited = db.put("new", large, { timeoutMs: 200 }).catch((error: unknown) => error);
+      const patient = db.put("other", large);
+      await pass(300);
+      expect(await limited).toMatchObject({ code: "BITCASK_TIMEOUT", outcome: "unknown" });
+      expect(db.stats().writes.queuedWrites).toBe(2);
+      endUpkeep(16 * MIB);
+      await patient;
+      expect([db.has("new"), db.has("other")]).toEqual([true, true]);
     });
 
-    test.each([
-      ["a time limit", { timeoutMs: 200 }],
-      ["a signal", { signal: new AbortController().signal }],
-    ])("a deletion with %s ends the wait of an earlier write", async (_, limits) => {
-      const { db, pass } = await fillDuringUpkeep();
-      const put = db.put("new", large).catch((error: unknown) => error);
-      await pass(500);
-      expect(db.stats().writes.queuedWrites).toBe(1);
-      const deletion = db.delete("key:1", limits).catch((error: unknown) => error);
+    test("a call that gives up behind a waiting write is not applied, and ends no wait", async () => {
+      const { db, pass, endUpkeep } = await fillDuringUpkeep();
+      const put = db.put("new", large);
       await pass(200);
-      expect(await deletion).toBe(true);
-      expect(await put).toMatchObject(full);
+      const stop = new AbortController();
+      const calls = Promise.allSettled([
+        db.delete("key:1", { timeoutMs: 100 }),
+        db.delete("key:2", { signal: stop.signal }),
+      ]);
+      await pass(200);
+      stop.abort();
+      expect(await calls).toMatchObject([
+        { reason: { code: "BITCASK_TIMEOUT", outcome: "not-applied" } },
+        { reason: { code: "BITCASK_ABORTED", outcome: "not-applied" } },
+      ]);
+      endUpkeep(16 * MIB);
+      await put;
+      expect([db.has("new"), db.has("key:1"), db.has("key:2")]).toEqual([true, true, true]);
     });
 
-    test.each<[string, (db: Bitcask, limits: { signal: AbortSignal }) => Promise<unknown>]>([
+    test.each<[string, (db: Bitcask, limits: CallOptions) => Promise<unknown>]>([
       ["put", (db, limits) => db.put("new", large, limits)],
       ["update", (db, limits) => db.update("new", () => large, limits)],
       ["transaction", (db, limits) => db.transaction((tx) => tx.put("new", large), limits)],
-    ])("%s with a signal does not wait, but later writes do", async (_, write) => {
+      ["get", (db, limits) => Promise.all([db.put("new", large), db.get("key:1", limits)])],
+    ])("limits of %s that are not reached make no write fail", async (_, write) => {
       const { db, pass, endUpkeep } = await fillDuringUpkeep();
-      const { signal } = new AbortController();
-      const put = write(db, { signal }).catch((error: unknown) => error);
-      await pass(200);
-      expect(db.stats().writes.queuedWrites).toBe(0);
-      expect(await put).toMatchObject(full);
-      const later = db.put("new", large).catch((error: unknown) => error);
-      await pass(200);
+      const writing = write(db, { timeoutMs: 400, signal: new AbortController().signal });
+      await pass(300);
       expect(db.stats().writes.queuedWrites).toBe(1);
-      endUpkeep();
-      expect(await later).toMatchObject(full);
+      endUpkeep(16 * MIB);
+      await writing;
+      expect(db.getSync("new")).toHaveLength(MIB);
     });
 
-    test("a time limit that has passed shortens no wait", async () => {
+    test("a write is refused if the upkeep has freed too little", async () => {
       const { db, pass, endUpkeep } = await fillDuringUpkeep();
-      await db.get("key:1", { timeoutMs: 20 });
-      await pass(21);
       const put = db.put("new", large).catch((error: unknown) => error);
-      await pass(500);
+      await pass(200);
       expect(db.stats().writes.queuedWrites).toBe(1);
-      endUpkeep();
+      endUpkeep(0);
       expect(await put).toMatchObject(full);
-    });
-
-    test("no write waits once limits may be unknown", async () => {
-      const { db, queue } = await fillDuringUpkeep();
-      queue.upkeep.stopWaiting();
-      await expect(db.put("new", large)).rejects.toMatchObject(full);
     });
   });
 

@@ -42,7 +42,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
       // A commit that yields to waiting transactions uses up an attempt. So a call with `maxAttempts`
       // never yields, and spends its attempts only on real conflicts.
       const yields = limits.maxAttempts === undefined;
-      const backend = new SharedBackend(handle, sync, yields, limits.signal);
+      const backend = new SharedBackend(handle, sync, yields);
       const { transactions } = handle.membership;
       if (limits.readOnly === true)
         return transactions.runReadOnly(backend, coding, callback, limits);
@@ -59,7 +59,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
       });
     },
     scanAndFetch(request, options) {
-      const backend = new SharedBackend(handle, "never", false, options?.signal);
+      const backend = new SharedBackend(handle, "never", false);
       const read = (call: TransactionCall) => backend.scanAndFetch(request, call);
       const reader = { read, release: () => backend.release() };
       return handle.membership.transactions.scanAndFetch(reader, options);
