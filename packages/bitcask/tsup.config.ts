@@ -5,7 +5,7 @@ import { constants } from "../../scripts/build/constants.js";
 import { licenseNotices } from "../../scripts/build/license-notices.js";
 import { builtIns } from "./built-ins.config.js";
 
-const entry = ["", "level/", "keyv/", "unstorage/", "shared/", "testing/"].map(
+const entry = ["", "level/", "keyv/", "unstorage/", "shared/", "testing/", "internal/"].map(
   (name) => `src/${name}index.ts`,
 );
 

@@ -2,6 +2,7 @@
  * Generates the soak test's data deterministically, so that the writer and the checker agree on it.
  */
 import { brotliCodec, deflateCodec } from "../dist/index.js";
+import { withInternalOptions } from "../dist/internal/index.js";
 
 /**
  * Twice the number of keys at which a store saves an image of its index, because deletes and
@@ -66,13 +67,13 @@ export function optionsOf(life) {
     { encryption: { keyId: 2, key }, compression: { codec: brotliCodec(1) } },
     { encryption: { keyId: 2, key } },
   ];
-  return {
+  return withInternalOptions({
     dataFileMaxBytes: DATA_FILE_BYTES,
     valueCacheBytes: VALUE_CACHE_BYTES,
     // A low threshold, so that a short run or a slow disk still produces an image of the index.
     minImagedKeys: 1000,
     ...kinds[Math.floor(life / 4) % kinds.length],
-  };
+  });
 }
 
 export const DATA_FILE_BYTES = 4 * 1024 * 1024;

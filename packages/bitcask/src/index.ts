@@ -80,7 +80,6 @@ export type {
   WatchPosition,
 } from "./api/watch/api.js";
 export type { MergeResult } from "./engine/merge/merge-runner.js";
-export { resizeCacheGroup } from "./engine/read/cache-budget.js";
 export { Snapshot } from "./engine/read/snapshot.js";
 export type { CodecViewOptions as ViewOptions, KeysOption } from "./model/coding.js";
 export { brotliCodec, type Codec, deflateCodec } from "./model/compression/codec.js";

@@ -1,4 +1,5 @@
-import { Bitcask, resizeCacheGroup } from "@titan/bitcask";
+import { Bitcask } from "@titan/bitcask";
+import { resizeCacheGroup } from "@titan/bitcask/internal";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { settingsSchema } from "../model/settings/settings.js";

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type { BitcaskPorts, Clock } from "@titan/bitcask";
+import { PREFETCH } from "@titan/bitcask/internal";
 import type { RunningNode } from "@titan/node";
 import type { HostObserver } from "@titan/raft";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
@@ -102,8 +103,10 @@ function watchIndexes({ Bitcask }: Release): void {
     const store = await openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
     // A run's few keys are nearly always cached, so callers would seldom wait without these delays.
     const { random } = node.machine;
-    const prefetch = store.prefetch.bind(store);
-    store.prefetch = (keys) =>
+    // In release 0.8.0, the method has a public name.
+    const name = (PREFETCH in store ? PREFETCH : "prefetch") as typeof PREFETCH;
+    const prefetch = store[name].bind(store);
+    store[name] = (keys) =>
       prefetch(keys) ??
       (random.chance(0.2) ? currentProcess().sleep(random.between(0, 20)) : undefined);
     return store;

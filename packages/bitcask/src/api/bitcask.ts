@@ -7,18 +7,20 @@ import type { CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import {
   batchRecords,
-  lenientOptions,
+  CALL_OPTIONS,
+  checkCall,
   MERGE_OPTIONS,
   PUT_OPTIONS,
   toArray,
   toExpiry,
   toOnDamage,
+  toReadLimits,
   toSyncMode,
   WRITE_OPTIONS,
 } from "../engine/call-arguments.js";
 import { hasLimits, limitWait, limitWrites } from "../engine/call-deadline.js";
 import type { MergeResult } from "../engine/merge/merge-runner.js";
-import { isInMemory } from "../engine/open/directory.js";
+import { MEMORY } from "../engine/open/directory.js";
 import { type Memory, openInMemory } from "../engine/open/open-in-memory.js";
 import { openStore } from "../engine/open/open-store.js";
 import type { RecordReader } from "../engine/read/record-reader.js";
@@ -60,6 +62,9 @@ export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
 
 /** @internal For the owner of a shared store. */
 export let changesOf: (db: Bitcask) => Changes;
+
+/** The name of a method that only Titan's server calls. */
+export const PREFETCH: unique symbol = Symbol.for("@titan/bitcask.prefetch");
 
 /**
  * An embedded key-value store. Keys and values are bytes; strings stand for their UTF-8 form.
@@ -136,7 +141,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     const resolved = resolveOptions(coding === undefined ? options : ofStore);
     const mayCreate = resolved.createIfMissing && !resolved.readOnly;
     const db =
-      mayCreate && isInMemory(resolved.fileSystem, directory)
+      mayCreate && directory === MEMORY
         ? new Bitcask(directory, ...(await openInMemory(options, resolved)))
         : new Bitcask(directory, await openStore(directory, resolved));
     return coding === undefined ? db : new TypedBitcask(db, db.#changes, coding, "owner");
@@ -218,13 +223,11 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /** As {@link Bitcask.getSync}, without blocking for large values. */
-  get(key: Uint8Array | string): Promise<Uint8Array | undefined>;
-  get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined>;
   get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
       const reader = this.#readerFor(key);
       if (options === undefined) return Promise.resolve(reader.getSoon(key));
-      return this.#limit(lenientOptions(options, "get()"), () => reader.getSoon(key));
+      return this.#limit(toReadLimits(options, "get()"), () => reader.getSoon(key));
     } catch (error) {
       return rejection(error);
     }
@@ -236,11 +239,9 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /** As {@link Bitcask.get}, with the time of expiry. */
-  getEntry(key: Uint8Array | string): Promise<Entry | undefined>;
-  getEntry(key: Uint8Array | string, options?: CallOptions): Promise<Entry | undefined>;
   async getEntry(key: Uint8Array | string, options?: CallOptions): Promise<Entry | undefined> {
     const reader = this.#readerFor(key);
-    return this.#limit(lenientOptions(options, "getEntry()"), () => reader.getEntry(key));
+    return this.#limit(toReadLimits(options, "getEntry()"), () => reader.getEntry(key));
   }
 
   /**
@@ -272,11 +273,11 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * Loads the blocks of a disk index that hold `keys`, so that synchronous calls need not wait for
+   * @internal Loads the blocks of a disk index that hold `keys`, so that synchronous calls need not wait for
    * a slow disk. No result depends on it: invalid keys and read errors are left to those calls.
    * @returns `undefined` when there is nothing to wait for, as with a memory index
    */
-  prefetch(keys: readonly (Uint8Array | string)[]): Promise<void> | undefined {
+  [PREFETCH](keys: readonly (Uint8Array | string)[]): Promise<void> | undefined {
     return this.#closing === undefined ? this.#store.keydir.prefetch?.(keys) : undefined;
   }
 
@@ -332,12 +333,11 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /** Resolves once every write that resolved before the call is on stable storage. */
-  sync(): Promise<void>;
-  sync(options?: CallOptions): Promise<void>;
   sync(options?: CallOptions): Promise<void> {
     try {
       const { queue } = this.#writable();
-      return this.#limit(lenientOptions(options, "sync()"), () => queue.sync());
+      checkCall(options, CALL_OPTIONS, "sync()");
+      return this.#limit(options, () => queue.sync());
     } catch (error) {
       return rejection(error);
     }
@@ -386,12 +386,10 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * keep them. End the loop, or call `return()`, to let merges remove the files again.
    * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record and others
    */
-  backup(): AsyncIterableIterator<Uint8Array>;
-  backup(options?: CallOptions): AsyncIterableIterator<Uint8Array>;
   backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
+    checkCall(options, CALL_OPTIONS, "backup()");
     const chunks = streamBackup(this.#readable());
-    const limits = lenientOptions(options, "backup()");
-    return hasLimits(limits) ? this.#limitEach(limits, chunks) : chunks;
+    return hasLimits(options) ? this.#limitEach(options, chunks) : chunks;
   }
 
   /** The store's current statistics; see {@link BitcaskStats}. */

@@ -1,7 +1,7 @@
 /** Checks the options and operations that calls of a store take. Unknown names are refused. */
 
 import { CALL_OPTIONS, type CallOptions, checkPositive, ORDERED_RANGE } from "@titan/kv-common";
-import { checkOptions, isBytes, isRecord, type OptionNames, reasonOf } from "@titan/platform";
+import { checkOptions, isBytes, isRecord, type OptionNames } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
@@ -136,7 +136,6 @@ function hasRareFields(operation: BatchOperation): boolean {
   return false;
 }
 
-const isDuration = (ms: number): boolean => Number.isSafeInteger(ms) && ms > 0;
 const isSignal = (signal?: AbortSignal): boolean => typeof signal?.addEventListener === "function";
 
 /**
@@ -192,18 +191,14 @@ export function checkCall(options: CallOptions | undefined, known: object, call:
 }
 
 /**
- * Validates the options of calls that older releases offered without options. Programs may pass
- * such a call an extra argument, as `Array.map` does with the index, so these calls also keep an
- * overload without options. An invalid option is ignored, with one warning for each kind of call.
+ * Checks the options of a read of one key. `keys.map(db.get, db)` passes an index in their place.
+ * @throws TypeError, RangeError
  */
-export function lenientOptions(options: CallOptions | undefined, call: string): CallOptions {
-  if (typeof options !== "object" || options === null) return {};
-  try {
-    checkCall(options, CALL_OPTIONS, call);
-    return options;
-  } catch (error) {
-    warnOnce(reasonOf(error), "TitanOptionWarning", call);
-    const { timeoutMs = 0, signal } = options;
-    return { ...(isDuration(timeoutMs) && { timeoutMs }), ...(isSignal(signal) && { signal }) };
-  }
+export function toReadLimits(
+  options: CallOptions | undefined,
+  call: string,
+): CallOptions | undefined {
+  if (typeof options === "number") return undefined;
+  checkCall(options, CALL_OPTIONS, call);
+  return options;
 }

@@ -63,7 +63,7 @@ export class KeyvBitcask extends EventEmitter {
   declare legacyKeys?: boolean | undefined;
   readonly #namespaces = new KeyvNamespaces(this);
   readonly #options: KeyvBitcaskOptions | undefined;
-  readonly #directory: () => string;
+  readonly #directory: string;
   #release: (() => Promise<void>) | undefined;
   #released: Promise<void> | undefined;
   #store: AdaptedStore | undefined;
@@ -99,7 +99,7 @@ export class KeyvBitcask extends EventEmitter {
     if (typeof store !== "string")
       this.#store = new AdaptedStore(Promise.resolve(store), "isRaw" in store);
     this.opts = { url: typeof store === "string" ? store : store.directory, dialect: "sqlite" };
-    this.#directory = pinDirectory(this.opts.url, options);
+    this.#directory = typeof store === "string" ? pinDirectory(store, options) : store.directory;
   }
 
   /**
@@ -300,11 +300,11 @@ export class KeyvBitcask extends EventEmitter {
     try {
       const { shared, ...options } = this.#options ?? {};
       if (shared === true) {
-        const store = await openShared(this.#directory(), options);
+        const store = await openShared(this.#directory, options);
         this.#release = () => store.close();
         return store;
       }
-      const acquired = acquireStore(this.#directory(), options);
+      const acquired = acquireStore(this.#directory, options);
       const store = await acquired.store;
       this.#release = () => releaseStore(acquired);
       return store;

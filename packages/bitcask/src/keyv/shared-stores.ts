@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Bitcask } from "../api/bitcask.js";
-import { isInMemory } from "../engine/open/directory.js";
+import { MEMORY } from "../engine/open/directory.js";
 import type { BitcaskOptions } from "../model/options.js";
 
 export interface SharedStore {
@@ -21,7 +21,7 @@ const stores = new Set<SharedStore>();
 
 /** Each call needs one {@link releaseStore}, unless the store fails to open. */
 export function acquireStore(directory: string, options: BitcaskOptions = {}): SharedStore {
-  const path = isInMemory(options.ports?.fileSystem, directory) ? Symbol() : resolve(directory);
+  const path = directory === MEMORY ? Symbol() : resolve(directory);
   const samePath = [...stores].filter((other) => other.path === path);
   const existing = samePath.find((other) => other.users > 0 && canShare(other.options, options));
   if (existing !== undefined) {

@@ -96,7 +96,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   VDefault
 > {
   readonly #location: string;
-  readonly #directory: () => string;
+  readonly #directory: string;
   readonly #isShared: boolean;
   #store: LevelStore | undefined;
   /** Clears run one at a time, because each has a scan open. */
@@ -187,7 +187,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     this.#options = toStoreOptions(options);
     const open: Open = this.#isShared ? openShared : Bitcask.open;
     try {
-      const directory = this.#directory();
+      const directory = this.#directory;
       if (options["errorIfExists"] === true) await assertMissing(open, directory, this.#options);
       this.#store = await open(directory, this.#options);
     } catch (error) {

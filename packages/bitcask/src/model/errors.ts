@@ -55,8 +55,6 @@ export type BitcaskErrorCode =
   | "BITCASK_INCOMPLETE_COPY"
   /** The target directory contains files other than system files such as `lost+found`. */
   | "BITCASK_TARGET_NOT_EMPTY"
-  /** Only earlier releases report this. Files are copied where no hard link can be made. */
-  | "BITCASK_CANNOT_LINK"
   /** The backup is invalid, incomplete or altered. Nothing was restored. */
   | "BITCASK_BACKUP_DAMAGED"
   /** The key is empty. */

@@ -1,10 +1,10 @@
 /** The unstorage driver for an embedded or shared store. */
 import {
   type AnyStore,
+  checkDriverOptions,
   type DriverMethods,
   type DriverOptions,
   driverMethods,
-  warnOfUnknown,
 } from "@titan/kv-common/unstorage";
 import { pinDirectory } from "../api/adapter-directory.js";
 import { acquireStore, releaseStore } from "../keyv/shared-stores.js";
@@ -35,15 +35,15 @@ const TEXT = { keys: "string", values: "string" } as const;
 
 /**
  * Makes the driver for `createStorage({ driver: bitcaskDriver({ store: "./data" }) })`.
- * @throws TypeError without a store
+ * @throws TypeError without a store, or for an unknown option
  */
 export function bitcaskDriver(options: BitcaskDriverOptions): BitcaskDriver {
   const store = options?.store;
   if (typeof store === "string" ? store === "" : typeof store?.view !== "function")
     throw new TypeError("bitcaskDriver() needs { store }, a directory or an open store");
   if (typeof (options.shared ?? false) !== "boolean")
-    process.emitWarning("shared is ignored unless it is true or false", "TitanUnstorageWarning");
-  warnOfUnknown(options, OPTIONS, "bitcaskDriver()");
+    throw new TypeError("shared must be true or false");
+  checkDriverOptions(options, OPTIONS, "bitcaskDriver()");
   const methods =
     typeof store === "string"
       ? openedOnUse(store, options)
@@ -52,17 +52,17 @@ export function bitcaskDriver(options: BitcaskDriverOptions): BitcaskDriver {
 }
 
 function openedOnUse(path: string, options: BitcaskDriverOptions): DriverMethods {
-  const directory = pinDirectory(path, undefined);
+  const directory = pinDirectory(path);
   let opened: Promise<DriverMethods> | undefined;
   let release: (() => Promise<void>) | undefined;
   let disposed: Promise<void> | undefined;
   const openStore = async (): Promise<AnyStore> => {
     if (options.shared === true) {
-      const store = await openShared(directory());
+      const store = await openShared(directory);
       release = () => store.close();
       return store;
     }
-    const acquired = acquireStore(directory());
+    const acquired = acquireStore(directory);
     const store = await acquired.store;
     release = () => releaseStore(acquired);
     return store;

@@ -31,8 +31,6 @@ const OTHERS: Calls = {
   checkpoint: (db, limits) => db.checkpoint("/data/copy", limits),
   backup: (db, limits) => collect(db.backup(limits)),
 };
-/** These were released without options. */
-const LENIENT = ["get", "getEntry", "has", "snapshot", "sync", "backup"];
 const UNCHANGED = { key: "k", value: "1" };
 
 async function open() {
@@ -112,15 +110,39 @@ test("a scan stops when its signal aborts, and its timeout excludes time spent i
   await expect(scan.next()).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
 });
 
-test("get still works with the arguments that it used to ignore", async () => {
+test("a read refuses wrong options, as a write does", async () => {
   const { db } = await open();
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
-  for (const extra of [0, null, { timeout: 1 }])
+  using snapshot = db.snapshot();
+  const calls: ((options: never) => unknown)[] = [
+    (options) => db.get("k", options),
+    (options) => db.raw.get("k", options),
+    (options) => db.getEntry("k", options),
+    (options) => db.has("k", options),
+    (options) => db.sync(options),
+    (options) => db.backup(options),
+    (options) => snapshot.get("k", options),
+    (options) => snapshot.has("k", options),
+  ];
+  for (const call of calls) {
+    const attempt = async (options: unknown): Promise<unknown> => call(options as never);
+    await expect(attempt({ timeout: 1 })).rejects.toThrow("use timeoutMs");
+    await expect(attempt("utf8")).rejects.toThrow(TypeError);
+    await expect(attempt({ signal: {} })).rejects.toThrow(TypeError);
+    await expect(attempt({ signal: null })).rejects.toThrow(TypeError);
+    await expect(attempt({ timeoutMs: 0 })).rejects.toThrow(RangeError);
+  }
+});
+
+test("a read of one key allows the index that map passes, and null", async () => {
+  const { db } = await open();
+  using snapshot = db.snapshot();
+  for (const extra of [0, 1, null]) {
     expect(await db.get("k", extra as never)).toBe("1");
-  expect(warn.mock.calls).toEqual([
-    [expect.stringContaining("use timeoutMs"), "TitanOptionWarning"],
-  ]);
+    expect(await db.has("k", extra as never)).toBe(true);
+    expect(await snapshot.get("k", extra as never)).toBe("1");
+    expect(await snapshot.has("k", extra as never)).toBe(true);
+    expect(await db.getEntry("k", extra as never)).toMatchObject({ value: "1" });
+  }
 });
 
 test.each(Object.entries(WRITES))("%s takes null as no limit", async (_, call) => {
@@ -128,39 +150,4 @@ test.each(Object.entries(WRITES))("%s takes null as no limit", async (_, call) =
   await call(db, null as never);
   await call(db, { timeoutMs: null } as never);
   expect(await db.getEntry("k")).not.toEqual(UNCHANGED);
-});
-
-test.each(LENIENT)(
-  "%s ignores an invalid timeoutMs or signal, and still applies a valid one",
-  async (name) => {
-    const { db } = await open();
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    onTestFinished(() => warn.mockRestore());
-    for (const limits of [{ timeoutMs: 0 }, { timeoutMs: "1" }, { signal: null }, { signal: "x" }])
-      await OTHERS[name]?.(db, limits as never);
-    const aborted = OTHERS[name]?.(db, { timeoutMs: 0, signal: AbortSignal.abort() });
-    await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
-    // An earlier test has had the one warning of get().
-    if (name !== "get" && name !== "snapshot") expect(warn).toHaveBeenCalledOnce();
-  },
-);
-
-test("methods that were released without an options parameter still type-check as callbacks", async () => {
-  const { db } = await open();
-  const { raw } = db;
-  using snapshot = db.snapshot();
-  using bytes = raw.snapshot();
-  const keys = ["k"];
-  const found = await Promise.all([
-    ...(keys.map(db.get, db) satisfies Promise<string | undefined>[]),
-    ...keys.map(db.has, db),
-    ...keys.map(db.getEntry.bind(db)),
-    ...keys.map(raw.get.bind(raw)),
-    ...keys.map(raw.getEntry.bind(raw)),
-    ...keys.map(snapshot.get.bind(snapshot)),
-    ...keys.map(snapshot.has.bind(snapshot)),
-    ...keys.map(bytes.get.bind(bytes)),
-  ]);
-  expect(found.filter(Boolean)).toHaveLength(8);
-  await db.delete("k").then(db.sync.bind(db)).then(raw.sync.bind(raw));
 });

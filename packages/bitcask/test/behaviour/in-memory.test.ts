@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Bitcask, repair, restore, verify } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
@@ -52,32 +52,22 @@ test("each adapter gets its own in-memory store, even after the working director
   await Promise.all([...keyvs.map((db) => db.disconnect()), ...levels.map((db) => db.close())]);
 });
 
-testWithDirectory(
-  "calls that need a directory use one of that name as earlier releases did, and warn",
-  async () => {
-    await using db = await Bitcask.open(MEMORY);
-    const warning = expect.stringContaining("only Bitcask.open()");
-    for (const call of [
-      () => Bitcask.openReadOnly(MEMORY),
-      () => Bitcask.open(MEMORY, { createIfMissing: false }),
-      () => verify(MEMORY),
-      () => repair(MEMORY),
-    ]) {
-      await expect(call()).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });
-      expect(warnings.splice(0)).toEqual([warning]);
-    }
-    for (const call of [
-      async () => (await openShared(MEMORY)).close(),
-      () => restore(db.backup(), MEMORY),
-      () => db.checkpoint(MEMORY),
-    ]) {
-      await call();
-      expect(warnings.splice(0)).toEqual([warning]);
-      expect(readdirSync(MEMORY)).toContain("manifest");
-      rmSync(MEMORY, { recursive: true });
-    }
-  },
-);
+test("calls that need a directory refuse that name, and write nothing", async () => {
+  await using db = await Bitcask.open(MEMORY);
+  for (const call of [
+    () => Bitcask.open(MEMORY, { readOnly: true }),
+    () => Bitcask.open(MEMORY, { createIfMissing: false }),
+    () => verify(MEMORY),
+    () => repair(MEMORY),
+    () => openShared(MEMORY),
+    () => restore(db.backup(), MEMORY),
+    () => db.checkpoint(MEMORY),
+  ]) {
+    const message = expect.stringContaining('"./:memory:"');
+    await expect(call()).rejects.toMatchObject({ name: "TypeError", message });
+  }
+  expect(readdirSync(".")).toEqual([]);
+});
 
 test.each(["memory", "disk"] as const)(
   "checkpoints and backups of an in-memory store open from disk (%s index)",
@@ -97,23 +87,17 @@ test.each(["memory", "disk"] as const)(
   },
 );
 
-testWithDirectory("a store in a directory of that name still opens, with a warning", async () => {
-  const old = await Bitcask.open(`./${MEMORY}`, TEXT);
-  await old.put("k", "v");
-  await old.close();
-  expect(warnings).toEqual([]);
-  for (const open of [
-    () => Bitcask.open(MEMORY, TEXT),
-    () => Bitcask.openReadOnly(MEMORY, TEXT),
-    () => openShared(MEMORY, TEXT),
-  ]) {
-    await using db = await open();
-    expect(await db.get("k")).toBe("v");
-    expect(warnings.splice(0)).toEqual([expect.stringContaining("instead of one in memory")]);
-  }
-  cpSync(MEMORY, "damaged/:memory:", { recursive: true, filter: (path) => !/manifest/.test(path) });
-  process.chdir("damaged");
-  await expect(Bitcask.open(MEMORY)).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
+testWithDirectory("a store in a directory of that name opens only as ./:memory:", async () => {
+  const refusal = { code: "BITCASK_INCOMPATIBLE", message: expect.stringContaining("./:memory:") };
+  const first = await Bitcask.open(`./${MEMORY}`, TEXT);
+  await first.put("k", "v");
+  await first.close();
+  await expect(Bitcask.open(MEMORY)).rejects.toMatchObject(refusal);
+  const second = await Bitcask.open(`./${MEMORY}`, TEXT);
+  expect([await second.get("k"), warnings]).toEqual(["v", []]);
+  await second.close();
+  rmSync(`${MEMORY}/manifest`);
+  await expect(Bitcask.open(MEMORY)).rejects.toMatchObject(refusal);
 });
 
 testWithDirectory("a directory of that name without a store is left alone", async () => {
@@ -123,11 +107,11 @@ testWithDirectory("a directory of that name without a store is left alone", asyn
   expect([readdirSync(MEMORY), warnings]).toEqual([["notes"], []]);
 });
 
-test(":memory: is an ordinary path in a custom file system", async () => {
+test(":memory: is no directory in a custom file system either", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   await (await Bitcask.open(MEMORY, { ports })).close();
-  expect([ports.fileSystem.paths(), warnings]).toEqual([
-    expect.arrayContaining(["/:memory:/manifest"]),
-    [],
-  ]);
+  expect(ports.fileSystem.paths()).not.toContain("/:memory:/manifest");
+  await (await Bitcask.open(`./${MEMORY}`, { ports })).close();
+  const refusal = { code: "BITCASK_INCOMPATIBLE" };
+  await expect(Bitcask.open(MEMORY, { ports })).rejects.toMatchObject(refusal);
 });

@@ -5,13 +5,17 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { decodeManifest, encodeManifest } from "../../src/files/format/manifest.js";
 import { FrozenTables } from "../../src/index/tables/frozen-tables.js";
 import { Bitcask, repair } from "../../src/index.js";
-import type { InternalOptions } from "../../src/model/options.js";
+import { type InternalOptions, withInternalOptions } from "../../src/model/options.js";
 import { isChange, type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { DIRECTORY, StoreFixture, text } from "./store-fixture.js";
 
 const IMAGE = "keydir.image";
 const SEED = seedFrom(process.env, 1);
-const OPTIONS: InternalOptions = { minImagedKeys: 0, imageTailRecords: 64, sync: "never" };
+const OPTIONS: InternalOptions = withInternalOptions({
+  minImagedKeys: 0,
+  imageTailRecords: 64,
+  sync: "never",
+});
 const ENCRYPTED = { encryption: { keyId: 1, key: () => Buffer.alloc(32, 1) } };
 
 async function pass(fixture: StoreFixture, seconds = 1): Promise<void> {

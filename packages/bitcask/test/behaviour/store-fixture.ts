@@ -1,6 +1,6 @@
 /** A store on a simulated disk, clock and machine, for tests of behaviour. */
 import { Bitcask } from "../../src/index.js";
-import type { InternalOptions } from "../../src/model/options.js";
+import { type InternalOptions, withInternalOptions } from "../../src/model/options.js";
 import {
   FakeMachine,
   ManualClock,
@@ -33,8 +33,8 @@ export class StoreFixture {
   open(options: InternalOptions = {}): Promise<Bitcask> {
     const processes = this.machine.start(this.#nextPid++);
     const { fileSystem, clock } = this;
-    const random = this.#random;
-    return Bitcask.open(DIRECTORY, { ...options, ports: { fileSystem, clock, random, processes } });
+    const ports = { fileSystem, clock, random: this.#random, processes };
+    return Bitcask.open(DIRECTORY, withInternalOptions({ ...options, ports }));
   }
 
   /** Kills all processes started so far. Their unsynced writes survive in the page cache. */

@@ -4,7 +4,7 @@ import { changesOf } from "../../src/api/bitcask.js";
 import { decodeManifest, encodeManifest, type Manifest } from "../../src/files/format/manifest.js";
 import { createLocation, type Location } from "../../src/index/key-index.js";
 import { Bitcask, verify } from "../../src/index.js";
-import type { InternalOptions } from "../../src/model/options.js";
+import { type InternalOptions, withInternalOptions } from "../../src/model/options.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
 import { DIRECTORY, type Machine, TINY_FILES } from "./machine.js";
 
@@ -12,7 +12,11 @@ export const INDEX_MODES = ["memory", "disk"] as const;
 export type IndexMode = (typeof INDEX_MODES)[number];
 
 /** Flushes after two entries, compacts after two flushes, and defers lookups from the second run on. */
-export const TINY_INDEX = { index: "disk", memtableEntries: 2, countedIndexBytes: 500 } as const;
+export const TINY_INDEX = withInternalOptions({
+  index: "disk",
+  memtableEntries: 2,
+  countedIndexBytes: 500,
+} as const);
 export const TINY_DISK: InternalOptions = { ...TINY_FILES, ...TINY_INDEX };
 
 const MANIFEST = `${DIRECTORY}/manifest`;

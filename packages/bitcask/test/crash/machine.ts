@@ -3,7 +3,7 @@
  * surviving disk.
  */
 import { Bitcask, type ProcessIdentity, type ProcessTable, type Random } from "../../src/index.js";
-import type { InternalOptions } from "../../src/model/options.js";
+import { type InternalOptions, withInternalOptions } from "../../src/model/options.js";
 import {
   ManualClock,
   MemoryDisk,
@@ -15,11 +15,11 @@ import {
 export const DIRECTORY = "/data/store";
 
 /** Settings under which a few writes fill a file. */
-export const TINY_FILES: InternalOptions = {
+export const TINY_FILES: InternalOptions = withInternalOptions({
   dataFileMaxBytes: 512,
   autoMerge: false,
   minSpareBytes: 0,
-};
+});
 
 /** Like `TINY_FILES`, but every closing also saves an image of the index. */
 export const TINY_IMAGED: InternalOptions = { ...TINY_FILES, minImagedKeys: 0 };
@@ -54,12 +54,8 @@ export class Machine {
     const process = this.#process;
     const ports = { fileSystem, clock, processes: process, random: process };
     // Crashed stores are never closed, so the cache that stores share would keep them all alive.
-    return Bitcask.open(DIRECTORY, {
-      valueCacheBytes: 16_384,
-      ...this.options,
-      ...overrides,
-      ports,
-    });
+    const options = { valueCacheBytes: 16_384, ...this.options, ...overrides, ports };
+    return Bitcask.open(DIRECTORY, withInternalOptions(options));
   }
 
   /** Ends the process by cutting the power, so that it can no longer access the disk. */

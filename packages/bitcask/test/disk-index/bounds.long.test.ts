@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { yieldToEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
 import { IndexMemory } from "../../src/index.js";
+import { PREFETCH } from "../../src/internal/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
@@ -100,7 +101,7 @@ test("after a prefetch on a slow disk, lookups need no disk reads", async () => 
   fixture.clock.monotonicMs = () => nowMs++;
   for (let key = 0; key < 7000; key += 100) db.has(keyOf(key));
   const keys = [keyOf(8500), keyOf(9900)];
-  await db.prefetch([...keys, "\ud800"]);
+  await db[PREFETCH]([...keys, "\ud800"]);
   const before = fixture.fileSystem.operationCount;
   expect(keys.map((key) => db.has(key))).toEqual([true, true]);
   expect(fixture.fileSystem.operationCount).toBe(before);

@@ -11,7 +11,7 @@ import { Compaction } from "../../src/index/disk/runs/compaction.js";
 import { RunFiles } from "../../src/index/disk/runs/run-files.js";
 import { RunTree } from "../../src/index/disk/runs/run-tree.js";
 import { Bitcask, type IndexMode } from "../../src/index.js";
-import type { InternalOptions } from "../../src/model/options.js";
+import { withInternalOptions } from "../../src/model/options.js";
 import type { TapeTest } from "./tape-run.js";
 
 interface TestWork {
@@ -66,7 +66,7 @@ export class FlushedStores {
     // The adapter passes on only public options, and the size of the memtable is not one.
     const open = Bitcask.open.bind(Bitcask);
     vi.spyOn(Bitcask, "open").mockImplementation(async (path, options) => {
-      const tiny: InternalOptions = { ...options, memtableEntries: 2, minSpareBytes: 0 };
+      const tiny = withInternalOptions({ ...options, memtableEntries: 2, minSpareBytes: 0 });
       return open(path, tiny);
     });
     // With the runs of so small a memtable, one batch of 512 keys would take 400 compactions.

@@ -2,7 +2,7 @@
  * Small in-memory stores with every kind of record and file that the maintenance tools must handle.
  */
 import { Bitcask, type BitcaskOptions } from "../../src/index.js";
-import type { InternalOptions } from "../../src/model/options.js";
+import { type InternalOptions, withInternalOptions } from "../../src/model/options.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
 import { DIRECTORY, Machine } from "../crash/machine.js";
 
@@ -11,11 +11,11 @@ export { DIRECTORY } from "../crash/machine.js";
 const decoder = new TextDecoder();
 
 /** The options of {@link sampleStore}, under which a few writes fill a file. */
-export const SAMPLE_OPTIONS: InternalOptions = {
+export const SAMPLE_OPTIONS: InternalOptions = withInternalOptions({
   dataFileMaxBytes: 512,
   autoMerge: false,
   minSpareBytes: 0,
-};
+});
 
 /** Several data files, hints, tombstones, an expiry, batches and a merge's output; closed cleanly. */
 export async function sampleStore(options: InternalOptions = SAMPLE_OPTIONS): Promise<MemoryDisk> {

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
+import { bitcaskDriver } from "../../src/unstorage/index.js";
 import { newDirectory } from "./rig.js";
 
 function changeDirectoryAfter<T>(make: () => T): [first: string, second: string, made: T] {
@@ -30,13 +31,13 @@ test.each([false, true])(
   },
 );
 
-test("an adapter warns and uses the directory that an earlier release has created", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
-  const [first, second, keyv] = changeDirectoryAfter(() => new KeyvBitcask("keyv"));
-  mkdirSync(join(second, "keyv"));
-  await keyv.set("k", "v");
-  await keyv.disconnect();
-  expect(readdirSync(first)).toEqual([]);
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining("absolute path"), "TitanOptionWarning");
+test("an adapter does not use a directory of its name in the new working directory", async () => {
+  const [first, second, [keyv, driver]] = changeDirectoryAfter(
+    () => [new KeyvBitcask("keyv"), bitcaskDriver({ store: "driver" })] as const,
+  );
+  for (const name of ["keyv", "driver"]) mkdirSync(join(second, name));
+  await Promise.all([keyv.set("k", "v"), driver.setItem("k", "v", {})]);
+  await Promise.all([keyv.disconnect(), driver.dispose()]);
+  expect(readdirSync(first)).toEqual(["driver", "keyv"]);
+  expect(readdirSync(second, { recursive: true }).sort()).toEqual(["driver", "keyv"]);
 });

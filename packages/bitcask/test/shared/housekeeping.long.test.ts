@@ -35,7 +35,7 @@ test.runIf(canUnshare)(
 );
 
 test.runIf(isLinux)(
-  "the owner creates a socket for a process of release 0.2.0, which only retries the lock",
+  "the owner creates a socket in the directory when a process that cannot reach it tries the lock",
   async () => {
     const { directory } = await openPair();
     const tryLock = (): boolean => {

@@ -2,11 +2,11 @@
 import type { KeyValueStore } from "@titan/kv-common";
 import {
   type AnyStore,
+  checkDriverOptions,
   type DriverMethods,
   type DriverOptions,
   driverMethods,
   prefixOf,
-  warnOfUnknown,
 } from "@titan/kv-common/unstorage";
 import { HIDDEN, hideProperties } from "@titan/platform/secrets";
 import type { TitanClient as Api } from "../features/client/api.js";
@@ -58,7 +58,7 @@ const OPTIONS = { client: true, store: true, base: true, ttl: true };
 export function titanDriver(options: OptionsWith<AnyStore & { directory?: never }>): PortableDriver;
 export function titanDriver(options?: TitanDriverOptions): TitanDriver;
 export function titanDriver(options: AnyOptions = {}): PortableDriver {
-  warnOfUnknown(options, OPTIONS, "titanDriver()");
+  checkDriverOptions(options, OPTIONS, "titanDriver()");
   if (options.client !== undefined && options.store !== undefined)
     throw new TypeError("titanDriver() takes a client or a store, not both");
   const { store, client = store ?? {} } = options;

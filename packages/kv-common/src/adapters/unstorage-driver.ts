@@ -1,6 +1,6 @@
 /** The drivers for unstorage 1. They fit its `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
-import { guardListener, isError, unknownOption } from "@titan/platform";
+import { checkOptions, guardListener, isError } from "@titan/platform";
 import { continuingScan } from "../api/continuing-scan.js";
 import { classifyError } from "../api/errors.js";
 import type { KeyValueStore } from "../api/key-value-store.js";
@@ -115,8 +115,8 @@ export function driverMethods(text: KeyValueStore<string>, options: DriverOption
 
 /**
  * Lets other writes overtake the deletion, so that refilling a cache during `clear()` does not
- * delay the store's other writes. The option is not enumerable, because clients, and stores up to
- * 0.5.0, would refuse it as unknown.
+ * delay the store's other writes. The option is not enumerable, because clients
+ * would refuse it as unknown.
  */
 function withOvertaking(range: DeleteRangeOptions): DeleteRangeOptions {
   return Object.defineProperty(range, "allowOvertaking", { value: true });
@@ -127,14 +127,11 @@ export function prefixOf({ base = "" }: DriverOptions): string {
 }
 
 /**
- * Warns of unknown options. They are not an error, because host frameworks pass on their own
- * settings, as Nitro does with `driver`.
+ * Nitro passes on its own setting `driver`, so that one is allowed.
+ * @throws TypeError for any other option that `known` lacks
  */
-export function warnOfUnknown(options: object, known: object, call: string): void {
-  for (const [name, value] of Object.entries(options)) {
-    if (name in known || name === "driver" || value === undefined) continue;
-    process.emitWarning(unknownOption(name, known, call).message, WARNING);
-  }
+export function checkDriverOptions(options: object, known: object, call: string): void {
+  checkOptions({ ...options, driver: undefined }, known, call);
 }
 
 function toBytes(value: unknown): Uint8Array {

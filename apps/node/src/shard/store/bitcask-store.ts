@@ -9,15 +9,12 @@ import {
   type Snapshot,
   verify,
 } from "@titan/bitcask";
+import { type InternalOptions, PREFETCH } from "@titan/bitcask/internal";
 import type { FileSystem } from "@titan/platform";
 import { removeTree } from "./shard-directory.js";
 import type { ShardStore, StoreChange } from "./shard-store.js";
 
-export type EngineOptions = BitcaskOptions & {
-  readonly cacheGroup?: object;
-  readonly deferCounts?: boolean;
-  readonly imageReadDelayMs?: number;
-};
+export type EngineOptions = InternalOptions;
 export type EnginePorts = BitcaskPorts;
 export type StoreOptions = EngineOptions & { readonly ports: EnginePorts };
 
@@ -41,7 +38,7 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
   return {
     getSync: (key) => db.getSync(key),
     has: (key) => db.has(key),
-    ...(options.index === "disk" && { prefetch: (keys) => db.prefetch(keys) }),
+    ...(options.index === "disk" && { prefetch: (keys) => db[PREFETCH](keys) }),
     keysSync: (range) => db.keysSync(range),
     entriesSync: (range) => db.entriesSync(range),
     batch: (changes, durability) => db.batch(changes, durability),

@@ -21,7 +21,7 @@ export interface WatchSettings extends Interest, Pick<WatchOptions, "signal" | "
 
 export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): WatchSettings {
   const { initial = false, keysOnly = false, timeoutMs, onError } = options;
-  // Accept `null` as no signal, as released cluster clients do, so that the same code works with
+  // Accept `null` as no signal, as cluster clients do, so that the same code works with
   // both.
   const signal = options.signal || undefined;
   const { progressIntervalMs = DEFAULT_PROGRESS_MS, maxBufferedBytes = DEFAULT_BUFFER_BYTES } =

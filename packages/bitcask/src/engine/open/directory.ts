@@ -3,13 +3,11 @@
  * files from foreign ones, and removes leftovers.
  */
 
-import { readdirSync } from "node:fs";
 import {
   createSyncedFile,
   DirectoryLock,
   type FileSystem,
   isHeldOpen,
-  posixCode,
   type Random,
   randomHex,
   readSmallFile,
@@ -45,7 +43,8 @@ export interface DirectoryContext {
 export const INCOMPLETE_NAME = "copy.incomplete";
 /** The file in which a shared store records the keys that `take` is holding. */
 export const HOLDS_NAME = "holds";
-const MEMORY = ":memory:";
+/** The path of a new store in memory. It never names a directory. */
+export const MEMORY = ":memory:";
 /** A single letter before the colon is a drive of Windows. */
 const URL_SCHEME = /^[a-z][a-z\d+.-]+:(?=\/\/)|^file:/i;
 const DATA_NAME = /^(\d{10})\.data$/;
@@ -62,29 +61,29 @@ export function dataFileId(name: string): number | undefined {
 }
 
 /**
- * Whether `path` asks for a store in memory. It is an ordinary name in a file system without a
- * working directory, and where an earlier release has created a store under it.
+ * A program that has data in a directory named ":memory:" must not find an empty store instead.
+ * @throws BitcaskError `BITCASK_INCOMPATIBLE`
  */
-export function isInMemory(fileSystem: FileSystem | undefined, path: string): boolean {
-  if (path !== MEMORY || (fileSystem && !fileSystem.resolve)) return false;
-  try {
-    return !readdirSync(path).some((name) => name === MANIFEST_NAME || DATA_NAME.test(name));
-  } catch (error) {
-    // A directory that cannot be listed may hold a store.
-    return !["EACCES", "EMFILE", "ENFILE", "EIO"].includes(posixCode(error) ?? "");
-  }
+export async function assertNoStoreNamedMemory(fileSystem: FileSystem): Promise<void> {
+  const directory = absolutePath(fileSystem, `./${MEMORY}`);
+  const names = await fileSystem.list(directory).catch(() => []);
+  if (!names.some((name) => name === MANIFEST_NAME || DATA_NAME.test(name))) return;
+  const message =
+    `"${MEMORY}" is a new store in memory, but there is a store in the directory ${directory}; ` +
+    `open it as "./${MEMORY}", or move it away`;
+  throw new BitcaskError({ code: "BITCASK_INCOMPATIBLE", message, file: directory });
 }
 
-/** Resolves `path` now, because the working directory may change while it is used. */
+/**
+ * Resolves `path` now, because the working directory may change while it is used.
+ * @throws TypeError for ":memory:"
+ */
 export function absolutePath(fileSystem: FileSystem, path: string): string {
-  if (path === MEMORY && fileSystem.resolve) {
-    const advice = isInMemory(fileSystem, path)
-      ? "only Bitcask.open() can create that. Give another path"
-      : "move that directory away";
-    const message =
-      `the store in the directory ${fileSystem.resolve(path)} is used instead of one in memory; ` +
-      `${advice}, or call it "./${MEMORY}"`;
-    process.emitWarning(message, "TitanDirectoryWarning");
+  if (path === MEMORY) {
+    throw new TypeError(
+      `this call needs a directory, and "${MEMORY}" is a new store in memory, which only ` +
+        `Bitcask.open() creates; for a directory of that name, write "./${MEMORY}"`,
+    );
   }
   warnOfUrl(path);
   return fileSystem.resolve?.(path) ?? path;

@@ -2,6 +2,7 @@
 import { type FileSystem, yieldToEventLoop } from "@titan/platform";
 import type { BitcaskOptions, ResolvedOptions } from "../../model/options.js";
 import type { Store } from "../store.js";
+import { assertNoStoreNamedMemory } from "./directory.js";
 import { openStore } from "./open-store.js";
 
 /** Merges free whole files, so small ones keep memory close to the size of the live data. */
@@ -18,6 +19,7 @@ export async function openInMemory(
   given: BitcaskOptions,
   options: ResolvedOptions,
 ): Promise<[Store, Memory]> {
+  await assertNoStoreNamedMemory(options.fileSystem);
   const { createMemoryPorts } = await import("@titan/platform/memory-ports");
   const { clear, ...ports } = createMemoryPorts(yieldToEventLoop);
   const store = await openStore("/:memory:", {

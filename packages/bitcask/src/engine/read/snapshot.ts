@@ -3,7 +3,7 @@ import { checkKey } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
 import { rejection } from "../../model/errors.js";
 import type { ReadOptions, ScanOptions } from "../../model/options.js";
-import { lenientOptions, toArray, toOnDamage } from "../call-arguments.js";
+import { toArray, toOnDamage, toReadLimits } from "../call-arguments.js";
 import { limitWait } from "../call-deadline.js";
 import type { Store } from "../store.js";
 import type { RecordReader } from "./record-reader.js";
@@ -72,13 +72,11 @@ export class Snapshot {
   }
 
   /** As {@link Bitcask.get}. */
-  get(key: Uint8Array | string): Promise<Uint8Array | undefined>;
-  get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined>;
   get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
       const reader = this.#readerFor(key);
       if (options === undefined) return Promise.resolve(reader.getSoon(key));
-      return limitWait(this.#store, lenientOptions(options, "get()"), () => reader.getSoon(key));
+      return limitWait(this.#store, toReadLimits(options, "get()"), () => reader.getSoon(key));
     } catch (error) {
       return rejection(error);
     }

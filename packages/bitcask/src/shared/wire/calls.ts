@@ -47,8 +47,8 @@ interface Calls {
   getEntry(key: Bytes): readonly [value: Bytes, ttlMs: number | undefined] | undefined;
   getMany(keys: Keys, snapshotId: number | undefined, consistent: boolean): (Bytes | undefined)[];
   has(key: Bytes, snapshotId?: number): boolean;
-  /** @returns the snapshot's log position, or undefined from an owner of release 0.2.0 */
-  snapshot(id: number, isScan: boolean): number | undefined;
+  /** @returns the snapshot's log position */
+  snapshot(id: number, isScan: boolean): number;
   /**
    * With `since`, it fails unless the range is as it was at that position. Owners up to 0.7.0 ignore
    * `isForDeletion`.
@@ -64,7 +64,7 @@ interface Calls {
   ): Page;
   /** Owners up to 0.3.0 ignore `countOnly`, also in `scan`, and send all rows. */
   nextRows(id: number, countOnly?: boolean): Page;
-  /** `markedBy` is the id of the owner that sent the mark. Release 0.2.0 ignores it. */
+  /** `markedBy` is the id of the owner that sent the mark. */
   watch(
     id: number,
     from: string,

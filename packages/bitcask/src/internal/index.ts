@@ -1,0 +1,5 @@
+/** For Titan's server and tests only. It is no part of the API, and may change in any release. */
+
+export { PREFETCH } from "../api/bitcask.js";
+export { resizeCacheGroup } from "../engine/read/cache-budget.js";
+export { type InternalOptions, withInternalOptions } from "../model/options.js";
