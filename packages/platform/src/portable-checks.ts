@@ -51,14 +51,15 @@ export function warnOnce(message: string, type = "TitanOptionWarning", topic = m
   }
 }
 
-/** Warns of each option that `known` lacks. It is for calls whose earlier releases ignored such options. */
-export function warnOfUnknownOptions(
+/** @throws TypeError for an option that `known` lacks, unless it is `undefined` */
+export function refuseUnknownOptions(
   options: object,
   known: readonly string[],
   call: string,
 ): void {
   for (const name in options) {
     if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
-    warnOnce(`${call} ignores the option "${name}"; valid options are ${known.join(", ")}`);
+    const problem = `${call} has no option "${escapeControls(name)}"`;
+    throw new TypeError(`${problem}; valid options are ${known.join(", ")}`);
   }
 }

@@ -43,7 +43,7 @@ describe("arguments", () => {
     [/^nodes must be a list/, () => new Ring(wrong("abc"))],
     [/^nodes\[0\] must be an object such as/, () => new Ring(wrong(["a"]))],
     [/^nodes\[1\].id must be a string/, () => new Ring(wrong([{ id: "a" }, { name: "b" }]))],
-    [/^weight of a must be a number/, () => new Ring([{ id: "a", weight: wrong("x") }])],
+    [/^weight of a must be a number/, () => new Ring([{ id: "a", weight: wrong("2") }])],
     [/^the options of new Ring\(\)/, () => new Ring(NODES, wrong(100))],
     [/^virtualNodes must be an integer/, () => new Ring(NODES, { virtualNodes: wrong("9") })],
     [/^hashTags must be true or false/, () => new Ring(NODES, { hashTags: wrong("false") })],
@@ -55,12 +55,17 @@ describe("arguments", () => {
     [/^token must be a bigint/, () => ranges.rangeOfToken(wrong("k"))],
     [/^a token must be a bigint/, () => toToken(wrong(5))],
     [/^the options of tokenOf\(\)/, () => tokenOf("k", wrong(false))],
+    [/^the options of tokenOf\(\)/, () => tokenOf("k", wrong("whole"))],
+    [/no option "hashTag"; valid options are hashTags$/, () => tokenOf("k", wrong({ hashTag: 1 }))],
+    [/^new Ring\(\) has no option "vnodes"/, () => new Ring(NODES, wrong({ vnodes: 5 }))],
+    [/has no option "hashTag"/, () => TokenRanges.even(2, wrong({ hashTag: false }))],
+    [/has no option "prev"/, () => placeShards(ring, wrong({ ...SHAPE, prev: [] }))],
     [/^starts must be an array/, () => new TokenRanges(wrong(8))],
     [/^starts\[1\] must be a bigint/, () => new TokenRanges(wrong([0n, 5]))],
     [/^range.prefix must be a Uint8Array/, () => hashTagOfRange(wrong({ prefix: "{a}" }))],
     [/^ring must be a Ring/, () => placeShards(wrong(NODES), SHAPE)],
     [/^the options of placeShards\(\)/, () => placeShards(ring, wrong(16))],
-    [/^loadFactor must be a number/, () => placeShards(ring, { ...SHAPE, loadFactor: wrong("") })],
+    [/^loadFactor must be a number/, () => placeShards(ring, { ...SHAPE, loadFactor: wrong("2") })],
     [/^previous\[0\]\[0\]/, () => placeShards(ring, { ...SHAPE, previous: wrong([[1], [2]]) })],
     [/^from must be a result of placeShards/, () => planReplicaMoves(wrong(ring), wrong(ring))],
     [/^to\[0\] must be an array/, () => planReplicaMoves([["a"]], wrong(["ab"]))],
@@ -68,21 +73,6 @@ describe("arguments", () => {
   ])("an argument of the wrong type is refused with the message %s", (message, call) => {
     expect(call).toThrow(TypeError);
     expect(call).toThrow(message);
-  });
-
-  test("a weight or load factor given as a string is converted, with one warning", () => {
-    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-    const place = (two: number) => {
-      const weighted = ring.withNode({ id: "x", weight: two }).withNode({ id: "y", weight: two });
-      return [weighted.nodes, placeShards(weighted, { ...SHAPE, loadFactor: two })];
-    };
-    expect(place(wrong("2"))).toEqual(place(2));
-    expect(() => place(wrong("-1"))).toThrow(RangeError);
-    expect(warn.mock.calls.map(([message]) => message)).toEqual([
-      "weight should be a number; convert it with Number()",
-      "loadFactor should be a number; convert it with Number()",
-    ]);
-    warn.mockRestore();
   });
 
   test("a token outside the token space is refused", () => {
@@ -97,16 +87,12 @@ describe("arguments", () => {
     expect([2, 3].map(TokenRanges.even).map(({ count }) => count)).toEqual([2, 3]);
   });
 
-  test("an unknown option or a misspelled field warns once, and other fields do not", () => {
+  test("a node may have fields of its own, and a misspelled one warns once", () => {
     const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-    for (let round = 0; round < 2; round += 1) {
-      const nodes = [{ id: "a", host: "a.example", wieght: 2 }];
-      placeShards(new Ring(nodes, wrong({ vnodes: 5 })), wrong({ ...SHAPE, prev: [] }));
-    }
+    const nodes = [{ id: "a", host: "a.example", wieght: 2 }];
+    for (let round = 0; round < 2; round += 1) expect(new Ring(nodes).ownerOf("k")).toBe("a");
     expect(warn.mock.calls.map(([message]) => message)).toEqual([
-      'new Ring() ignores the option "vnodes"; valid options are virtualNodes, hashTags',
       'a ring ignores the field "wieght" of a node; use weight',
-      expect.stringContaining('placeShards() ignores the option "prev"'),
     ]);
     warn.mockRestore();
   });

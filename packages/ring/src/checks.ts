@@ -3,8 +3,7 @@
 import {
   isBytes,
   isRecord,
-  warnOfUnknownOptions,
-  warnOnce,
+  refuseUnknownOptions,
   wrongType,
 } from "@titan/platform/portable-checks";
 
@@ -13,14 +12,6 @@ export function checkKey(key: unknown): void {
   const isNumeric = typeof key === "number" || typeof key === "bigint";
   const advice = isNumeric ? "pass String(key)" : undefined;
   throw wrongType("key", "a string or a Uint8Array", key, advice);
-}
-
-/** Converts a number in a string, such as an environment variable, which earlier releases accepted. */
-export function fromNumeric(name: string, value: number): number {
-  const given: unknown = value;
-  if (typeof given !== "string" || given.trim() === "" || Number.isNaN(Number(given))) return value;
-  warnOnce(`${name} should be a number; convert it with Number()`);
-  return Number(given);
 }
 
 export function checkNumber(name: string, value: number, least: number, most: number): void {
@@ -37,10 +28,9 @@ export function checkCount(name: string, value: number, most: number): void {
   throw new RangeError(`${name} must be ${wanted}: ${value}`);
 }
 
-/** Unknown options only warn, because earlier releases ignored them. */
 export function checkOptions(options: object, known: readonly string[], call: string): void {
   if (!isRecord(options) || "then" in options) {
     throw wrongType(`the options of ${call}`, `an object with ${known.join(", ")}`, options);
   }
-  warnOfUnknownOptions(options, known, call);
+  refuseUnknownOptions(options, known, call);
 }

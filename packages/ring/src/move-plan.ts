@@ -50,7 +50,7 @@ export interface RangeMove {
 export function planRangeMoves(from: Ring, to: Ring): RangeMove[] {
   checkRing("from", from);
   checkRing("to", to);
-  if ((from.hashTags ?? true) !== (to.hashTags ?? true)) {
+  if (from.hashTags !== to.hashTags) {
     throw new RangeError(
       "from and to must have the same hashTags; to change it, compare ownerOf() for each key",
     );

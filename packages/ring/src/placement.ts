@@ -15,7 +15,7 @@
  */
 
 import { wrongType } from "@titan/platform/portable-checks";
-import { checkCount, checkNumber, checkOptions, fromNumeric } from "./checks.js";
+import { checkCount, checkNumber, checkOptions } from "./checks.js";
 import { assignLeaders } from "./leaders.js";
 import { Loads } from "./loads.js";
 import { checkRing, type Ring } from "./ring.js";
@@ -67,7 +67,7 @@ export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   checkRing("ring", ring);
   checkOptions(options, OPTIONS, "placeShards()");
   const { shards, replicas, previous, zoneShares = false } = options;
-  const loadFactor = fromNumeric("loadFactor", options.loadFactor ?? DEFAULT_LOAD_FACTOR);
+  const loadFactor = options.loadFactor ?? DEFAULT_LOAD_FACTOR;
   checkCount("shards", shards, 65_536);
   checkCount("replicas", replicas, 100);
   checkNumber("loadFactor", loadFactor, 1, 10);

@@ -1,7 +1,7 @@
 /** The nodes of a ring, and their defaults. */
 
 import { isRecord, warnOnce, wrongType } from "@titan/platform/portable-checks";
-import { checkNumber, fromNumeric } from "./checks.js";
+import { checkNumber } from "./checks.js";
 
 /** A node that takes a share of the keys. */
 export interface RingNode {
@@ -41,8 +41,7 @@ const MISNAMED: readonly (readonly [field: "weight" | "zone", names: RegExp])[] 
  */
 export function resolveNode(node: RingNode, name: string): ResolvedNode {
   if (!isRecord(node)) throw wrongType(name, 'an object such as { id: "cache-1" }', node);
-  const { id, weight: givenWeight = 1, zone } = node;
-  const weight = fromNumeric("weight", givenWeight);
+  const { id, weight = 1, zone } = node;
   if (typeof id !== "string") throw wrongType(`${name}.id`, "a string", id);
   if (id === "") throw new RangeError(`${name}.id must not be empty`);
   checkNumber(`weight of ${id}`, weight, WEIGHTS.least, WEIGHTS.most);

@@ -32,8 +32,7 @@ export class Ring {
   /** The nodes, sorted by id. */
   readonly nodes: readonly ResolvedNode[];
   readonly virtualNodes: number;
-  /** Always set. The type is optional so that the rings of earlier releases fit it. */
-  readonly hashTags?: boolean;
+  readonly hashTags: boolean;
   readonly #places: ReadonlyMap<string, number>;
   readonly #points: Points;
 
@@ -89,7 +88,7 @@ export class Ring {
 
   /** The id of the node that owns a key, by its routing key; undefined on an empty ring. */
   ownerOf(key: string | Uint8Array): string | undefined {
-    return this.#ownerAt(hashKey(key, this.hashTags === true, hash));
+    return this.#ownerAt(hashKey(key, this.hashTags, hash));
   }
 
   /** The id of the node that owns a token; undefined on an empty ring. */
@@ -105,7 +104,7 @@ export class Ring {
    * @throws RangeError when `count` is not a whole number from 0
    */
   preferenceList(key: string | Uint8Array, count: number): string[] {
-    return this.#preferred(hashKey(key, this.hashTags === true, hash), count);
+    return this.#preferred(hashKey(key, this.hashTags, hash), count);
   }
 
   /** As {@link preferenceList}, for a token. */

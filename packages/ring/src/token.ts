@@ -57,9 +57,9 @@ export function tokenOf(key: string | Uint8Array, options: KeyOptions | undefine
 /** The token of a key, which is that of its routing key. A lone surrogate counts as U+FFFD. */
 export function tokenOf(key: string | Uint8Array): Token;
 export function tokenOf(key: string | Uint8Array, options?: KeyOptions): Token {
-  // When this function is passed to `map` or `forEach`, its second argument is an index or a key.
-  const hasOptions = typeof options === "object" ? options !== null : typeof options === "boolean";
-  if (!hasOptions || options === undefined) return join(hashKey(key, true, scratch));
+  // When this function is passed to `map`, its second argument is an index.
+  if (options === undefined || options === null || typeof options === "number")
+    return join(hashKey(key, true, scratch));
   checkOptions(options, KEY_OPTIONS, "tokenOf()");
   return join(hashKey(key, usesHashTags(options), scratch));
 }

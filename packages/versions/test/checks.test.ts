@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import {
   compare,
   compareContexts,
@@ -18,6 +18,7 @@ import {
   nextDot,
   ORMap,
   ORSet,
+  PNCounter,
   remove,
   write,
 } from "../src/index.js";
@@ -82,7 +83,8 @@ test.each<[RegExp, () => unknown]>([
   [/^the options of LWW.set\(\)/, () => LWW.set(undefined, 1, wrong(new Date(0)))],
   [/^now must be a function/, addWith({ now: 5 })],
   [/^random must be a function/, addWith({ random: 0.5 })],
-  [/^keepTombstones must be true or false/, addWith({ keepTombstones: "true" })],
+  [/^ORSet.add\(\) has no option "clock"; valid options are now, random$/, addWith({ clock: 1 })],
+  [/has no option "writers"/, () => PNCounter.add(undefined, 1, wrong({ writers: "a" }))],
   [/^the result of now\(\)/, addWith({ now: () => null })],
   [/^the result of random\(\)/, addWith({ random: () => {} })],
   [/^element .* a Promise/, () => ORSet.add(undefined, Promise.resolve(1))],
@@ -105,23 +107,12 @@ test.each<[RegExp, () => unknown]>([
   expect(call).toThrow(message);
 });
 
-test("an unknown option causes one warning, and the operation still succeeds", () => {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  for (const add of [addWith({ clock: 1 }), addWith({ clock: 2 })]) {
-    expect(ORSet.values(add())).toEqual(["tea", "jam"]);
-  }
-  expect(warn.mock.calls).toEqual([
-    [expect.stringContaining('ORSet.add() ignores the option "clock"'), "TitanOptionWarning"],
-  ]);
-  expect(ORSet.values(["a", "b"].reduce(wrong(ORSet.add), set))).toEqual(["tea", "a", "b"]);
-  warn.mockRestore();
-});
-
 test("argument checks accept cross-realm values, dates, undefined fields and the extra arguments of callbacks", () => {
   const foreign = runInNewContext("({ map: new Map([['a', 1]]), bytes: Uint8Array.of(1, 0) })");
   expect(compareContexts(foreign.map, decodeContext(foreign.bytes))).toBe("after");
   const dated = ORSet.add(undefined, { at: new Date(0), note: undefined });
   expect(ORSet.has<unknown>(dated, { at: "1970-01-01T00:00:00.000Z" })).toBe(true);
+  expect(ORSet.values(["a", "b"].reduce(wrong(ORSet.add), set))).toEqual(["tea", "a", "b"]);
   expect([record, record].reduce(merge)).toBe(record);
   expect([ORMap.set(undefined, "k", 1)].map(wrong(ORMap.entries))).toEqual([[["k", 1]]]);
 });

@@ -106,13 +106,6 @@ test("an older release that merges a stale copy and prunes does not restore a re
   expect(ORMap.prune(pruned, tomorrow)).toEqual(ORMap.empty());
 });
 
-test("with keepTombstones, an older release restores no removed key, however stale the copy that it merges", () => {
-  const options = { keepTombstones: true };
-  const copy = ORMap.set(seasoned(), "tea", [0], options);
-  const changed = repeat(copy, 100, (map, at) => ORMap.set(map, "tea", [at], options));
-  expect(released.merge(copy, ORMap.remove(changed, "tea")).items).toEqual([]);
-});
-
 const bursts = (lengths: number[]) =>
   fc.array(
     fc.record({

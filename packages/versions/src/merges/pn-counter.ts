@@ -18,7 +18,7 @@ export interface PNCounter {
 export interface CounterOptions extends ChangeOptions {
   /**
    * A name that this writer keeps across restarts, such as `worker-3`, so that the counter does not
-   * grow with each process. It has 1 to 64 characters. All readers need release 0.4.0 or later.
+   * grow with each process. It has 1 to 64 characters.
    */
   readonly writer?: string | undefined;
 }

@@ -1,12 +1,6 @@
 /** Tags identify changes without naming the client. They sort by time, then by 62 random bits. */
 
-import {
-  isRecord,
-  kindOf,
-  warnOfUnknownOptions,
-  warnOnce,
-  wrongType,
-} from "@titan/platform/portable-checks";
+import { isRecord, kindOf, refuseUnknownOptions, wrongType } from "@titan/platform/portable-checks";
 import { checkFunction } from "../checks.js";
 
 /** Combines two concurrent values. It must be commutative, associative and idempotent. */
@@ -18,14 +12,9 @@ export interface ChangeOptions {
   readonly now?: () => number;
   /** Returns a number in [0, 1). Default: from `crypto.getRandomValues`. */
   readonly random?: () => number;
-  /**
-   * Gives a change of a set or map its own tombstone, which stays until it is pruned. Older releases
-   * need that to merge correctly. Default: `false`.
-   */
-  readonly keepTombstones?: boolean;
 }
 
-export const OPTIONS: readonly string[] = ["now", "random", "keepTombstones"];
+export const OPTIONS: readonly string[] = ["now", "random"];
 const RADIX = 36;
 export const TIME_DIGITS = 9;
 const RANDOM_DIGITS = 6;
@@ -39,29 +28,20 @@ function toDigits(value: number, length: number): string {
   return Math.floor(value).toString(RADIX).padStart(length, "0");
 }
 
-/** Unknown options only warn, because earlier releases ignored them. */
 export function checkOptions(
   options: ChangeOptions | undefined,
   call: string,
   names: readonly string[] = OPTIONS,
 ): void {
-  if (options === undefined || options === null) return;
-  const valid = names.join(", ");
-  if (typeof options === "number") {
-    // This is the index if the function is a callback of `reduce`, which has always worked.
-    warnOnce(`${call} ignores a number in place of its options; valid options are ${valid}`);
-    return;
-  }
+  // A number is the index that `reduce` passes to its callback.
+  if (options === undefined || options === null || typeof options === "number") return;
   if (!isRecord(options) || kindOf(options) !== "Object") {
-    throw wrongType(`the options of ${call}`, `an object with any of ${valid}`, options);
+    throw wrongType(`the options of ${call}`, `an object with any of ${names.join(", ")}`, options);
   }
-  const { now, random, keepTombstones } = options;
+  const { now, random } = options;
   if (now !== undefined) checkFunction("now", now);
   if (random !== undefined && random !== null) checkFunction("random", random);
-  if (keepTombstones !== undefined && typeof keepTombstones !== "boolean") {
-    throw wrongType("keepTombstones", "true or false", keepTombstones);
-  }
-  warnOfUnknownOptions(options, names, call);
+  refuseUnknownOptions(options, names, call);
 }
 
 export function currentTime(options: ChangeOptions | undefined): number {

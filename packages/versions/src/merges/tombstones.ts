@@ -57,8 +57,7 @@ export function nextTag(
   removed: readonly Tombstone[],
   options?: ChangeOptions,
 ): string {
-  const isPlain = options?.keepTombstones === true || removed.length < PLAIN_TOMBSTONES;
-  if (isPlain) return createTag(lastItem, options);
+  if (removed.length < PLAIN_TOMBSTONES) return createTag(lastItem, options);
   const hash = hashOf(key).toString(36);
   const tags = removed.map(([tag]) => tag).filter((tag) => keyOf(tag) === hash);
   const lastRemoved = tags.at(-1) ?? "";
