@@ -4,6 +4,7 @@ import { toTextRange } from "../api/atomic/range-walk.js";
 import { Bitcask } from "../api/bitcask.js";
 import { Clears, deleteKeys } from "../api/delete-keys.js";
 import type { MergeResult } from "../engine/merge/merge-runner.js";
+import { MEMORY } from "../engine/open/directory.js";
 import { forDeletion } from "../engine/read/scan-range.js";
 import { Fences, type Scope } from "../engine/write/fences.js";
 import { isBitcaskError } from "../model/errors.js";
@@ -377,6 +378,7 @@ function toBatchOperation(operation: LevelOperation): BatchOperation {
 type Open = (location: string, options: BitcaskOptions) => Promise<LevelStore>;
 
 async function assertMissing(open: Open, location: string, options: BitcaskOptions): Promise<void> {
+  if (location === MEMORY) return;
   let existing: LevelStore;
   try {
     existing = await open(location, { ...options, createIfMissing: false });

@@ -1,5 +1,5 @@
 /** `timeoutMs` and `signal` in an embedded store, and the outcomes that they report. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { queueOf } from "../../src/api/bitcask.js";
 import type { TypedBitcask } from "../../src/index.js";
 import type { CallOptions } from "../../src/shared/index.js";
@@ -29,7 +29,7 @@ const OTHERS: Calls = {
   sync: (db, limits) => db.sync(limits),
   merge: (db, limits) => db.merge(limits),
   checkpoint: (db, limits) => db.checkpoint("/data/copy", limits),
-  backup: (db, limits) => collect(db.backup(limits)),
+  backup: async (db, limits) => collect(db.backup(limits)),
 };
 const UNCHANGED = { key: "k", value: "1" };
 
@@ -48,12 +48,11 @@ async function open() {
 
 test.each(Object.entries({ ...WRITES, ...OTHERS }))(
   "%s honours an aborted signal and accepts a valid timeoutMs",
-  async (name, call) => {
+  async (_, call) => {
     const { db } = await open();
     const aborted = call(db, { signal: AbortSignal.abort("why") });
     await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED", cause: "why" });
-    if (!LENIENT.includes(name))
-      await expect(call(db, { timeoutMs: 0 })).rejects.toThrow(RangeError);
+    await expect(call(db, { timeoutMs: 0 })).rejects.toThrow(RangeError);
     expect(await db.getEntry("k")).toEqual(UNCHANGED);
     await call(db, { timeoutMs: 10, signal: new AbortController().signal });
   },

@@ -13,6 +13,7 @@ import {
   unlinkIfPresent,
 } from "@titan/platform";
 import { CALL_OPTIONS } from "../../engine/call-arguments.js";
+import { absolutePath } from "../../engine/open/directory.js";
 import type { ImageCopy } from "../../engine/open/image-saver.js";
 import type { Store } from "../../engine/store.js";
 import { dataFileName, hintFileName } from "../../files/data-file.js";
@@ -60,6 +61,7 @@ export async function makeCheckpoint(
   targetFiles: FileSystem = store.options.fileSystem,
 ): Promise<CheckpointReport> {
   checkOptions(options, { index: true, indexImage: true, ...CALL_OPTIONS }, "checkpoint()");
+  const path = absolutePath(targetFiles, directory);
   const mode = resolveOptions({ index: options.index }).index ?? store.parts.manifest.current.index;
   const index = mode === "disk" ? mode : undefined;
   const { indexImage } = resolveOptions({ indexImage: options.indexImage ?? false });
@@ -82,7 +84,7 @@ export async function makeCheckpoint(
     }
   };
   try {
-    return await CopyTarget.fill(targetFiles, directory, (target) =>
+    return await CopyTarget.fill(targetFiles, path, (target) =>
       indexImage && index === undefined
         ? store.saver.lend((freezeIndex) => copy(target, freezeIndex))
         : copy(target),

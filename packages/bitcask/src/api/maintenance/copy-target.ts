@@ -5,12 +5,7 @@
  */
 
 import { createSyncedFile, type FileSystem, posixCode, syncNames } from "@titan/platform";
-import {
-  absolutePath,
-  createDirectory,
-  INCOMPLETE_NAME,
-  syncAncestors,
-} from "../../engine/open/directory.js";
+import { createDirectory, INCOMPLETE_NAME, syncAncestors } from "../../engine/open/directory.js";
 import { encodeManifest, MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
 import { BitcaskError } from "../../model/errors.js";
 import { isSystemName } from "../../model/system/file-system-limits.js";
@@ -30,14 +25,14 @@ export class CopyTarget {
   /**
    * Creates the marker and runs `fill`, which must call `complete`. On failure, the created files
    * are removed.
+   * @param directory an absolute path
    * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`
    */
   static async fill<T>(
     fileSystem: FileSystem,
-    path: string,
+    directory: string,
     fill: (target: CopyTarget) => Promise<T>,
   ): Promise<T> {
-    const directory = absolutePath(fileSystem, path);
     const isMissing = (await fileSystem.stat(directory)) === undefined;
     await createDirectory(fileSystem, directory, true);
     const target = new CopyTarget(fileSystem, directory, isMissing);
