@@ -1,4 +1,4 @@
-/** Every type that a public type mentions can be imported, so programs can declare their exports. */
+/** Every type that a program can get can be imported, so programs can declare their exports. */
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +19,7 @@ function folderWith(files: Record<string, string>): string {
 
 describe.each(["import", "require"])("through %s", (condition) => {
   test.each(LIBRARIES)(
-    "$name exports every type that its public API references",
+    "$name exports every type that a program can get from it",
     ({ exports, repository }) => {
       const entries = Object.values<Record<string, { types: string }>>(exports)
         .flatMap((target) => target[condition]?.types ?? [])
@@ -31,7 +31,7 @@ describe.each(["import", "require"])("through %s", (condition) => {
   );
 });
 
-test("the type export check follows members, base types, values and other files", () => {
+test("the type export check follows members, base types, values, callbacks and other files", () => {
   const folder = folderWith({
     "chunk.d.cts": "export interface Base { nested: Nested } export type Nested = 1;",
     "index.d.cts": `
@@ -40,15 +40,19 @@ test("the type export check follows members, base types, values and other files"
       declare class OfValue {}
       declare const value: OfValue;
       interface Options<T> extends Base { kind: typeof value; item: T }
+      interface Input { onEvent(event: Event): void; detail: Detail }
+      interface Event {}
+      interface Detail {}
       declare class Store {
         /** @internal */
         constructor(engine: Engine);
         options: Options<Date>;
+        watch(input: Input): void;
       }
       export { Store, type Options as StoreOptions };`,
   });
   expect(unexportedTypes([join(folder, "index.d.cts")])).toEqual([
-    "Base, in Options",
+    "Event, in Input",
     "Nested, in Base",
     "OfValue, in value",
   ]);

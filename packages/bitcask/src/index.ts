@@ -2,8 +2,6 @@ export {
   type ActiveTransaction,
   bytesValues,
   type Change,
-  // Programs may rely on the members of this union, so it has no serializers.
-  type CodecOption as ValuesOption,
   classifyError,
   decodeKey,
   type ErrorKind,
@@ -27,6 +25,7 @@ export {
   type TransactionRange,
   type ValueCodec,
   type ValueOf,
+  type ValuesOption,
 } from "@titan/kv-common";
 export {
   type Clock,
@@ -35,7 +34,6 @@ export {
   type FileSystem,
   NodeFileSystem,
   NodeProcessTable,
-  type OpenMode,
   type ProcessIdentity,
   type ProcessTable,
   type Random,
@@ -67,7 +65,6 @@ export type { Damage, DamageKind, LostRecord } from "./api/maintenance/damage.js
 export type { KeyInDoubt } from "./api/maintenance/keys-in-doubt.js";
 export { repair, verify } from "./api/maintenance/on-demand.js";
 export type { RepairOptions, RepairReport } from "./api/maintenance/repair.js";
-export type { ByteSource } from "./api/maintenance/restore.js";
 export { type RestoreOptions, type RestoreReport, restore } from "./api/maintenance/restore.js";
 export type { CareProgress, IndexVerdict } from "./api/maintenance/store-examination.js";
 export type { VerifiedFile, VerifyOptions, VerifyReport } from "./api/maintenance/verify.js";
@@ -81,7 +78,7 @@ export type {
 } from "./api/watch/api.js";
 export type { MergeResult } from "./engine/merge/merge-runner.js";
 export { Snapshot } from "./engine/read/snapshot.js";
-export type { CodecViewOptions as ViewOptions, KeysOption } from "./model/coding.js";
+export type { KeysOption, ViewOptions } from "./model/coding.js";
 export { brotliCodec, type Codec, deflateCodec } from "./model/compression/codec.js";
 export type { CompressionOptions } from "./model/compression/value-packer.js";
 export type { EncryptionKeySource, EncryptionOptions } from "./model/encryption-options.js";
@@ -93,7 +90,7 @@ export {
   type WriteOutcome,
 } from "./model/errors.js";
 export type { BitcaskEvent, BitcaskObserver } from "./model/events.js";
-export { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "./model/index-memory.js";
+export { IndexMemory } from "./model/index-memory.js";
 export type {
   BatchOperation,
   BitcaskOptions,
@@ -119,49 +116,30 @@ export type {
   WriteStats,
 } from "./model/stats.js";
 
-// The types that the exports above refer to, so that programs can name them.
+// The types that a program can get from the exports above. With `declaration: true`, it has to name them.
 
 export type {
   AnyValueCodec,
-  ConsistentOption,
-  DecodeOptions as CommonDecodeOptions,
-  DeleteRangeOptions as CommonDeleteRangeOptions,
-  IncrementOptions as CommonIncrementOptions,
+  CodecOption,
   Issue as SchemaIssue,
   KeyOf,
   KeyOnly,
   KeyOr,
   KeyPut,
-  OrderedRange,
   PutEntry as CommonPutEntry,
-  PutOptions as CommonPutOptions,
-  RangeBounds,
-  RangeOptions as CommonRangeOptions,
   RawChange,
   RawEntry,
   Revision as WatchRevision,
-  ScanOptions as CommonScanOptions,
-  SchedulingOptions,
-  TakeOptions as CommonTakeOptions,
-  TransactionOptions as CommonTransactionOptions,
   TxnOperation as CommonTxnOperation,
-  TxnRequest as CommonTxnRequest,
-  UncheckedValues,
-  UpdateOptions as CommonUpdateOptions,
   ValueSerializer,
-  ValuesOption as CommonValuesOption,
   Verdict as SchemaResult,
   WatchEventOf,
-  WatchOptions as CommonWatchOptions,
   WriteOperation as CommonWriteOperation,
 } from "@titan/kv-common";
 export type {
-  BasicClock,
   BasicFileHandle,
   BasicFileStat,
-  BasicFileSystem,
   DirectoryGuard,
-  DirectoryHolder,
   DirectoryRef,
   Liveness,
 } from "@titan/platform";
@@ -171,14 +149,9 @@ export type {
   Embedded as EmbeddedFamily,
   OpenBitcask,
   OpenStore,
-  StoreFamily,
   StoreOf,
 } from "./api/signatures.js";
-export type { StoreApi } from "./api/store-api.js";
-export type { TypedApi } from "./api/typed-api.js";
-export type { TypedReads } from "./api/typed-bitcask.js";
-export type { ViewOptions as AnyViewOptions } from "./model/coding.js";
 export type { Entry, KeyedEntry } from "./model/entries.js";
-export type { BitcaskErrorInit, TakenBytes } from "./model/errors.js";
+export type { TakenBytes } from "./model/errors.js";
 export type { OptionalPorts } from "./model/options.js";
 export type { OpenProgress } from "./model/stats.js";

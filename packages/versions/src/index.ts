@@ -6,8 +6,7 @@ export { ORMap } from "./merges/or-map.js";
 export { ORSet } from "./merges/or-set.js";
 export type { CounterOptions } from "./merges/pn-counter.js";
 export { PNCounter } from "./merges/pn-counter.js";
-export type { ChangeOptions, Merge } from "./merges/tag.js";
-export type { Share as WriterShare } from "./merges/writer-shares.js";
+export type { ChangeOptions } from "./merges/tag.js";
 export {
   type Actor,
   compareContexts,

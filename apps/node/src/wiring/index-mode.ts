@@ -76,7 +76,7 @@ async function countKeys(path: string, { ports, shard, memory }: IndexModeDeps):
     maxKeydirBytes: Math.max(memory.keyBytes, MIN_KEYDIR_BYTES),
   };
   const count = async (index?: IndexMode): Promise<number> => {
-    await using db = await Bitcask.openReadOnly(path, { ...options, index });
+    await using db = await Bitcask.open(path, { ...options, readOnly: true, index });
     return db.stats().keys;
   };
   return count().catch((error: unknown) =>

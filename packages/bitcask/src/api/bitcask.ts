@@ -121,13 +121,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   static open = ((directory: string, options?: BitcaskOptions & ViewOptions) =>
     Bitcask.#open(directory, options)) as OpenBitcask;
 
-  /**
-   * Opens the store for reading, also while another process writes to it. Shows it as it was at one
-   * moment of the opening, for as long as it is open; open it again to see later writes. It may
-   * show writes that were not yet acknowledged. Takes no lock and writes nothing; needs a file
-   * descriptor per data file, and keeps the space of files that merges remove meanwhile.
-   * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_CORRUPT`, `BITCASK_TOO_MANY_FILES` and others
-   */
+  /** @deprecated Use `Bitcask.open(directory, { readOnly: true })`. */
   static openReadOnly = ((directory: string, options?: BitcaskOptions) =>
     Bitcask.open(directory, { ...options, readOnly: true })) as OpenBitcask;
 

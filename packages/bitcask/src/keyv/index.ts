@@ -1,6 +1,5 @@
 export {
   KeyvBitcask,
-  type KeyvBitcaskEntry,
   type KeyvBitcaskOptions,
   type KeyvBitcaskOpts,
 } from "./keyv-bitcask.js";

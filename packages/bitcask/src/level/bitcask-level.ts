@@ -254,7 +254,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     });
   }
 
-  protected _snapshot(options: object): BitcaskLevelSnapshot {
+  protected _snapshot(options: object): object {
     return new BitcaskLevelSnapshot(
       options,
       this.#useSync((store) => store.snapshot()),

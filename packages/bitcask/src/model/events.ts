@@ -1,12 +1,16 @@
 /** The events that a store reports to its option `onEvent`. */
 
-/** Progress of merges, and warnings about the file system. Sizes are bytes. */
+import type { BitcaskError } from "./errors.js";
+
+/** Progress of merges, damage of a disk index, and warnings about the file system. Sizes are bytes. */
 export type BitcaskEvent =
   /**
    * Reported once, on opening: the file system cannot sync `directory`. Unless it makes file names
    * durable by itself, a power cut may lose a new data file. A crash of the process loses nothing.
    */
   | { readonly type: "names-not-durable"; readonly directory: string }
+  /** Reported once, when a writable store finds its disk index damaged. Reopening rebuilds it. */
+  | { readonly type: "index-damaged"; readonly error: BitcaskError }
   /** A merge step begins: these files are to be rewritten as one. */
   | {
       readonly type: "merge-begun";

@@ -8,7 +8,6 @@ export {
 export { BitcaskError, type BitcaskErrorCode, isBitcaskError } from "../model/errors.js";
 export type {
   SharedReadOptions,
-  SharedReads,
   SharedScanOptions,
   SharedSnapshot,
 } from "./api/reads.js";

@@ -1,13 +1,10 @@
 /** In-memory ports, faults, crashes and conformance suites, to test the store and its users. */
 
 export type {
-  BasicClockSubject,
   Choose as ChooseOutcome,
   FileSurvival,
   MemoryFile,
   Query as QueryOperationKind,
-  Suite as ConformanceSuite,
-  VirtualClock,
 } from "@titan/platform/testing";
 export {
   type ClockSubject,

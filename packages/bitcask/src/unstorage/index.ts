@@ -1,13 +1,6 @@
 // oxlint-disable import/no-default-export -- Nitro loads a driver by its default export.
 
-export type {
-  AnyStore as BitcaskDriverStore,
-  CallSettings as BitcaskDriverCallSettings,
-  DriverMethods as BitcaskDriverMethods,
-  DriverOptions as BitcaskDriverBaseOptions,
-  Item as BitcaskDriverItem,
-  WatchCallback as BitcaskDriverWatchCallback,
-} from "@titan/kv-common/unstorage";
+export type { AnyStore as BitcaskDriverStore } from "@titan/kv-common/unstorage";
 export {
   type BitcaskDriver,
   type BitcaskDriverOptions,

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import type { BitcaskEvent } from "../../src/index.js";
 import { IndexMemory } from "../../src/index.js";
 import type { OpenProgress } from "../../src/model/stats.js";
 import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
@@ -66,7 +67,8 @@ test("a damaged block fails reads and writes of its keys until reopening rebuild
   const fixture = await filled();
   for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 1);
   const onIndexDamage = vi.fn();
-  const db = await fixture.open({ onIndexDamage });
+  const events: BitcaskEvent[] = [];
+  const db = await fixture.open({ onIndexDamage, onEvent: (event) => events.push(event) });
   const key = keyOf(0);
   const corrupt = { code: "BITCASK_CORRUPT" };
   const onDamage = () => undefined;
@@ -84,6 +86,7 @@ test("a damaged block fails reads and writes of its keys until reopening rebuild
   await db.put("other", "1");
   await expect(db.merge({ all: true })).rejects.toMatchObject(corrupt);
   expect(onIndexDamage).toHaveBeenCalledOnce();
+  expect(events.filter(({ type }) => type === "index-damaged")).toMatchObject([{ error: corrupt }]);
   expect(indexOf(db).isDamaged).toBe(true);
   fixture.cutPower();
   await using again = await fixture.open();

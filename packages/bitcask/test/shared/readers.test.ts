@@ -113,14 +113,14 @@ test("a read-only handle does not introduce an encryption key that the writers l
   expect(await (await open(directory, { ...READ_ONLY, ...second })).count()).toBe(0);
 });
 
-test("a read-only openShared without write access fails with advice to use openReadOnly", async () => {
+test("a read-only openShared without write access fails with advice to use Bitcask.open", async () => {
   const directory = await createStore();
   const fileSystem = new NodeFileSystem();
   const error = Object.assign(new Error("read-only file system"), { code: "EROFS" });
   vi.spyOn(fileSystem, "open").mockRejectedValue(error);
   await expect(open(directory, { ...READ_ONLY, ports: { fileSystem } })).rejects.toMatchObject({
     code: "BITCASK_ACCESS_DENIED",
-    message: expect.stringContaining("openReadOnly"),
+    message: expect.stringContaining("Bitcask.open() with readOnly"),
   });
 });
 

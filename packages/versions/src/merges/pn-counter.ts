@@ -12,7 +12,7 @@ import {
 /** A counter that goes up and down. Concurrent changes all count, and each only once. */
 export interface PNCounter {
   /** Sorted by name. */
-  readonly shares: readonly Share[];
+  readonly shares: readonly (readonly [name: string, changes: number, sum: number])[];
 }
 
 export interface CounterOptions extends ChangeOptions {

@@ -1,7 +1,6 @@
 /** Applies the memory plan to a node's replicas and caches. */
 
-import { MIN_INDEX_MEMORY_BYTES } from "@titan/bitcask";
-import { resizeCacheGroup } from "@titan/bitcask/internal";
+import { MIN_INDEX_MEMORY_BYTES, resizeCacheGroup } from "@titan/bitcask/internal";
 import type { RaftGroup } from "@titan/raft";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";

@@ -130,7 +130,7 @@ async function isCorrupt(path: string, options: BitcaskOptions): Promise<boolean
           kind !== "hint" && files.find((one) => one.file === file)?.hint !== "sound",
       );
     }
-    const copy = await Bitcask.openReadOnly(path, { ...options, ordered: false });
+    const copy = await Bitcask.open(path, { ...options, readOnly: true, ordered: false });
     await copy.close();
     return false;
   } catch (error) {

@@ -259,7 +259,7 @@ export class Recovery {
     return this.#loadFiles(files, indexMemory.maxBytes).catch((error: unknown) => {
       if (!isBitcaskError(error) || error.code !== "BITCASK_INDEX_FULL") throw error;
       const message =
-        `${this.#target.directory} has no usable disk index, and its keys exceed indexMemoryBytes; ` +
+        `${this.#target.directory} has no usable disk index, and its keys exceed indexMemory; ` +
         'open it for writing with index: "disk" once, or read it with index: "memory"';
       throw new BitcaskError({ code: error.code, message, file: this.#target.directory });
     });

@@ -211,6 +211,7 @@ export class IndexFlusher implements Flusher {
   onDamage(error: BitcaskError): void {
     void this.#discardState();
     this.#parts.options.onIndexDamage(error);
+    this.#parts.options.onEvent?.({ type: "index-damaged", error });
   }
 
   /** The memtable's fill level, measured by the work needed to replay it. 1 means full. */
