@@ -288,17 +288,3 @@ function happen(
     cluster.down.add(chosen.number);
   } else if (kind === "return") cluster.down.clear();
 }
-
-test("the feature level rises once all nodes respond and support it, unless the balancer is paused", () => {
-  const cluster = new ToyCluster([toyNode(1), toyNode(2)], 2, 2);
-  cluster.commonLevel = undefined;
-  settle(cluster);
-  expect(planNext(cluster.facts(), OPTIONS).type).toBe("even");
-  cluster.commonLevel = 1;
-  const raise = { type: "step", step: { type: "raise-feature-level", level: 1 } };
-  expect(planNext(cluster.facts(), OPTIONS)).toEqual(raise);
-  const paused = { ...cluster.facts(), map: { ...cluster.map, isBalancerPaused: true } };
-  expect(planNext(paused, OPTIONS).type).toBe("wait");
-  settle(cluster);
-  expect(cluster.map.featureLevel).toBe(1);
-});

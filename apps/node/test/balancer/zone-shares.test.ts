@@ -1,9 +1,16 @@
 /** How the balancer shares the replicas of a zone among its nodes. */
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
-import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
+import { FEATURE_LEVEL, FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { genesisMap, placeReplicas } from "../../src/model/map/genesis.js";
-import { advance, clusterOf, type Layout, nodeOn, settle } from "./support/layouts.js";
+import {
+  advance,
+  clusterOf,
+  type Layout,
+  nodeOn,
+  placeAtOldLevel,
+  settle,
+} from "./support/layouts.js";
 import type { ToyCluster } from "./support/toy-cluster.js";
 
 const LEVEL = FEATURE_LEVELS.zoneShares;
@@ -24,7 +31,7 @@ function grown({ hosts, zones = "", factor = 3 }: Layout): ToyCluster {
   const cluster = clusterOf(first, 16);
   for (let at = 3; at < hosts.length; at += 1) {
     cluster.addNode(nodeOn(at + 1, hosts.charAt(at), zones.charAt(at)));
-    settle(cluster);
+    placeAtOldLevel(cluster);
   }
   cluster.moves = 0;
   return cluster;
@@ -35,7 +42,6 @@ test.each([{ hosts: "abcde", zones: "xyzzz" }, { hosts: "abccc" }])(
   (layout) => {
     const cluster = grown(layout);
     expect(loadsOf(cluster)).toEqual([16, 16, 8, 8, 0]);
-    cluster.commonLevel = LEVEL;
     expect(settle(cluster).type).toBe("even");
     expect(loadsOf(cluster)).toEqual([16, 16, 6, 6, 4]);
     expect(cluster.moves).toBe(4);
@@ -56,7 +62,6 @@ test.each([
   const cluster = grown(layout);
   const fullest = Math.max(...loadsOf(cluster));
   const removed = new Set<string>();
-  cluster.commonLevel = LEVEL;
   for (let turns = 0, isBusy = true; isBusy; turns += 1) {
     const before = replicasOf(cluster);
     isBusy = advance(cluster, 1).type === "step";
@@ -66,16 +71,16 @@ test.each([
     assert.ok(Math.max(...loadsOf(cluster)) <= fullest, "a node is fuller");
     assert.ok(turns < 1000, "the balancer does not come to rest");
   }
-  expect(cluster.map.featureLevel).toBe(LEVEL);
+  expect(cluster.map.featureLevel).toBe(FEATURE_LEVEL);
 });
 
-test("a balancer keeps the first placement although the first map records no level", () => {
+test("a balancer keeps the first placement", () => {
   const founders = "xyzzzzz".split("").map((zone, at) => nodeOn(at + 1, `host${at}`, zone));
   const shape = { shards: 16, replicationFactor: 3, virtualNodes: 16 };
   const placementAt = (level: number) =>
     genesisMap("c", shape, founders, level).shards.map(({ replicas }) => replicas);
   expect(placementAt(LEVEL)).not.toEqual(placementAt(LEVEL - 1));
   const { nodes, shards, featureLevel } = genesisMap("c", shape, founders, LEVEL);
-  expect(featureLevel).toBeUndefined();
-  expect(placeReplicas(nodes, shape, shards)).toEqual(placementAt(LEVEL));
+  expect(featureLevel).toBe(LEVEL);
+  expect(placeReplicas(nodes, { ...shape, featureLevel }, shards)).toEqual(placementAt(LEVEL));
 });

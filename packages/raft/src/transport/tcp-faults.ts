@@ -9,6 +9,8 @@ const NO_FAULTS = {
   "bad-handshake": 0,
   /** The other end speaks another version of the protocol. */
   "wrong-version": 0,
+  /** The peer that was dialled states a level below `minPeerLevel`. */
+  "peer-too-old": 0,
   /** The other end belongs to another cluster. */
   "wrong-cluster": 0,
   /** An address leads to another node than the one that was meant. */

@@ -20,6 +20,7 @@ const anyHello: fc.Arbitrary<Hello> = fc.record({
 const anyWelcome: fc.Arbitrary<Welcome> = fc.record({
   version: fc.constant(1),
   verdict: fc.constantFrom("welcome", "wrong-version", "unknown-peer", "stream-limit"),
+  level: fc.integer({ min: 0, max: 255 }),
   from: anyId,
   to: anyId,
 });

@@ -5,8 +5,8 @@
 
 import { backoffMs, reasonOf } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
-import { type AgreedSocket, TcpConnection } from "./tcp-connection.js";
-import { dial } from "./tcp-dial.js";
+import { TcpConnection } from "./tcp-connection.js";
+import { type DialledSocket, dial } from "./tcp-dial.js";
 import type { TcpContext } from "./tcp-options.js";
 import { RECORD_KIND } from "./tcp-record.js";
 import type { PeerAddress, PeerState } from "./transport.js";
@@ -26,6 +26,7 @@ export class TcpLink {
   /** The number of failures since the last connection that stayed up for `maxRedialMs`. */
   #failures = 0;
   #upSinceMs = 0;
+  #peerLevel = 0;
 
   constructor(context: TcpContext, peer: NodeId, address: PeerAddress, onState: OnState) {
     this.peer = peer;
@@ -42,7 +43,7 @@ export class TcpLink {
   /** @returns false when the frame was dropped */
   send(frame: Uint8Array): boolean {
     const connection = this.#connection;
-    if (connection === undefined || connection.isOver) return false;
+    if (connection === undefined || connection.isOver || this.#isPeerTooOld) return false;
     const { maxQueuedBytes } = this.#context.limits;
     if (connection.queuedBytes + frame.length > maxQueuedBytes) {
       this.#context.faults.add("queue-full", { peer: this.peer, address: this.address });
@@ -61,7 +62,13 @@ export class TcpLink {
   }
 
   beat(): void {
-    this.#connection?.beat();
+    if (this.#isPeerTooOld) this.#connection?.destroy("peer-too-old");
+    else this.#connection?.beat();
+  }
+
+  /** Whether `minPeerLevel` has risen above the peer's level since the handshake. */
+  get #isPeerTooOld(): boolean {
+    return this.#peerLevel < this.#context.minPeerLevel();
   }
 
   wake(): void {
@@ -92,7 +99,8 @@ export class TcpLink {
     }
   }
 
-  #onConnected(agreed: AgreedSocket): void {
+  #onConnected(agreed: DialledSocket): void {
+    this.#peerLevel = agreed.level;
     this.#upSinceMs = this.#context.clock.monotonicMs();
     this.#connection = new TcpConnection(this.#context, agreed, {
       // No records are expected here, because the peer dials its own connection for the frames it

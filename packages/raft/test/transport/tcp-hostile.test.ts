@@ -252,7 +252,7 @@ describe("misbehaving peers, seen from the dialling side", () => {
   }
 
   const welcome = (from: number, to = 1): Buffer =>
-    encodeWelcome({ version: 1, verdict: "welcome", from, to });
+    encodeWelcome({ version: 1, verdict: "welcome", level: 0, from, to });
 
   test("a peer that accepts but never answers is disconnected and dialled again", async () => {
     const { server, node } = await dialled({ handshakeTimeoutMs: 1000, minRedialMs: 50 });
@@ -271,7 +271,10 @@ describe("misbehaving peers, seen from the dialling side", () => {
       [welcome(3), "wrong-node"],
       [welcome(2, 9), "bad-handshake"],
       [bytes("HTTP/1.1 400 Bad Request"), "bad-magic"],
-      [encodeWelcome({ version: 1, verdict: "wrong-cluster", from: 2, to: 1 }), "wrong-cluster"],
+      [
+        encodeWelcome({ version: 1, verdict: "wrong-cluster", level: 0, from: 2, to: 1 }),
+        "wrong-cluster",
+      ],
     ] as const;
     for (const [answer, fault] of answers) {
       const { server, node } = await dialled();

@@ -36,7 +36,7 @@ test("frames of one event loop iteration are sent in one write", async () => {
   const node = await startNode({ peers: { 2: server.address } });
   await until(() => server.peers.length === 1);
   const peer = server.peers[0]!;
-  peer.say(encodeWelcome({ version: 1, verdict: "welcome", from: 2, to: 1 }));
+  peer.say(encodeWelcome({ version: 1, verdict: "welcome", level: 0, from: 2, to: 1 }));
   await until(() => node.states.length === 1);
   let pieces = 0;
   peer.socket.on("data", () => {

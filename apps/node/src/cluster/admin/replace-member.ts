@@ -9,7 +9,7 @@
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { type MapNode, nodeById } from "../../model/map/cluster-map.js";
-import { featureLevelOf } from "../../model/map/feature-level.js";
+import { requiredLevel } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
 import type { ClusterParts } from "./cluster.js";
@@ -30,7 +30,7 @@ export async function removePredecessor(
   const old = nodeById(map.current, node.id);
   // The next two cases are not replacements, so `admitNode` decides whether the node may join.
   if (old === undefined || !isPredecessor(old, node)) return;
-  if (featureLevel < featureLevelOf(map.current)) return;
+  if (featureLevel < requiredLevel(map.current)) return;
   const there = await dialer.hello(old.grpcAddr, { nodeId: node.id }).catch(() => undefined);
   if (there === undefined) throw retry(`node ${node.id} does not respond at ${old.grpcAddr}`);
   if (there.nodeId !== node.id || there.clusterId !== "" || calls.isReachable(old.number)) {

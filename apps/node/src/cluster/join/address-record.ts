@@ -14,7 +14,6 @@ export interface RecordDeps {
   readonly logger: Logger;
 }
 
-/** Release 0.5.0 ignores a record without `host`. */
 const recordSchema = z.object({
   /** The IP address at which the node last listened. */
   ip: z.string(),

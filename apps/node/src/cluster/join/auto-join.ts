@@ -9,9 +9,9 @@
 
 import type { HelloResponse } from "@titan/proto";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { decodeMap } from "../../model/map/map-schema.js";
 import type { Settings } from "../../model/settings/settings.js";
 import { DialFailure, digestOfPeers } from "./cluster-dialer.js";
+import { foundersMap } from "./level-checks.js";
 import {
   bootstrapMap,
   describeMissing,
@@ -54,7 +54,7 @@ export async function autoJoin(
     const areAllUp = greetings.every(({ answer }) => answer !== undefined);
     deps.setBootstrapping(isListed && areAllUp && members.length === 0);
     const admitted = members.find(({ map }) => map.length > 0);
-    if (admitted !== undefined) return decodeMap(admitted.map);
+    if (admitted !== undefined) return foundersMap(admitted);
     if (members.length > 0) {
       const addresses = [...others.map(({ grpcAddr }) => grpcAddr), ...join];
       return joinCluster(addresses, deps, { replace: true });

@@ -5,6 +5,7 @@
 import { onTimeoutOrAbort, randomHex, unlessAborted } from "@titan/platform";
 import { TcpTransport } from "@titan/raft/transport";
 import { type ClusterMap, NO_CLAIM, presentNodes } from "../../model/map/cluster-map.js";
+import { isBelowLowestLevel } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
 import type { Settings } from "../../model/settings/settings.js";
@@ -54,6 +55,12 @@ export async function loadIdentity(
   return drawn;
 }
 
+interface Entered {
+  readonly member: Membership;
+  readonly map: ClusterMap;
+  readonly holding: StoredClaim;
+}
+
 /**
  * @returns the node's membership, which is on disk by then, and the newest map that it knows
  * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`, `NODE_DATA_DAMAGED`
@@ -63,11 +70,20 @@ export async function enterCluster(
   identity: NodeIdentity,
   settings: Settings,
   deps: MembershipDeps,
-): Promise<{
-  readonly member: Membership;
-  readonly map: ClusterMap;
-  readonly holding: StoredClaim;
-}> {
+): Promise<Entered> {
+  const entered = await establishMembership(directory, identity, settings, deps);
+  // The log is about to receive commands above the level of the saved map, so the map alone would
+  // not keep out a release that skips them.
+  if (isBelowLowestLevel(entered.map)) await directory.lockOutEarlierReleases();
+  return entered;
+}
+
+async function establishMembership(
+  directory: NodeDirectory,
+  identity: NodeIdentity,
+  settings: Settings,
+  deps: MembershipDeps,
+): Promise<Entered> {
   const { member } = identity;
   if (member !== undefined) {
     if (await directory.hasLeft()) {

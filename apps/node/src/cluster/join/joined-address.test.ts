@@ -219,7 +219,7 @@ test("startup fails when the machine has no route to any peer", async () => {
   expect(await machine.start()).toBe("NODE_ADDRESS");
 });
 
-test("the saved address record omits a field, so that release 0.5.0 ignores the record", async () => {
+test("the saved address record of a node that has joined has no host", async () => {
   expect(JSON.parse((await rebooted()).file)).toEqual({
     ip: PRIVATE,
     interface: "wg0",

@@ -10,6 +10,7 @@ import { ClusterClock } from "../../model/time/cluster-clock.js";
 import { WallClocks } from "../../model/time/wall-clocks.js";
 import { openPeers } from "../../peer/open-peers.js";
 import type { PeerNetwork } from "../../peer/peer-network.js";
+import { RefusedPeers } from "../../peer/refused-peers.js";
 import type { Cluster } from "../admin/cluster.js";
 import { FailureDetector } from "../control/gossip/failure-detector.js";
 import { restPolicy } from "../control/large-cluster.js";
@@ -34,6 +35,7 @@ export interface Network
   readonly map: MapSource;
   readonly forks: Forks;
   readonly finder: PeerFinder;
+  readonly refusedPeers: RefusedPeers;
   /** How long the latest sync of the Raft log took. */
   readonly latestSync: { ms: number };
   readonly placement: Settings["leaderPlacement"];
@@ -54,9 +56,11 @@ export async function openNetwork(
   const { clock, random } = data.ports;
   const self = setup.member.number;
   const map = new MapSource(setup.map);
+  const refusedPeers = new RefusedPeers(clock);
   const calls: PeerNetwork = openPeers({
     ...setup,
     map,
+    refusedPeers,
     ports: data.ports,
     monitor: setup.monitoring?.calls,
     restMs: restPolicy({ map, groups, isAwaiting: (peer) => calls.isAwaiting(peer) }),
@@ -92,7 +96,7 @@ export async function openNetwork(
   const placement = settings.leaderPlacement;
   const forks = new Forks(data.directory, map, loggerOf(logger, "integrity"));
   const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };
-  return { ...shared, addresses, finder, condition, latestSync: { ms: 0 } };
+  return { ...shared, addresses, finder, refusedPeers, condition, latestSync: { ms: 0 } };
 }
 
 async function openClock({ settings, data, logger }: ClusterSetup): Promise<ClusterClock> {

@@ -1,8 +1,9 @@
 /** Clusters of hosts and zones, on which the planner runs until it has no step left. */
 import assert from "node:assert/strict";
 import type { ClusterFacts, Plan } from "../../../src/cluster/balancer/facts.js";
+import { placementOf } from "../../../src/cluster/balancer/placement.js";
 import { planNext } from "../../../src/cluster/balancer/plan.js";
-import { FEATURE_LEVEL } from "../../../src/model/map/feature-level.js";
+import { FEATURE_LEVEL, LOWEST_LEVEL } from "../../../src/model/map/feature-level.js";
 import { ToyCluster, toyNode } from "./toy-cluster.js";
 
 export const OPTIONS = { caughtUpLag: 1000, replaceAfterMs: 3_600_000 };
@@ -26,9 +27,24 @@ export function clusterOf(
   const nodes = hosts.split("").map((host, at) => nodeOn(at + 1, host, zones.charAt(at).trim()));
   const cluster = new ToyCluster(nodes, shards, factor);
   cluster.map = { ...cluster.map, virtualNodes: 2, featureLevel: level };
-  assert.equal(settle(cluster).type, "even");
+  if (level < LOWEST_LEVEL) placeAtOldLevel(cluster);
+  else assert.equal(settle(cluster).type, "even");
   cluster.moves = 0;
   return cluster;
+}
+
+/** Makes the moves that the map's level calls for. The planner would raise that level first. */
+export function placeAtOldLevel(cluster: ToyCluster): void {
+  for (let count = 0; ; count += 1) {
+    const [move] = placementOf(cluster.facts(), [])?.moves ?? [];
+    if (move === undefined) return;
+    assert.ok(count < 1000, "the placement does not come to rest");
+    const place = cluster.map.shards[move.shard]!;
+    const replicas = place.replicas.filter((node) => node !== move.remove).concat(move.add ?? []);
+    const shards = cluster.map.shards.with(move.shard, { ...place, replicas });
+    cluster.map = { ...cluster.map, shards };
+    Object.assign(cluster.shards[move.shard]!, { leader: replicas[0], voters: [...replicas] });
+  }
 }
 
 export function copyOf(original: ToyCluster): ToyCluster {

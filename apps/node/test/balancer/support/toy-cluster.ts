@@ -2,6 +2,7 @@
 
 import type { ClusterFacts, ShardFacts, Step } from "../../../src/cluster/balancer/facts.js";
 import type { ClusterMap, MapNode } from "../../../src/model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../../src/model/map/feature-level.js";
 
 interface ToyShard {
   leader: number;
@@ -40,6 +41,7 @@ export class ToyCluster {
       nextNodeNumber: nodes.length + 1,
       nextKeyspaceNumber: 2,
       isBalancerPaused: false,
+      featureLevel: FEATURE_LEVEL,
     };
     this.shards = this.map.shards.map(() => ({
       leader: first[0] ?? 0,
