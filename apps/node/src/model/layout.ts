@@ -8,6 +8,9 @@
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 
+/** Bytes that a later release may have written: an unknown tag, or a field after the last one. */
+export class UnknownForm extends MalformedBytes {}
+
 export interface Layout<Value> {
   write(writer: ByteWriter, value: Value): void;
   /** Byte arrays are views of the input. @throws MalformedBytes */
@@ -30,7 +33,10 @@ type Relaxed<Value> = {
 
 export const flag: Layout<boolean> = {
   write: (writer, value) => writer.flag(value),
-  read: (reader) => reader.flag(),
+  read(reader) {
+    const byte = reader.u8();
+    return byte > 1 ? unknownForm(`${byte} is no flag`) : byte === 1;
+  },
 };
 export const varint: Layout<number> = {
   write: (writer, value) => writer.varint(value),
@@ -71,6 +77,10 @@ export function decodeStart<Value>(layout: Layout<Value>, bytes: Uint8Array): Va
 
 export function malformed(message: string): never {
   throw new MalformedBytes(message);
+}
+
+export function unknownForm(message: string): never {
+  throw new UnknownForm(message);
 }
 
 export function struct<const Of extends Fields>(fields: Of): Layout<Struct<Of>> {
@@ -136,11 +146,11 @@ export function optional<Value>(layout: Layout<Value>): Layout<Value | undefined
       writer.flag(value !== undefined);
       if (value !== undefined) layout.write(writer, value);
     },
-    read: (reader) => (reader.flag() ? layout.read(reader) : undefined),
+    read: (reader) => (flag.read(reader) ? layout.read(reader) : undefined),
   };
 }
 
-/** A last field that takes no bytes if it is absent or false, so older nodes can read the rest. */
+/** A last field that takes no bytes if it is absent or false, as in records from before it existed. */
 export function trailing<Value>(layout: Layout<Value>): Layout<Value | undefined> {
   return {
     write(writer, value) {
@@ -173,7 +183,7 @@ export function versioned<Value>(
 export function oneOf<const Value>(values: readonly Value[], refusal: string): Layout<Value> {
   return {
     write: (writer, value) => writer.u8(values.indexOf(value)),
-    read: (reader) => values[reader.u8()] ?? malformed(refusal),
+    read: (reader) => values[reader.u8()] ?? unknownForm(refusal),
   };
 }
 
@@ -200,7 +210,7 @@ export function union<const Variants extends readonly (readonly [tag: number, Fi
     },
     read(reader) {
       const tag = reader.u8();
-      const found = cases.find((one) => one.tag === tag) ?? malformed(refusal(tag, reader));
+      const found = cases.find((one) => one.tag === tag) ?? unknownForm(refusal(tag, reader));
       return found.layout.read(reader);
     },
   };

@@ -8,6 +8,7 @@ import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } fr
 import { type Meaning, OUT_OF_DESCRIPTORS, toKvError } from "../model/kv/engine-failure.js";
 import { fromStoreKey } from "../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../model/kv/kv-error.js";
+import { NodeError } from "../model/node-error.js";
 
 const NOT_LEADER: Meaning = ["NOT_LEADER", "another node is, or is becoming, the shard's leader"];
 const NO_LEADER: Meaning = ["NO_LEADER", "the shard has no leader at the moment"];
@@ -108,6 +109,10 @@ export function tooShort(): KvError {
   return new KvError({ code: "FIELD_INVALID", message: "command: shorter than its header" });
 }
 
+export function unreadable({ message }: Error): KvError {
+  return new KvError({ code: "FIELD_INVALID", message: `command: cannot be read: ${message}` });
+}
+
 export function forkedReplica(): KvError {
   const message = "the shard has a forked history on this node; run titan doctor";
   return new KvError({ code: "STORE_FAILED", message });
@@ -115,7 +120,10 @@ export function forkedReplica(): KvError {
 
 export function damageOf(group: RaftGroup): KvError | undefined {
   if (group.state !== "failed") return undefined;
-  return new KvError({ code: FAILED[0], message: FAILED[1] });
+  const cause = group.failure?.cause;
+  const isUnknownCommand = cause instanceof NodeError && cause.code === "NODE_DATA_NEWER";
+  const message = isUnknownCommand ? `the shard has stopped, because ${cause.message}` : FAILED[1];
+  return new KvError({ code: FAILED[0], message });
 }
 
 /**

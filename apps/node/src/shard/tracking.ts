@@ -1,7 +1,7 @@
 /**
  * Encodes the optional *tracking* data in the commands of a transaction: written keys and log
  * positions. A *rescue*, a backup of the surviving replicas after a majority is lost, uses it to find
- * partly applied transactions (docs/internals/transactions.md#rescue). It needs feature level 7.
+ * partly applied transactions (docs/internals/transactions.md#rescue).
  */
 
 import { ByteReader } from "@titan/platform";

@@ -23,6 +23,7 @@ import {
   struct,
   trailing,
   union,
+  unknownForm,
   type ValueOf,
   varint,
 } from "../model/layout.js";
@@ -46,12 +47,12 @@ export const VERDICT = oneOf(["abort", "then", "otherwise", "forgotten"], "an un
 
 /**
  * An amount, possibly negative, that quota checks subtract from the growth caused by `then`. It is the
- * last field of a command, and takes no bytes if absent. It needs feature level 7.
+ * last field of a command, and takes no bytes if absent.
  */
 const CREDIT = trailing(
   checked(
     optional(struct({ keys: signed, bytes: signed })),
-    (credit) => credit ?? malformed("a byte of 0 at the end"),
+    (credit) => credit ?? unknownForm("a byte of 0 at the end"),
   ),
 );
 
@@ -237,7 +238,7 @@ export type DecideResult = ValueOf<typeof DECIDE_RESULT>;
 export const RESOLVE = struct({
   type: "resolve",
   parts: list(struct({ shard: SHARD, ticket: varint }), 2),
-  /** Asks for `position`. Needs feature level 7. */
+  /** Asks for `position`. */
   tracking: ifTracked(struct({})),
 });
 export type Resolve = ValueOf<typeof RESOLVE>;
@@ -258,8 +259,7 @@ export const FINISH = join(
     list(LOG_POSITION, 2),
     struct({
       /**
-       * Makes the shard remember this command's revision, for a repeated finish of the part. Needs
-       * feature level 7.
+       * Makes the shard remember this command's revision, for a repeated finish of the part.
        */
       isRecorded: lastFlag(),
     }),

@@ -101,13 +101,15 @@ test("a replica that joins after log compaction gets a snapshot with sessions, e
   expect(decodeResult(await world.settled(joined.propose(command, LIMITS)))).toEqual(first);
 });
 
-test("all replicas refuse a malformed command identically, and the shard continues", async () => {
+test("a leader refuses a malformed command, and the shard continues", async () => {
   const world = newWorld();
   const replicas = await world.found(3);
   const leader = await world.leader();
   for (const hostile of [Buffer.alloc(11, 255), Buffer.from("017f0000000000000000000000", "hex")]) {
-    const answer = await world.settled(leader.propose(hostile, LIMITS));
-    expect(() => decodeResult(answer)).toThrow("cannot be read");
+    expect(await failure(world, leader.propose(hostile, LIMITS))).toMatchObject({
+      code: "FIELD_INVALID",
+      message: expect.stringContaining("cannot be read"),
+    });
   }
   expect(await failure(world, leader.propose(Buffer.alloc(3), LIMITS))).toMatchObject({
     code: "FIELD_INVALID",

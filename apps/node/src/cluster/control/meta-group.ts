@@ -14,7 +14,7 @@ import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { applyMapCommand } from "../../model/map/apply-map-command.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { assertKnownLevel } from "../../model/map/feature-level.js";
+import { assertKnownLevel, unknownCommand } from "../../model/map/feature-level.js";
 import { type MapCommand, mapResultSchema } from "../../model/map/map-command.js";
 import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
 import { forkedMap } from "../../model/map/map-source.js";
@@ -221,6 +221,16 @@ function asMapError(error: unknown): unknown {
   return new KvError({ code, message, outcome, metadata }, { cause: error });
 }
 
+/** @throws NodeError `NODE_DATA_NEWER`, since the leader has checked the command against its schema */
+function decodeLogged({ index, data }: Command): MapCommand {
+  try {
+    return decodeJson(mapCommandSchema, data);
+  } catch (error) {
+    const type = /^\{"type":"([\w-]{1,64})"/.exec(Buffer.from(data).toString())?.[1];
+    throw unknownCommand(index, `a change of the cluster map, ${type ?? "without a type"}`, error);
+  }
+}
+
 /** A real map has some hundred KiB as JSON. */
 const MAX_SNAPSHOT_BYTES = 64 * 1024 * 1024;
 
@@ -242,8 +252,8 @@ export class MetaMachine implements InMemoryStateMachine {
 
   apply(commands: readonly Command[]): ApplyResults {
     const before = this.#map;
-    const results = commands.map(({ data }) => {
-      const { map, result } = applyMapCommand(this.#map, decodeJson(mapCommandSchema, data));
+    const results = commands.map((command) => {
+      const { map, result } = applyMapCommand(this.#map, decodeLogged(command));
       if (map !== undefined) assertKnownLevel(map);
       this.#map = map;
       return encodeJson(result);

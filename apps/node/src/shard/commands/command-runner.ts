@@ -4,7 +4,9 @@
  * a known write ID, it returns the result that the client's session has stored.
  */
 
-import { ByteReader } from "@titan/platform";
+import { ByteReader, MalformedBytes } from "@titan/platform";
+import { UnknownForm } from "../../model/layout.js";
+import { unknownCommand } from "../../model/map/feature-level.js";
 import { wrongShard } from "../replica-errors.js";
 import type { ShardState } from "../state/shard-state.js";
 import { COMPARE_FIRST } from "./branch-run.js";
@@ -31,7 +33,7 @@ import {
 } from "./definition.js";
 import { readStoreKey } from "./fields.js";
 import { footprintOf } from "./footprints.js";
-import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
+import { applyPut, applyWrite, isKeyWrite, PUT } from "./key-writes.js";
 import { MAINTENANCE_COMMANDS, RESERVE_ID } from "./maintenance-commands.js";
 import { passesLocks, RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
@@ -60,6 +62,18 @@ export function isDeferredResult(result: Uint8Array): boolean {
   return Buffer.compare(result, LOCKED) === 0 || Buffer.compare(start, WRONG_SHARD) === 0;
 }
 
+/**
+ * A command's body, or the reason why it is malformed. A put is by far the most frequent command,
+ * so its body is left in the reader, from which it is applied without creating an object.
+ */
+type Body = CommandBody | MalformedBytes | ByteReader;
+
+/** @throws MalformedBytes */
+function decoded(body: Body): CommandBody {
+  if (body instanceof MalformedBytes) throw body;
+  return body instanceof ByteReader ? readBody(body, PUT.kind) : body;
+}
+
 export class CommandRunner {
   readonly #shard: ShardParts;
   readonly #state: ShardState;
@@ -83,16 +97,26 @@ export class CommandRunner {
     return has;
   }
 
-  /** @returns the encoded result; all replicas refuse an unreadable command alike */
+  /**
+   * @returns the encoded result; all replicas refuse a malformed command alike
+   * @throws NodeError `NODE_DATA_NEWER` for a command of a later release, before anything changes
+   */
   run(index: number, data: Uint8Array, term: number): Uint8Array {
-    this.#state.term = term;
     const reader = new ByteReader(data);
-    let head: CommandHead;
+    let head: CommandHead | undefined;
+    let body: Body;
     try {
       head = readHead(reader);
+      body = head.kind === PUT.kind ? reader : readBody(reader, head.kind);
     } catch (error) {
+      if (error instanceof UnknownForm) throw unknownCommand(index, error.message, error);
+      if (!(error instanceof MalformedBytes)) throw error;
+      body = error;
+    }
+    this.#state.term = term;
+    if (head === undefined) {
       this.#state.begin(index, 0);
-      return encodeResult(toRefusal(error));
+      return encodeResult(toRefusal(body));
     }
     this.#state.begin(index, head.atMs);
     if (this.#isMisrouted(head, data)) {
@@ -103,8 +127,8 @@ export class CommandRunner {
       this.#state.transactions.noteEffect(this.#state.revision, "locked");
       return LOCKED;
     }
-    if (head.writeId !== undefined) return this.#runOnce(head.writeId, head.kind, reader);
-    return this.#apply(head.kind, reader);
+    if (head.writeId !== undefined) return this.#runOnce(head.writeId, head.kind, body);
+    return this.#apply(body);
   }
 
   #isMisrouted({ generation }: CommandHead, data: Uint8Array): boolean {
@@ -126,22 +150,22 @@ export class CommandRunner {
   }
 
   /** Applies a write with an id the first time, and repeats its answer afterwards. */
-  #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
+  #runOnce(writeId: WriteId, kind: number, body: Body): Uint8Array {
     let verdict = this.#sessions.check(this.#state, writeId);
     if (verdict.kind === "again") {
       // A write replaces the reservation of its ID, but a late reservation must not replace the
       // write's answer.
-      if (kind === RESERVE_ID.kind) return this.#apply(kind, reader);
+      if (kind === RESERVE_ID.kind) return this.#apply(body);
       if (verdict.answer[0] === RESERVE_ID.kind) verdict = { kind: "fresh" };
     }
     if (kind === TRANSACTION_COMMANDS.finish.kind && verdict.kind !== "fresh") {
       // A `finish` must release its locks regardless of the session's verdict.
-      const answer = this.#apply(kind, reader);
+      const answer = this.#apply(body);
       return verdict.kind === "again" && verdict.answer[0] === kind ? verdict.answer : answer;
     }
-    if (verdict.kind === "again") return this.#resume(writeId, kind, verdict.answer, reader);
+    if (verdict.kind === "again") return this.#resume(writeId, kind, verdict.answer, body);
     if (verdict.kind === "refused") return encodeResult(verdict.refusal);
-    const answer = this.#apply(kind, reader);
+    const answer = this.#apply(body);
     if (isAbortedResult(answer) || Buffer.compare(answer, UNCOMPARED) === 0)
       this.#sessions.skip(this.#state, writeId);
     else this.#sessions.keep(this.#state, writeId, answer);
@@ -149,13 +173,13 @@ export class CommandRunner {
   }
 
   /** Repeats the recorded result, unless the command is a later phase of the same write. */
-  #resume(writeId: WriteId, kind: number, recorded: Uint8Array, reader: ByteReader): Uint8Array {
+  #resume(writeId: WriteId, kind: number, recorded: Uint8Array, body: Body): Uint8Array {
     const command = PHASED_COMMANDS.find((phased) => phased.kind === kind);
     if (command === undefined) return recorded;
     try {
       const before = decodeResult(recorded);
       if (before.type !== command.type) return recorded;
-      const next = command.resume(before, readBody(reader, kind));
+      const next = command.resume(before, decoded(body));
       if ("repeat" in next) return encodeResult(next.repeat);
       const answer = encodeResult(command.apply(this.#shard, next.run));
       // A refusal is thrown before this, so it never replaces the earlier phase's result.
@@ -166,25 +190,18 @@ export class CommandRunner {
     }
   }
 
-  #apply(kind: number, reader: ByteReader): Uint8Array {
+  #apply(body: Body): Uint8Array {
     try {
-      if (kind !== PUT.kind) return encodeResult(this.#decide(kind, reader));
-      // A put is by far the most frequent command, so its body is read without creating an object.
-      const storeKey = readStoreKey(reader);
-      const ttlMs = reader.varint();
-      return encodePutResult(applyPut(this.#state, storeKey, reader.rest(), ttlMs).revision);
+      if (!(body instanceof ByteReader)) return encodeResult(this.#decide(decoded(body)));
+      const storeKey = readStoreKey(body);
+      const ttlMs = body.varint();
+      return encodePutResult(applyPut(this.#state, storeKey, body.rest(), ttlMs).revision);
     } catch (error) {
       return encodeResult(toRefusal(error));
     }
   }
 
-  #decide(kind: number, reader: ByteReader): ShardAnswer {
-    if (kind === DELETE.kind) {
-      const storeKey = readStoreKey(reader);
-      reader.expectEnd();
-      return applyDelete(this.#state, storeKey);
-    }
-    const body = readBody(reader, kind);
+  #decide(body: CommandBody): ShardAnswer {
     if (isKeyWrite(body)) return applyWrite(this.#state, body);
     if (body.type === "checksum") this.#hasChecksum = true;
     const definition: StoreCommand<CommandBody, ShardAnswer> = STORE_COMMANDS[body.type];

@@ -6,7 +6,7 @@
 import { keyspacePrefix } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { isStepFull } from "../../model/kv/limits.js";
-import { flag, type Layout, malformed, sizedBytes, struct, varint } from "../../model/layout.js";
+import { flag, type Layout, sizedBytes, struct, unknownForm, varint } from "../../model/layout.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
@@ -60,20 +60,20 @@ const DROP_KEYSPACE = storeCommand({
   },
 });
 
-/** An optional final byte of 1. Other trailing bytes must fail exactly as in earlier releases. */
+/** An optional final byte of 1. */
 const ADDED_FLAG: Layout<boolean | undefined> = {
   write(writer, isSet) {
     if (isSet === true) writer.u8(1);
   },
   read: (reader) =>
-    reader.remaining === 1 ? reader.u8() === 1 || malformed("1 bytes left over") : undefined,
+    reader.remaining === 1 ? reader.u8() === 1 || unknownForm("1 bytes left over") : undefined,
 };
 
 const OPENING: Layout<{
   readonly type: "open-session";
   readonly sessionId: Uint8Array;
   readonly idleTimeoutMs: number;
-  /** Permanently switches the shard to evicting sessions by expiry. Needs feature level 9. */
+  /** Permanently switches the shard to evicting sessions by expiry. */
   readonly evictsByExpiry?: boolean | undefined;
 }> = struct({
   type: "open-session",

@@ -1,6 +1,6 @@
 /**
  * The `mark` command, which fixes a shard's state for a cluster-wide snapshot or backup
- * (docs/internals/snapshots.md). It needs feature level 7.
+ * (docs/internals/snapshots.md).
  */
 
 import { flag, join, struct, trailing } from "../../model/layout.js";

@@ -72,7 +72,7 @@ const TAKE_BODY = struct({
   ...STAGE_FIELDS,
   /**
    * If set and the range has an overdue lock, the take returns the keys that precede the first locked
-   * key instead of waiting. All nodes must support feature level 7.
+   * key instead of waiting.
    */
   stopsAtLock: lastFlag(),
 });

@@ -1,5 +1,5 @@
 /**
- * The format of session IDs. From feature level 7, an ID ends with a *stamp*, a number that grows
+ * The format of session IDs. A new ID ends with a *stamp*, a number that grows
  * over time. A shard remembers the highest stamp among the sessions that it has ended, and opens no
  * session at or below it. A delayed duplicate of an open request therefore cannot revive a session
  * without its stored answers.

@@ -392,8 +392,7 @@ function again(state: ShardState, { sessionId, fingerprint }: WriteId, slot: num
   if (stored === undefined) throw new Error("assertion: a slot in use has a record");
   const reader = new ByteReader(stored);
   const head = ANSWER_HEAD.read(reader);
-  // While the cluster is moving to feature level 8, either attempt of a request may lack a
-  // fingerprint.
+  // A stored command or answer may lack a fingerprint.
   if (fingerprint && "fingerprint" in head && Buffer.compare(fingerprint, head.fingerprint) !== 0)
     return refused(toRefusal(reusedWriteId()));
   if (head.isKept) return { kind: "again", answer: Uint8Array.from(reader.rest()) };

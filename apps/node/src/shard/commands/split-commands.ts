@@ -1,5 +1,5 @@
 /**
- * The commands that split a shard (docs/internals/shard-splits.md). They need feature level 7.
+ * The commands that split a shard (docs/internals/shard-splits.md).
  *
  * `seal` stops the shard's writes while its replicas clone their stores for the new *child* shard.
  * `unseal` resumes them, and `trim` deletes the keys that now belong to the other half.

@@ -148,7 +148,7 @@ export interface ShardHead {
 }
 
 const HEAD_FIELDS = { index: varint, nowMs: varint, expiring: varint };
-/** A head without a revision offset is written in version 1, which earlier releases can read. */
+/** A head without a revision offset is written in version 1. */
 const PLAIN_HEAD = versioned(1, "the shard's head", struct(HEAD_FIELDS));
 const OFFSET_HEAD = versioned(
   2,
