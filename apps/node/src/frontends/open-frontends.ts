@@ -1,7 +1,7 @@
 /** Opens the ports for clients: gRPC, and the HTTP API and the console if they have an address. */
 
 import { hostname } from "node:os";
-import { ReceiveWindows, reasonOf } from "@titan/platform";
+import { ReceiveWindows } from "@titan/platform";
 import type { HelloRequest, HelloResponse } from "@titan/proto";
 import type { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
@@ -62,9 +62,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
   });
   const extra = extension && { schema: extension.schema, methods: extension.methods(path) };
   const grpcDeps = { uploads, windows, tls, extra };
-  const server = await listenOnAddresses(setup, (address) =>
-    listenGrpc(address, path.handlers, health, settings, grpcDeps),
-  );
+  const server = await listenGrpc(settings.grpcAddr, path.handlers, health, settings, grpcDeps);
   let api: ApiPort | undefined;
   let webConsole: WebConsole | undefined;
   try {
@@ -84,33 +82,6 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
     await Promise.allSettled([server.close(0), api?.close(0)]);
     throw error;
   }
-}
-
-/** Listens on the node's one or two gRPC addresses. With two, it is enough if one of them works. */
-async function listenOnAddresses(
-  { settings: { grpcAddr, secondGrpcAddr = grpcAddr }, logger }: FrontendSetup,
-  listen: (address: string) => Promise<GrpcServer>,
-): Promise<GrpcServer> {
-  if (secondGrpcAddr === grpcAddr) return listen(grpcAddr);
-  let first: GrpcServer;
-  try {
-    first = await listen(grpcAddr);
-  } catch (error) {
-    logger.warn({ problem: reasonOf(error) }, "the gRPC address in --peers cannot be used");
-    return listen(secondGrpcAddr);
-  }
-  const second = await listen(secondGrpcAddr).catch(() => undefined);
-  if (second === undefined) return first;
-  logger.info({ address: second.address }, "also listening on the default gRPC address");
-  return {
-    address: first.address,
-    get connections() {
-      const [a, b] = [first.connections, second.connections];
-      return { open: a.open + b.open, accepted: a.accepted + b.accepted };
-    },
-    close: async (timeoutMs) =>
-      (await Promise.all([first.close(timeoutMs), second.close(timeoutMs)])).every(Boolean),
-  };
 }
 
 function selfOf(

@@ -1,6 +1,5 @@
 /** The first stage of a node's startup, which opens everything that does not depend on other nodes. */
 
-import { reasonOf } from "@titan/platform";
 import { hostLookups } from "@titan/platform/host-lookups";
 import { AccessControl } from "../calls/access/access-control.js";
 import { StoreFailure } from "../cluster/control/store-failure.js";
@@ -63,12 +62,7 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   });
   const failure = new StoreFailure(logger);
   const access = await AccessControl.load(settings, { clock, logger, tls, directory });
-  const raftPort = await reservePort(raftListenAddress(settings)).catch((error: unknown) => {
-    const grpcAddr = settings.secondGrpcAddr;
-    if (grpcAddr === undefined) throw error;
-    logger.warn({ problem: reasonOf(error) }, "the Raft address in --peers cannot be used");
-    return reservePort(raftListenAddress({ ...given, grpcAddr }));
-  });
+  const raftPort = await reservePort(raftListenAddress(settings));
   opened.push(() => raftPort.release());
   const parts = { access, failure, identity, dialer, tls, raftPort, extension: deps.extension };
   const front = new ClientSide({ ...parts, settings, ports, logger, monitor: monitoring?.calls });

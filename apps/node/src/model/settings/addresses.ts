@@ -33,7 +33,7 @@ export function advertisedAddress(
 }
 
 type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers" | "join">;
-type Placement = Pick<PlacedSettings, "grpcAddr" | "secondGrpcAddr">;
+type Placement = Pick<PlacedSettings, "grpcAddr">;
 
 export interface Routes {
   /**
@@ -48,10 +48,6 @@ export interface Routes {
  * Chooses where to listen when `--grpc-addr` is not given. A standalone node listens on loopback,
  * the default. Any other node uses its address in `--peers` if that is an IP address of this
  * machine, or else the address from which this machine reaches the other nodes.
- *
- * A node that is the only entry in `--peers` also keeps the default address. Releases up to 0.3.0
- * ignored such an entry, so clients may still use the default, and a proxy may be listening at the
- * entry's address.
  * @param known the gRPC addresses of other nodes in the saved map
  * @throws NodeError `NODE_ADDRESS` when there is no route to any of them
  */
@@ -63,12 +59,10 @@ export async function withReachableAddress<Given extends ListenSettings>(
   const { grpcAddr = DEFAULT_GRPC_ADDR, nodeId, peers, join } = settings;
   if (settings.grpcAddr !== undefined) return { ...settings, grpcAddr };
   const others = peers.filter(({ id }) => id !== nodeId).map((peer) => peer.grpcAddr);
-  const seeds = [...join, ...others, ...known];
-  if (seeds.length === 0) {
-    const entries = peers.map((peer) => peer.grpcAddr);
-    const placed = (await place(settings, entries, routes)) ?? { ...settings, grpcAddr };
-    return peers.length === 0 ? placed : { ...placed, secondGrpcAddr: grpcAddr };
-  }
+  const members = [...join, ...others, ...known];
+  // A node that is alone in `--peers` has only its own entry to go by.
+  const seeds = members.length > 0 ? members : peers.map((peer) => peer.grpcAddr);
+  if (seeds.length === 0) return { ...settings, grpcAddr };
   const placed = await place(settings, seeds, routes);
   if (placed !== undefined) return placed;
   throw new NodeError(

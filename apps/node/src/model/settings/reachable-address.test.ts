@@ -34,12 +34,17 @@ test("an initial member listens at its --peers address, or only on those ports i
 test.each([
   ["10.0.0.4", ["10.0.0.4:7430", "10.0.0.4:7431"]],
   ["a", ["10.0.0.4:7430", "10.0.0.4:7431"]],
-  ["gone", ["127.0.0.1:7420", undefined]],
-])("the only node in --peers, at %s, listens on %j and the default", async (host, addresses) => {
+])("the only node in --peers, at %s, listens on %j", async (host, addresses) => {
   const settings = { nodeId: "n1", peers: `n1@${host}:7430@${host}:7431` };
   const placed = await withReachableAddress(settingsSchema.parse(settings), [], lan);
   expect([placed.grpcAddr, placed.raftAddr]).toEqual(addresses);
-  expect(placed.secondGrpcAddr).toBe("127.0.0.1:7420");
+});
+
+test("the only node in --peers does not start if its entry has no route", async () => {
+  const settings = settingsSchema.parse({ nodeId: "n1", peers: "n1@gone:7430@gone:7431" });
+  await expect(withReachableAddress(settings, [], lan)).rejects.toMatchObject({
+    code: "NODE_ADDRESS",
+  });
 });
 
 test("an explicit address is kept, even if it is loopback", async () => {

@@ -45,7 +45,7 @@ const SERVING_SETTINGS = {
   grpcAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    `Address to listen on for clients. With --peers or --join, the default host is the local address that has a route to the other nodes. The only node in --peers listens at its entry and at the default. Port 0 selects a free port. [default: ${DEFAULT_GRPC_ADDR}]`,
+    `Address to listen on for clients. With --peers or --join, the default host is the local address that has a route to the other nodes. The only node in --peers listens at its entry. Port 0 selects a free port. [default: ${DEFAULT_GRPC_ADDR}]`,
   ),
   raftAddr: setting(
     hostPort().optional(),
@@ -381,14 +381,7 @@ export const settingsSchema = z.strictObject({
 export type Settings = z.output<typeof settingsSchema>;
 
 /** The settings after the node's listen address has been chosen. */
-export type PlacedSettings = Settings & {
-  readonly grpcAddr: string;
-  /**
-   * A second address to listen on for clients. If it is set, the node starts even if one of the two
-   * addresses cannot be used.
-   */
-  readonly secondGrpcAddr?: string;
-};
+export type PlacedSettings = Settings & { readonly grpcAddr: string };
 
 export type SettingName = keyof Settings;
 
