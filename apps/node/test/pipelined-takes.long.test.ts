@@ -1,22 +1,14 @@
 /** Takes in a pipeline, between the SDK and real nodes. */
-import { join } from "node:path";
-import { Readable } from "node:stream";
 import { type Interceptor, TitanClient } from "@titan/client";
-import { PipelineServiceDefinition } from "@titan/proto";
-import { ProcessCluster, TcpProxy, withTemporaryDirectory } from "@titan/testkit";
-import { createChannel, createClient } from "nice-grpc";
+import { TcpProxy } from "@titan/testkit";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type CallScope, Calls } from "../src/calls/rpc/calls.js";
 import { invalidField } from "../src/model/kv/kv-error.js";
 import { Router } from "../src/routing/router.js";
 import { TestCluster } from "../src/testing/index.js";
 import { recordedLog } from "./monitoring/support/recorded-log.js";
-import { importSdk, installRelease } from "./releases/install-release.mjs";
-import { testWith } from "./releases/release-test.js";
 import { withTitan } from "./support/titan-client.js";
 
-/** The last release that does not pipeline takes. */
-const RELEASE = "3d43de91e";
 const JOBS = ["job1", "job2", "job3"].map((key) => ({ key, value: key }));
 /** The longest hold that is pipelined. No test relies on its lasting, since a machine can stall. */
 const HOLD = { prefix: "job", holdMs: 2_000 };
@@ -224,42 +216,3 @@ describe.each(WAYS)("a %s take", (way) => {
       { standby: true },
     ));
 });
-
-testWith(RELEASE)("the SDK of 0.7.0 takes from this node", { timeout: 600_000 }, () =>
-  withTitan(async ({ address }) => {
-    const old = await importSdk(RELEASE);
-    await using client = new old.TitanClient({ endpoints: [address], timeoutMs: 60_000 });
-    await client.putMany(JOBS);
-    const arrived = observe();
-    for (const job of JOBS) expect(await consume(client)).toMatchObject([job]);
-    expect(arrived()).toEqual(["unary", "unary", "unary"]);
-  }),
-);
-
-testWith(RELEASE)(
-  "this SDK takes from a node of 0.7.0, which refuses a pipelined take without running it",
-  { timeout: 600_000 },
-  () =>
-    withTemporaryDirectory("titan-release", async (root) => {
-      const { server: script } = installRelease(RELEASE, root);
-      const directory = join(root, "nodes");
-      const cluster = await ProcessCluster.start({ script, directory, nodes: 1 });
-      await using _stop = { [Symbol.asyncDispose]: () => cluster.close() };
-      await cluster.listening();
-      const { address } = cluster.nodes[0]!;
-      await using client = new TitanClient({ endpoints: [address], timeoutMs: 60_000 });
-      await client.putMany(JOBS);
-
-      const channel = createChannel(address, undefined, { "grpc.enable_http_proxy": 0 });
-      onTestFinished(() => channel.close());
-      const request = { range: { prefix: Buffer.from("job") }, holdMs: HOLD.holdMs };
-      const frames = Readable.from([{ calls: [{ id: 1, smallTake: request }] }]);
-      const answers: unknown[] = [];
-      for await (const frame of createClient(PipelineServiceDefinition, channel).pipeline(frames))
-        answers.push(...frame.answers.map(({ answer }) => answer?.value));
-      const metadata = expect.arrayContaining([{ name: "field", value: "call" }]);
-      expect(answers).toMatchObject([{ reason: "FIELD_INVALID", metadata }]);
-
-      for (const job of JOBS) expect(await consume(client)).toMatchObject([job]);
-    }),
-);

@@ -39,7 +39,7 @@ export function withChecksum(json: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(`{"crc32":${crc32(json)},`), json.subarray(1)]);
 }
 
-/** A file without a checksum, from an older release, is returned as it is. @throws on a mismatch */
+/** A stored file without a checksum is returned as it is. @throws on a mismatch */
 export function withoutChecksum(stored: Buffer): Buffer {
   const file = withLineFeeds(stored);
   const head = HEAD.exec(file.toString("latin1", 0, MAX_HEAD_BYTES));

@@ -52,9 +52,7 @@ export function createMonitoringService(
         const answer = await peers.call(number, SET_LEVELS, [...changes], scope);
         return { nodeId: id, levels: answer, failure: "" };
       } catch (error) {
-        const isOld = error instanceof KvError && error.code === "NOT_IMPLEMENTED";
-        const failure = isOld ? "it runs an older release; upgrade it" : reasonOf(error);
-        return { nodeId: id, levels: [], failure };
+        return { nodeId: id, levels: [], failure: reasonOf(error) };
       }
     });
     return { nodes: await Promise.all(answers) };

@@ -219,13 +219,12 @@ export interface ChangesCall {
   readonly from: number | "now";
   readonly waitMs: number;
   /**
-   * If `from` is "now", only the locks in this range are waited for, instead of all. Needs feature
-   * level 6.
+   * If `from` is "now", only the locks in this range are waited for, instead of all.
    */
   readonly range?: ShardRange | undefined;
   /**
-   * If `from` is a revision, the maximum number of pages per answer. Needs feature level 10. @default
-   * 1
+   * If `from` is a revision, the maximum number of pages per answer.
+   * @default 1
    */
   readonly pages?: number | undefined;
 }

@@ -34,8 +34,7 @@ const REPORT = Buffer.from(
 /** Runs before each write to a stream, and may delay it or make it fail. */
 type BeforeWrite = (from: number, bytes: number, to: number) => Promise<void> | undefined;
 
-/** @param older the nodes without a failure detector, which refuse its calls like an old release */
-async function startCluster(size: number, older: readonly number[] = []) {
+async function startCluster(size: number) {
   const network = new MemoryNetwork();
   const clock = new ManualClock();
   const numbers = Array.from({ length: size }, (_, index) => index + 1);
@@ -57,15 +56,15 @@ async function startCluster(size: number, older: readonly number[] = []) {
     const shared = { clock, random: new SeededRandom(self), logger: silentLogger };
     const calls = new PeerNetwork({ ...shared, nodeNumber: self, transport });
     calls.serve(ECHO, (body) => (body.length === 0 ? new Uint8Array(MIB) : NOTHING));
-    const map = new MapSource({ epoch: 1, featureLevel: 5, nodes } as unknown as ClusterMap);
+    const map = new MapSource({ epoch: 1, nodes } as unknown as ClusterMap);
     const onLinksJudged = (): void => {
-      if (detector?.remoteness.avoidsLeading === true) avoiding.add(self);
+      if (detector.remoteness.avoidsLeading === true) avoiding.add(self);
     };
     const leading = { lateMs: 500, leadsAllShards: () => false, onLinksJudged };
     calls.serve({ ...NODE_STATUS, answer: BYTES }, () => REPORT);
     const deps = { ...shared, ...leading, self, map, calls };
-    const detector = older.includes(self) ? undefined : new FailureDetector(deps, OPTIONS);
-    detector?.start();
+    const detector = new FailureDetector(deps, OPTIONS);
+    detector.start();
     for (const peer of numbers) if (peer !== self) calls.transport.setPeer(toNodeId(peer), "");
     const ignore = () => undefined;
     await calls.transport.start({ onFrame: ignore, onPeerState: ignore, onStream: async () => {} });
@@ -112,13 +111,6 @@ test("both ends of one slow link avoid leading, and the third node does not", as
   faults.beforeWrite = (from, _bytes, to) => (from + to === 3 ? sleep(clock, 400) : undefined);
   await run(8);
   expect(avoiding).toEqual(new Set([1, 2]));
-});
-
-test("a distant cluster keeps its leaders while its other nodes run an older release", async () => {
-  const { clock, faults, avoiding, run } = await startCluster(3, [2, 3]);
-  faults.beforeWrite = () => sleep(clock, 350);
-  await run(10);
-  expect([...avoiding]).toEqual([]);
 });
 
 test("in a large cluster, one lost probe is no broken link", async () => {

@@ -5,21 +5,19 @@ import { expect, test } from "vitest";
 import { FailureDetector } from "../../src/cluster/control/gossip/failure-detector.js";
 import { silentLogger } from "../../src/model/logger.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { MapSource } from "../../src/model/map/map-source.js";
 import { probeTimingOf, timingConflict } from "../../src/model/settings/timing-settings.js";
 import { type PeerHandler, PeerStats } from "../../src/peer/peer-calls.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { OPTIONS, SEED } from "./swim-network.js";
 
-function mapAt(featureLevel: number): ClusterMap {
-  const nodes = [1, 2, 3].map((number) => ({ number, state: "active" }));
-  return { epoch: featureLevel, featureLevel, nodes } as unknown as ClusterMap;
-}
+const NODES = [1, 2, 3].map((number) => ({ number, state: "active" }));
 
-/** The fields that the first release sends. */
-const OLD_REPORT = Buffer.from(
+const REPORT = Buffer.from(
   JSON.stringify({
-    version: "0.1.0",
+    version: "1",
+    featureLevel: FEATURE_LEVEL,
     wallMs: 0,
     epoch: 1,
     hasAskerLeft: false,
@@ -31,22 +29,20 @@ const OLD_REPORT = Buffer.from(
 );
 
 /** Three detectors. The link between the first two can be broken. */
-function clusterAt(featureLevel: number) {
+function startCluster() {
   const clock = new ManualClock();
   const handlers = new Map<number, PeerHandler>();
-  const methods = new Set<string>();
   const link = { isBroken: true, hasOtherTraffic: false, leadsAllShards: false };
   const start = (self: number) => {
-    const map = new MapSource(mapAt(featureLevel));
+    const map = new MapSource({ epoch: 1, nodes: NODES } as unknown as ClusterMap);
     const silent = new Set<number>();
     const calls: ConstructorParameters<typeof FailureDetector>[0]["calls"] = {
       ...fakePeers({
         serve: (method, handler) => void (method === "gossip" && handlers.set(self, handler)),
         call: async (to, method, body, scope) => {
-          methods.add(method);
           const handler = handlers.get(to);
           if (handler === undefined || (link.isBroken && self + to === 3)) throw new Error("lost");
-          return method === "gossip" ? handler(self, body, scope) : OLD_REPORT;
+          return method === "gossip" ? handler(self, body, scope) : REPORT;
         },
       }),
       lastHeardMs: () => (link.hasOtherTraffic ? clock.monotonicMs() : -Infinity),
@@ -58,7 +54,7 @@ function clusterAt(featureLevel: number) {
     const lateness = { lateMs: 500, leadsAllShards, onLinksJudged: () => undefined };
     const detector = new FailureDetector({ ...deps, ...lateness, logger: silentLogger }, OPTIONS);
     detector.start();
-    return { detector, map, silent };
+    return { detector, silent };
   };
   const run = async (seconds: number) => {
     for (let tick = 0; tick < 2 * seconds; tick += 1) {
@@ -67,33 +63,18 @@ function clusterAt(featureLevel: number) {
     }
   };
   const [second] = [2, 3].map(start);
-  return { ...start(1), second, handlers, methods, link, run };
+  return { ...start(1), second, handlers, link, run };
 }
 
-test("below feature level 5, failures and returns are detected without a new call", async () => {
-  const { detector, link, methods, run } = clusterAt(4);
+test("a peer behind a broken link is alive, and routing avoids it", async () => {
+  const { detector, silent, run } = startCluster();
   await run(10);
-  expect([2, 3].map((node) => detector.statusOf(node)?.health)).toEqual(["dead", "alive"]);
-  expect([...detector.silences().keys()]).toEqual([2]);
-  link.isBroken = false;
-  await run(4);
-  expect(detector.statusOf(2)?.health).toBe("alive");
-  expect(detector.silences().size).toBe(0);
-  expect([...methods]).toEqual(["nodeStatus"]);
-});
-
-test("after an upgrade, a peer behind a broken link is alive, and routing avoids it", async () => {
-  const { detector, map, silent, run } = clusterAt(4);
-  await run(10);
-  silent.clear();
-  map.offer(mapAt(5));
-  await run(5);
-  expect(detector.statusOf(2)).toMatchObject({ health: "alive", incarnation: 1 });
+  expect(detector.statusOf(2)).toMatchObject({ health: "alive", incarnation: 0 });
   expect([...silent]).toEqual([2]);
 });
 
 test("a node with a broken link avoids leading, unless it leads all shards", async () => {
-  const { detector, link, run } = clusterAt(5);
+  const { detector, link, run } = startCluster();
   link.leadsAllShards = true;
   await run(10);
   expect(detector.remoteness.avoidsLeading).toBe(false);
@@ -107,7 +88,7 @@ test("a node with a broken link avoids leading, unless it leads all shards", asy
 });
 
 test("a peer that is down is no broken link", async () => {
-  const { detector, second, handlers, run } = clusterAt(5);
+  const { detector, second, handlers, run } = startCluster();
   second?.detector.stop();
   handlers.delete(2);
   await run(10);
@@ -117,7 +98,7 @@ test("a peer that is down is no broken link", async () => {
 });
 
 test("any traffic from a peer counts as an acknowledgement of its probes", async () => {
-  const { detector, link, silent, run } = clusterAt(4);
+  const { detector, link, silent, run } = startCluster();
   link.hasOtherTraffic = true;
   await run(10);
   expect(detector.statusOf(2)).toEqual({ health: "alive", incarnation: 0, lastSeenAgoMs: 0 });
@@ -127,7 +108,7 @@ test("any traffic from a peer counts as an acknowledgement of its probes", async
 test.each(["", "{}", '{"type":"ping","subject":{"node":-1},"news":[]}'])(
   "the malformed message '%s' is refused",
   async (text) => {
-    const response = clusterAt(5).handlers.get(1)?.(2, Buffer.from(text), { timeoutMs: 1 });
+    const response = startCluster().handlers.get(1)?.(2, Buffer.from(text), { timeoutMs: 1 });
     await expect(response).rejects.toMatchObject({ code: "FIELD_INVALID" });
   },
 );

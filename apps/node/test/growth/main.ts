@@ -1,6 +1,6 @@
 /**
  * One node with one shard grows to six nodes with 16 shards, and nodes are killed during the splits.
- * Meanwhile today's SDK and that of 9eb556e5 write keys, count, transfer and watch. No call may fail.
+ * Meanwhile today's SDK and that of the last release write keys, count, transfer and watch. No call may fail.
  */
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
@@ -89,9 +89,9 @@ async function run(trial: Trial, Released: typeof TitanClient): Promise<void> {
 
 // The installer finds the checkout from its own path, so it must stay out of this suite's bundle.
 const { href } = pathToFileURL(resolve("test", "releases", "install-release.mjs"));
-const { canInstallRelease, importSdk } = (await import(href)) as typeof Installer;
-if (canInstallRelease("9eb556e5")) {
-  const released = await importSdk("9eb556e5");
+const { canInstallRelease, importSdk, lastRelease } = (await import(href)) as typeof Installer;
+if (canInstallRelease(lastRelease())) {
+  const released = await importSdk(lastRelease());
   const topology = { ...flags, nodes: 1, shards: 1, args: ["--index", flags.index] };
   await runSuite(
     { success: "No call failed, nothing was lost or repeated.", seed: flags.seed },

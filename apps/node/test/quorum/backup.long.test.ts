@@ -13,8 +13,6 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { recordKey } from "../../src/quorum/replication/store-keys.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
-import { importSdk } from "../releases/install-release.mjs";
-import { testWith } from "../releases/release-test.js";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
@@ -164,25 +162,6 @@ test("the largest key that the default limits allow is restored with the default
     Array(4).fill(2 ** 20),
   );
 });
-
-testWith("2b353c36")(
-  "release 2b353c36 refuses quorum keyspaces, and shares backups of the others",
-  async () => {
-    const old = await importSdk("2b353c36");
-    await using oldClient = new old.TitanClient({ endpoints: [source.endpoint("n1")] });
-    await expect(old.backup(oldClient, path("refused"))).rejects.toThrow("is a quorum keyspace");
-    await expect(backup(client, path("refused"), { resume: true })).rejects.toThrow(
-      "start a new one",
-    );
-    await expect(old.verifyBackup(path("old"))).rejects.toThrow("format version 2");
-    const raftOnly = { keyspaces: ["default"] };
-    await old.backup(oldClient, path("by-old"), raftOnly);
-    await backup(client, path("by-new"), { ...raftOnly, base: path("by-old") });
-    for (const verify of [verifyBackup, old.verifyBackup]) {
-      expect(await verify([path("by-old"), path("by-new")])).toMatchObject({ version: 1, keys: 1 });
-    }
-  },
-);
 
 test("a restore refuses a key that only one replica has, although R is 1", async () => {
   const carts = client.quorum("carts", { consistency: "all" });

@@ -34,19 +34,3 @@ test("a round below its limit is followed by the usual pause", async () => {
   await rig.run(2 * ROUND_MS - PASS_MS);
   expect(rig.total("collectionRounds")).toBe(1);
 });
-
-test("the leader of an earlier release gets only the answers that it knows", async () => {
-  const rig = await rigWithTombstones(2);
-  const answers = new Set<string>();
-  const deliver = rig.deliver.bind(rig);
-  rig.deliver = async (message) => {
-    const text = message.body.toString("latin1");
-    const body = Buffer.from(text.replace("reportsMore", "unknownName"), "latin1");
-    const answer = await deliver({ ...message, body });
-    if (text.includes('"sweep"')) answers.add(Buffer.from(answer).toString("latin1").slice(-4));
-    return answer;
-  };
-  await rig.run(ROUND_MS + PASS_MS);
-  expect([...answers]).toEqual(["true"]);
-  expect(rig.total("collectionRounds")).toBe(1);
-});

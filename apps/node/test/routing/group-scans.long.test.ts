@@ -25,7 +25,7 @@ afterEach(async () => {
 });
 
 /** Four shards. Node 1, which coordinates, has the first `here`, and node 2 has the others. */
-async function open(here: number, featureLevel = 7) {
+async function open(here: number) {
   const { map } = new FakeCluster({ nodes: 1, shards: 4 });
   for (const _ of map.shards) worlds.push(new ShardWorld());
   const replicas = (await Promise.all(worlds.map((world) => world.found(1)))).flat();
@@ -46,7 +46,7 @@ async function open(here: number, featureLevel = 7) {
     peers: fakePeers({ call }),
   };
   const { clock } = worlds[0]!;
-  const router = routerOf(() => ({ ...map, shards, featureLevel }), view, clock);
+  const router = routerOf(() => ({ ...map, shards }), view, clock);
   const worldOf = (key: string) => worlds[router.shardOf(Buffer.from(key))]!;
   for (const key of KEYS) await worldOf(key).put(key, key);
   const pages = async (
@@ -95,14 +95,10 @@ test.each([4, 1, 0])(
   },
 );
 
-test("a scan sends a peer one request for all its shards, or one per shard below feature level 7", async () => {
+test("a scan sends a peer one request for all its shards", async () => {
   const current = await open(1);
   await current.pages();
   expect(current.calls).toEqual(["scanGroup"]);
-  for (const world of worlds.splice(0)) await world.close();
-  const older = await open(1, 6);
-  expect(rowsOf(await older.pages())).toEqual(KEYS);
-  expect(older.calls).toEqual(["scan", "scan", "scan"]);
 });
 
 test("a limited or single-page scan reads at most two extra rows, plus one per shard", async () => {
@@ -188,7 +184,7 @@ const totalOf = (pages: readonly MergedPage[]): number =>
 test.each([4, 1, 0])(
   "with %i local shards, a key count is computed by each shard itself",
   async (here) => {
-    const { pages, calls } = await open(here, 9);
+    const { pages, calls } = await open(here);
     const steps = await settled(pages(COUNT));
     expect([totalOf(steps), rowsOf(steps)]).toEqual([60, []]);
     expect([...new Set(calls)]).toEqual(here === 4 ? [] : ["count"]);
@@ -199,14 +195,8 @@ test.each([4, 1, 0])(
   },
 );
 
-test("below feature level 9, peers send their keys for a count", async () => {
-  const { pages, calls } = await open(1, 8);
-  expect(totalOf(await settled(pages({ ...COUNT, pageSize: 0 })))).toBe(60);
-  expect(calls).toEqual(["scanGroup"]);
-});
-
 test("a key count processes fewer keys per chunk when values are large", async () => {
-  const { pages, worldOf } = await open(4, 9);
+  const { pages, worldOf } = await open(4);
   const tagged = Array.from({ length: 40 }, (_, at) => `{t}${at}`);
   for (const key of tagged) await worldOf(key).put(key, "v".repeat(500_000));
   const steps = await settled(pages({ ...COUNT, pageSize: 0 }));

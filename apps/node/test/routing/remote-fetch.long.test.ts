@@ -52,7 +52,7 @@ async function open(place: keyof typeof PLACES, responseBytes = KV_LIMITS.respon
     replica: (shard: number) => (shards[shard]!.replicas.includes(1) ? replicas[shard] : undefined),
     peers: fakePeers({ call }),
   };
-  const current = { ...map, shards, featureLevel: 9 };
+  const current = { ...map, shards };
   const router = routerOf(() => current, view, worlds[0]!.clock, { ...KV_LIMITS, responseBytes });
   const worldOf = (key: string) => worlds[router.shardOf(bytes(key))]!;
   const write = (key: string, value: string, ttlMs = 0) => worldOf(key).put(key, value, ttlMs);
@@ -130,7 +130,6 @@ test("a peer sends few large values, and the limits of a response and of memory 
 });
 
 test.each([
-  ["NOT_IMPLEMENTED", "unsupported"],
   ["TIMED_OUT", "declined"],
   ["OVERLOADED", "declined"],
 ] as const)(

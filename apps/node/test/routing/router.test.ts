@@ -283,20 +283,6 @@ describe("batches", () => {
     for (const key of keys) expect(await get(router, key)).toBe("b");
   });
 
-  test("below feature level 6, keys of several shards are refused", async () => {
-    const cluster = new FakeCluster({ shards: 16 });
-    const router = cluster.router(1);
-    const keys = [keyOf(router, 3), keyOf(router, 5)];
-    const failure = await batch(router, keys).catch((error: unknown) => error);
-    expect(failure).toMatchObject({
-      code: "CROSS_SHARD",
-      outcome: "not-applied",
-      metadata: { shards: "3, 5" },
-    });
-    expect(String(failure)).toContain("hash tag");
-    expect(cluster.shards.every(({ applied }) => applied === 0)).toBe(true);
-  });
-
   test("a non-atomic batch is divided among shards, and returns each shard's position", async () => {
     const cluster = new FakeCluster({ shards: 16 });
     const router = cluster.router(1);
@@ -331,22 +317,6 @@ describe("batches", () => {
 
   test("an empty batch writes nothing", async () => {
     expect(await batch(new FakeCluster().router(1), [])).toEqual([]);
-  });
-
-  test("below feature level 6, a transaction over several shards is refused", async () => {
-    const cluster = new FakeCluster({ shards: 16 });
-    const router = cluster.router(1);
-    const txn = router.txn(
-      {
-        compares: [
-          { type: "exists", key: bytes(keyOf(router, 1)), operator: "equal", exists: true },
-        ],
-        then: [{ type: "get", key: bytes(keyOf(router, 2)) }],
-        otherwise: [],
-      },
-      { keyspace: router.keyspace(""), writeId: undefined, limits: LIMITS },
-    );
-    await expect(txn).rejects.toMatchObject({ code: "CROSS_SHARD" });
   });
 });
 

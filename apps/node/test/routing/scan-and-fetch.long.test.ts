@@ -28,7 +28,7 @@ async function open({ tag = "", here = 4, responseBytes = KV_LIMITS.responseByte
     peers: fakePeers({}),
   };
   const limits = { ...KV_LIMITS, responseBytes };
-  const router = routerOf(() => ({ ...map, featureLevel: 8 }), view, worlds[0]!.clock, limits);
+  const router = routerOf(() => map, view, worlds[0]!.clock, limits);
   const bytes = (key: string) => Buffer.from(tag + key);
   const worldOf = (key: string) => worlds[router.shardOf(bytes(key))]!;
   const write = (key: string, value: string, ttlMs = 0) =>

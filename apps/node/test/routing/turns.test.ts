@@ -51,7 +51,7 @@ test("after a release or a conflict, a contended key passes to the next caller w
   expect((await third).turn).toEqual({ granted: true, moved: false });
 });
 
-test("a retried commit is deduplicated even if an older node has dropped its turn field", async () => {
+test("a retried commit is deduplicated with or without its turn field", async () => {
   const { router, commit } = await setUp();
   const sessionId = await router.openSession(60_000, LIMITS);
   const writeId = { sessionId, sequence: 1, acknowledgedBelow: 0 };

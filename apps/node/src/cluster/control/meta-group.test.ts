@@ -1,5 +1,6 @@
 import type { Command } from "@titan/raft";
 import { expect, test } from "vitest";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
 import { genesisMap } from "../../model/map/genesis.js";
 import { MetaGroup, type MetaGroupDeps, MetaMachine } from "./meta-group.js";
 
@@ -79,16 +80,17 @@ async function bootstrappedMeta() {
   return { meta, machine };
 }
 
-test("a node of a release without feature levels is refused, and the group continues", async () => {
+test("a node below the cluster's feature level is refused, and the group continues", async () => {
   const { meta, machine } = await bootstrappedMeta();
-  await meta.change({ type: "raise-feature-level", level: 1, ifEpoch: 1 }, LIMITS);
-  // Such a node does not say its level, which then reads as 0.
-  const join = meta.change({ type: "add-node", ...node("bob"), featureLevel: 0 }, LIMITS);
+  const join = meta.change(
+    { type: "add-node", ...node("bob"), featureLevel: FEATURE_LEVEL - 1 },
+    LIMITS,
+  );
   await expect(join).rejects.toMatchObject({
     code: "CLUSTER_STATE",
     message: expect.stringContaining("earlier release"),
   });
-  await meta.change({ type: "add-node", ...node("cleo"), featureLevel: 1 }, LIMITS);
+  await meta.change({ type: "add-node", ...node("cleo"), featureLevel: FEATURE_LEVEL }, LIMITS);
   expect(machine.map?.nodes.map(({ id }) => id)).toEqual(["ada", "cleo"]);
 });
 

@@ -104,8 +104,8 @@ export function metaFounders(map: ClusterMap): {
   readonly learners: readonly number[];
 } {
   const numbers = map.nodes.map(({ number }) => number);
-  // Every initial member must compute the same voters, and earlier releases choose the lowest node
-  // numbers.
+  // Every initial member must compute the same voters, also from the stored map of an old cluster,
+  // whose voters are the lowest node numbers.
   const voters = separatesHosts(map)
     ? chooseVoters(map, numbers).toSorted((a, b) => a - b)
     : numbers.slice(0, metaVoterCount(numbers.length));

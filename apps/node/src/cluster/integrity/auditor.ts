@@ -42,7 +42,7 @@ const NOT_A_QUESTION = "malformed shard state request";
 const askSchema = z.object({
   shard: z.int().min(0),
   index: z.int().min(1),
-  /** The replica is about to be replaced. Releases up to 0.2.0 ignore this. */
+  /** The replica is about to be replaced. */
   isDivergent: z.boolean().optional(),
 });
 const answerSchema = z.object({

@@ -378,7 +378,7 @@ export class Quotas {
       const limited = this.#byNumber.get(keyspace);
       if (limited === undefined) continue;
       limited.demands.set(peer, demand);
-      if (claims !== undefined) limited.gate.peers.set(peer, claims);
+      limited.gate.peers.set(peer, claims);
       if (limited.isQuorum) {
         limited.peerSamples.set(peer, samples);
         for (const sample of largestSamples(limited.peerSamples))

@@ -21,20 +21,14 @@ const reportSchema = z.array(
     keyspace: z.int(),
     demand: z.number().min(0),
     samples: z.array(sampleSchema),
-    /**
-     * The quota that the node has reserved or wants for its writes. Older releases do not send
-     * this.
-     */
-    claims: z.object({ reserved: usageSchema, intent: usageSchema }).optional(),
+    /** The quota that the node has reserved or wants for its writes. */
+    claims: z.object({ reserved: usageSchema, intent: usageSchema }),
   }),
 );
 export type Sample = z.output<typeof sampleSchema>;
 export type Report = z.output<typeof reportSchema>;
 
-/**
- * What to report. `demand` asks for call rates without the samples. Older releases always send
- * everything.
- */
+/** What to report. `demand` asks for call rates without the samples. */
 export type ReportExtent = "everything" | "demand";
 const EXTENT: Codec<ReportExtent> = {
   encode: (extent) => (extent === "demand" ? Uint8Array.of(1) : new Uint8Array(0)),

@@ -71,8 +71,7 @@ export interface SlowCall {
   readonly raftMs: number;
   readonly logWriteMs: number;
   readonly storeMs: number;
-  /** Nodes up to 0.4.0 leave it out. */
-  readonly waitMs?: number;
+  readonly waitMs: number;
   readonly keyspace?: string;
   readonly collection?: string;
   readonly user?: string;

@@ -114,7 +114,7 @@ export class ClusterView {
     if (hasMajority) this.#majorityMs = this.collectedMs;
   }
 
-  /** @returns undefined for a node that is down or runs a release without this call */
+  /** @returns undefined for a node that does not respond */
   async #ask({ number, grpcAddr }: MapNode): Promise<Activity | undefined> {
     const { clock, cluster } = this.#deps;
     try {

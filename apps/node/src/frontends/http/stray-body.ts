@@ -26,7 +26,7 @@ export function hasStrayBody(exchange: Exchange, { body, method }: Route): boole
 
 /**
  * Refuses a body if ignoring it would give a wrong result, and warns of any other parameter in it.
- * The rest is ignored, as in earlier releases: some clients always send `{}`.
+ * The rest is ignored, because some clients always send `{}`.
  */
 export async function checkStrayBody(
   exchange: Exchange,

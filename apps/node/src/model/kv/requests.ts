@@ -27,7 +27,7 @@ export interface PutOperation {
   readonly ttlMs: number;
   /**
    * If true, an existing key keeps its expiry, and `ttlMs` applies only to a new key. It is allowed
-   * only in a commit, and needs feature level 7.
+   * only in a commit.
    */
   readonly keepTtl?: boolean | undefined;
 }
@@ -76,13 +76,13 @@ export interface Increment {
 
 export type Compare = Condition & {
   readonly key: Uint8Array;
-  /** If set, a JSON comparison compares numbers without rounding. Needs feature level 8. */
+  /** If set, a JSON comparison compares numbers without rounding. */
   readonly exact?: true;
   /** With `exact`: how many bytes of stored values the whole command may parse. */
   readonly parseBytes?: number;
   /**
    * If set with `exact`, `roundsFractions` and `known` take effect, and exceeding `parseBytes` does
-   * not use up the write ID. Needs feature level 9.
+   * not use up the write ID.
    */
   readonly deferrable?: true;
 };

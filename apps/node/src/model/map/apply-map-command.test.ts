@@ -21,8 +21,10 @@ function founder(id: string) {
   };
 }
 
+/** A map without a feature level, from which a stored log may replay every command. */
 function mapOf(...ids: readonly string[]): ClusterMap {
-  return genesisMap("c".repeat(32), SHAPE, ids.map(founder));
+  const { featureLevel: _, ...map } = genesisMap("c".repeat(32), SHAPE, ids.map(founder));
+  return map;
 }
 
 /** Applies commands, none of which may be refused. */

@@ -63,8 +63,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   // Sets the initial map. It has no effect if the same cluster already has one.
   command("found", { map: mapSchema }),
   // Adds a node. If the same node repeats it, it only updates its addresses, zone and weight.
-  // `featureLevel` is the highest level that the node supports, and is sent only if the map has a
-  // level.
+  // `featureLevel` is the highest level that the node supports. Stored logs may lack it.
   command("add-node", {
     id: text,
     joinToken: text,
@@ -72,10 +71,10 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     featureLevel: z.int().min(0).optional(),
   }),
   command("update-node", { node: count, ...nodeFacts }),
-  // From feature level 7. Each generation can be claimed once.
+  // Each generation can be claimed once.
   command("claim-node", { node: count, claim: claimSchema }),
   command("set-node-state", { node: count, state: nodeState, ifState: nodeState.optional() }),
-  // From feature level 5: drains a node and waives the handover of its quorum data.
+  // Drains a node and waives the handover of its quorum data.
   command("force-leave", { node: count }),
   command("create-keyspace", { name: text, defaultTtlMs: z.int().min(0) }),
   // `secret` is used only if the map has none yet.
@@ -85,7 +84,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     quorum: quorumSchema,
     secret: text,
   }),
-  // From feature level 7. A setting that is left out stays as it is.
+  // A setting that is left out stays as it is.
   command("alter-keyspace", {
     name: z.string().max(64),
     defaultTtlMs: z.int().min(0).optional(),
@@ -93,7 +92,6 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     w: quorumLevel.optional(),
     isForced: z.boolean(),
   }),
-  // From feature level 7.
   command("set-replication-factor", { factor: count, isForced: z.boolean() }),
   command("fence-quorum", { ifEpoch: count.optional() }),
   setQuotaSchema,
@@ -105,8 +103,8 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     change: accessChangeSchema,
     nowMs: z.int(),
     hasRootToken: z.boolean(),
-    // The names in the caller's verified certificate. From feature level 4, it selects the stricter
-    // check of admin-lockout.ts.
+    // The names in the caller's verified certificate. If present, it selects the stricter check of
+    // admin-lockout.ts.
     presented: z.array(z.string()).readonly().optional(),
   }),
   // Records a replica move. From now on, node `move.add` may have a replica.
@@ -115,8 +113,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("finish-move", { ...ofShard, move: moveSchema, replicas }),
   // The same replicas in another order; the first one should lead.
   command("set-replica-order", { ...ofShard, replicas }),
-  // This and the next four commands need feature level 7. A target equal to the current shard count
-  // stops further splits.
+  // A target equal to the current shard count stops further splits.
   command("grow-shards", { target: count, reason: splitReason, ifEpoch: count.optional() }),
   // Turning it off also ends an automatic growth. `stopsGrowth` ends a requested one too.
   command("set-auto-split", { isOn: z.boolean(), stopsGrowth: z.boolean().optional() }),
@@ -131,7 +128,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   }),
   // Only one of `finish-split` and `cancel-split` succeeds for an intent.
   command("cancel-split", { shard: ofShard.shard, epoch: count, failure: z.string().optional() }),
-  // The next three commands apply only to a standby, which always has at least feature level 7.
+  // The next three commands apply only to a standby.
   command("claim-standby", { term: count, holder: z.string().max(64), isPromoting: z.boolean() }),
   command("update-standby", {
     term: count,
@@ -140,11 +137,10 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     catalog: catalogSchema.optional(),
   }),
   command("promote-standby", { term: count, promotion: promotionSchema }),
-  // This and the next command need feature level 7.
   command("report-backup", { backupAtMs: z.int().optional(), feed: feedSchema.optional() }),
   command("forget-backups", { target: z.string().max(1024) }),
   command("pause-balancer", { isPaused: z.boolean() }),
-  // Every node in the map of that epoch knows this level.
+  // Every node that can run in the map of that epoch knows this level.
   command("raise-feature-level", { level: count, ifEpoch: count }),
 ]);
 

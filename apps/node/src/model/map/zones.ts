@@ -10,7 +10,7 @@ const ENOUGH_HOSTS = 3;
 
 export { hostOfNode };
 
-export function countHosts(nodes: readonly MapNode[]): number {
+function countHosts(nodes: readonly MapNode[]): number {
   return new Set(nodes.map(hostOfNode)).size;
 }
 

@@ -11,7 +11,7 @@ import type { RepairContext } from "./repair-context.js";
  * Pushes this node's records of a moving shard to its new holder, or to the remaining holders if
  * the move only removes one. One pass suffices, because writes made since the move began go to both
  * the old and the new holders.
- * @param only limits the copy to one shard. Older nodes omit it, and so ask for all shards.
+ * @param only limits the copy to one shard.
  */
 export async function copyMovingShards(
   context: RepairContext,

@@ -17,11 +17,11 @@ const taskSchema = z.object({
   kind: z.enum(["copy", "flush", "keep", "leave", "mark", "refill", "sweep"]),
   /** Requests with the same kind and id share one execution. */
   id: z.string(),
-  /** The shard to copy, keep or refill. Older nodes ignore it and copy all moving shards. */
+  /** The shard to copy, keep or refill. */
   shard: count.optional(),
   /** The node to refill. */
   node: count.optional(),
-  /** Allows a sweep to answer "more", which older leaders do not know. Older nodes ignore it. */
+  /** Every sweep sets this, because a node of 0.8.0 does not answer "more" without it. */
   reportsMore: z.boolean().optional(),
 });
 export type Task = z.output<typeof taskSchema>;

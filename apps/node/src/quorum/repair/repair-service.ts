@@ -52,7 +52,7 @@ export function repairService(
       case "task": {
         const { task } = request;
         const isDone = await tasks.poll(task, () => runTask(context, quorum, tombstones, task));
-        return isDone && task.reportsMore === true && tombstones.hasMore ? "more" : isDone;
+        return isDone && task.kind === "sweep" && tombstones.hasMore ? "more" : isDone;
       }
     }
   };

@@ -43,8 +43,7 @@ const REQUEST = struct({
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
   shards: list(varint, 1),
-  // A multiplier for the number of keys and bytes that a replica may send. Older releases ignore
-  // it.
+  // A multiplier for the number of keys and bytes that a replica may send.
   pages: trailing(varint),
 });
 /** The response is raw bytes: a replica encodes records as it reads them, until the page is full. */

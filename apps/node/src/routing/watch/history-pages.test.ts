@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
 const CHANGE = { keyspace: 1, key: Uint8Array.of(1), value: Buffer.alloc(MIB), revision: 1 };
 const READS = 7;
 
-function createReader({ roundTripMs = 30, featureLevel = 10, budgetBytes = 64 * MIB } = {}) {
+function createReader({ roundTripMs = 30, budgetBytes = 64 * MIB } = {}) {
   const clock = new ManualClock();
   const asked: number[] = [];
   const changes = async (_node: number, sent: ChangesCall) => {
@@ -23,7 +23,7 @@ function createReader({ roundTripMs = 30, featureLevel = 10, budgetBytes = 64 * 
   };
   const view = {
     nodeNumber: 1,
-    map: { featureLevel, shards: [{ shard: 0, start: "0".repeat(16) }] },
+    map: { shards: [{ shard: 0, start: "0".repeat(16) }] },
   };
   const deps = { view, clock, routes: { any: () => 2 }, access: { changes } };
   const memory = new Reservation(new MemoryBudget(budgetBytes, clock), "client");
@@ -44,9 +44,8 @@ test("a watch that is behind reads more pages from a distant replica, as memory 
   expect(await catchUp({ budgetBytes: 16 * MIB })).toEqual([1, 1, 1, 2, 2, 2, 2]);
 });
 
-test("a watch reads single pages from a nearby replica, and while the cluster may have older nodes", async () => {
+test("a watch reads single pages from a nearby replica", async () => {
   expect(await catchUp({ roundTripMs: 1 })).toEqual([1, 1, 1, 1, 1, 1, 1]);
-  expect(await catchUp({ featureLevel: 9 })).toEqual([1, 1, 1, 1, 1, 1, 1]);
 });
 
 test("a feed that falls behind reads more pages with the memory of a member", async () => {

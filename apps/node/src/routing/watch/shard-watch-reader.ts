@@ -127,10 +127,10 @@ export class ShardWatchReader implements HistoryFeedMember {
    * has first joined the feed, and never rejects.
    */
   run(signal: AbortSignal): Promise<void> {
-    const { reader, range, onFailure } = this.#deps;
+    const { reader, onFailure } = this.#deps;
     this.#signal = signal;
     return reader
-      .now(this.shard, range, signal)
+      .now(this.shard, signal)
       .then((now) => (now === undefined ? undefined : this.#startAt(now, signal)))
       .catch(onFailure);
   }
