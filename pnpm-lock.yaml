@@ -96,9 +96,6 @@ catalogs:
     nice-grpc-server-health:
       specifier: ^2.0.20
       version: 2.0.20
-    nice-grpc-server-reflection:
-      specifier: ^3.0.3
-      version: 3.0.3
     nice-grpc-web:
       specifier: ^3.3.11
       version: 3.3.11
@@ -488,9 +485,6 @@ importers:
       nice-grpc-server-health:
         specifier: 'catalog:'
         version: 2.0.20
-      nice-grpc-server-reflection:
-        specifier: 'catalog:'
-        version: 3.0.3
       nice-grpc-web:
         specifier: 'catalog:'
         version: 3.3.11(ws@8.23.4)
@@ -2628,9 +2622,6 @@ packages:
   '@types/estree@1.0.10':
     resolution: {integrity: sha512-lTyOMnOcmRBzdCv6/4zUZCrEhV0xrqQiUZBZtVcbmLHBXKLnN8q89v/wKRF/Q0HbwVsqbIG3o5HDoFl9sduM+g==}
 
-  '@types/google-protobuf@3.15.12':
-    resolution: {integrity: sha512-40um9QqwHjRS92qnOaDpL7RmDK15NuZYo9HihiJRbYkMQZlWnuH8AdvbMy8/o6lgLmKbDUKa+OALCltHdbOTpQ==}
-
   '@types/linkify-it@5.0.0':
     resolution: {integrity: sha512-sVDA58zAw4eWAffKOaQH5/5j3XeayukzDk+ewSsnv3p4yJEZHCCzMDiZM8e0OUrRvmpGZ85jf4yDHkHsgBNr9Q==}
 
@@ -3487,9 +3478,6 @@ packages:
     resolution: {integrity: sha512-jhIXaOzy1sb8IyocaruWSn1TjmnBVs8Ayhcy83rmxNJ8q2uWKCAj3CnJY+KpGSXCueAPc0i05kVvVKtP1t9S3g==}
     engines: {node: '>=10'}
 
-  google-protobuf@3.21.4:
-    resolution: {integrity: sha512-MnG7N936zcKTco4Jd2PX2U96Kf9PxygAPKBug+74LHzmHXmceN16MmRcdgZv+DGef/S9YvQAfRsNCn4cjf9yyQ==}
-
   gopd@1.2.0:
     resolution: {integrity: sha512-ZUKRh6/kUFoAiTAtTYPZJ3hw9wNxx+BIBOijnlG9PnrJsCcSjs1wyyD6vJpaYtgnzDrKYRSqf3OO6Rfa93xsRg==}
     engines: {node: '>= 0.4'}
@@ -4125,9 +4113,6 @@ packages:
 
   nice-grpc-server-health@2.0.20:
     resolution: {integrity: sha512-e6+ezzijKgtmrOdsQ24lxUq1w/VkoJZkZALF2yc0dadrdISRFUZ2NjCsnQq0ONJoEecpR2ZzZg4MgR07F9fe3A==}
-
-  nice-grpc-server-reflection@3.0.3:
-    resolution: {integrity: sha512-oPcjfmWMZbjYr9llUN9pwWEQeN3NYqH3wX5B1mmIa1+6++JjKWw+QnsKgagqxnc7Np4I2y38yKfcXa22FXhnow==}
 
   nice-grpc-web@3.3.11:
     resolution: {integrity: sha512-PANW77TBmfT3K4YmN8cMqou/ua2ofWQ8s3N8JKlRRHsQ3lnpLS5krJrNEwvHx1p29FmpqKuX9LNTIakNbI2Xhg==}
@@ -6639,8 +6624,6 @@ snapshots:
 
   '@types/estree@1.0.10': {}
 
-  '@types/google-protobuf@3.15.12': {}
-
   '@types/linkify-it@5.0.0': {}
 
   '@types/markdown-it@14.2.0':
@@ -7621,8 +7604,6 @@ snapshots:
       merge2: 1.4.1
       slash: 3.0.0
 
-  google-protobuf@3.21.4: {}
-
   gopd@1.2.0: {}
 
   graceful-fs@4.2.12: {}
@@ -8292,12 +8273,6 @@ snapshots:
       nice-grpc: 2.1.18
       protobufjs: 8.8.1
       typed-emitter: 2.1.0
-
-  nice-grpc-server-reflection@3.0.3:
-    dependencies:
-      '@types/google-protobuf': 3.15.12
-      google-protobuf: 3.21.4
-      nice-grpc: 2.1.18
 
   nice-grpc-web@3.3.11(ws@8.23.4):
     dependencies:

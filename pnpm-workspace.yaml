@@ -39,8 +39,6 @@ catalog:
   nice-grpc: ^2.1.18
   nice-grpc-common: ^2.0.4
   nice-grpc-server-health: ^2.0.20
-  # For release e77ed7d, which the upgrade tests run.
-  nice-grpc-server-reflection: ^3.0.3
   nice-grpc-web: ^3.3.11
   openapi-fetch: ^0.17.0
   openapi-typescript: ^7.13.0
