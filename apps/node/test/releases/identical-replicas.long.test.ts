@@ -1,4 +1,4 @@
-/** Release 06984175 applies writes with other code than today's, and must get the same bytes. */
+/** Replicas of the last release and of this build run side by side, so they must get the same bytes. */
 import assert from "node:assert/strict";
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
@@ -8,10 +8,10 @@ import fc from "fast-check";
 import * as codec from "../../src/shard/commands/command-codec.js";
 import * as machines from "../support/shard-machine.js";
 import { decide, finish, part, prepare } from "../support/transaction-commands.js";
-import { installRelease } from "./install-release.mjs";
+import { installRelease, lastRelease } from "./install-release.mjs";
 import { testWith } from "./release-test.js";
 
-const from = "06984175";
+const from = lastRelease();
 
 const key = fc.nat(40).map((n) => Buffer.from(`${n}`.padStart(n % 5 === 0 ? 15 * n : 1, "k")));
 const value = fc
@@ -113,9 +113,7 @@ testWith(from)(
       const today = { ...codec, ...machines };
       const released = {
         ...(await import(join(root, "src/shard/commands/command-codec.ts"))),
-        MachineFixture: (
-          (await import(join(root, "test/support/shard-machine.ts"))) as Record<string, unknown>
-        )["MachineBench"],
+        ...(await import(join(root, "test/support/shard-machine.ts"))),
       } as typeof today;
       const bodies = fc.array(body, { maxLength: 60, size: "max" });
       const property = fc.asyncProperty(

@@ -8,6 +8,8 @@ import { existsSync } from "node:fs";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { recordCluster } from "./recorders/cluster.mjs";
 import { recordCollections } from "./recorders/collections.mjs";
+import { recordFormats } from "./recorders/formats.mjs";
+import { recordNode } from "./recorders/node.mjs";
 import { recordPlacement } from "./recorders/placement.mjs";
 import { Release } from "./recorders/release.mjs";
 import { recordSecured } from "./recorders/secured.mjs";
@@ -16,11 +18,13 @@ import { recordAged, recordStores } from "./recorders/stores.mjs";
 import { recordingPath, subjectsOf, writeRecording } from "./recording.mjs";
 
 const RECORDERS = {
+  node: recordNode,
   cluster: recordCluster,
   secured: recordSecured,
   stores: recordStores,
   standby: recordStandby,
   collections: recordCollections,
+  formats: recordFormats,
   aged: recordAged,
   placement: recordPlacement,
 };

@@ -8,12 +8,15 @@ import { type Recording, readRecording, unpackFiles } from "./recording.mjs";
 
 type Pair = readonly [string, string];
 
-export interface RecordedCluster extends Recording {
+export interface RecordedNodes extends Recording {
   readonly peers: StaticPeer[];
-  /** The feature level in its map, or 0. */
-  readonly level: number;
   /** A test listens here for as long as it uses the addresses of `peers`. */
   readonly lockPort: number;
+}
+
+export interface RecordedCluster extends RecordedNodes {
+  /** The feature level in its map, or 0. */
+  readonly level: number;
   /** For each keyspace, all keys and values that were acknowledged. */
   readonly values: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** Of most keys in the default keyspace. */
@@ -33,17 +36,16 @@ async function listen(port: number): Promise<Server> {
 }
 
 /**
- * Unpacks a cluster into the data directories of `nodes`, and starts none of them. Tests of the same
- * recording take turns, because its nodes know each other by their recorded addresses.
+ * Unpacks a recording into the data directories of `nodes`, and starts none of them. Tests of the
+ * same recording take turns, because its nodes know each other by their recorded addresses.
  */
-export async function withRecordedCluster(
-  commit: string,
-  body: (nodes: TestNodes, recorded: RecordedCluster) => Promise<void>,
-  subject: "cluster" | "placement" = "cluster",
+export async function withRecordedNodes<Recorded extends RecordedNodes>(
+  name: string,
+  body: (nodes: TestNodes, recorded: Recorded) => Promise<void>,
 ): Promise<void> {
-  const recorded = readRecording<RecordedCluster>(`${commit}-${subject}`);
+  const recorded = readRecording<Recorded>(name);
   const lock = await waitUntil(() => listen(recorded.lockPort), {
-    what: `the addresses of the ${subject} of ${commit}`,
+    what: `the addresses of ${name}`,
     timeoutMs: LOCK_WAIT_MS,
   });
   try {
@@ -54,4 +56,11 @@ export async function withRecordedCluster(
   } finally {
     lock.close();
   }
+}
+
+export function withRecordedCluster(
+  commit: string,
+  body: (nodes: TestNodes, recorded: RecordedCluster) => Promise<void>,
+): Promise<void> {
+  return withRecordedNodes(`${commit}-cluster`, body);
 }

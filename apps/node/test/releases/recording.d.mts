@@ -28,6 +28,8 @@ export function recordingPath(name: string): string;
 
 export function readRecording<Content = Recording>(name: string): Content;
 
+export function recordedPaths(folder: string): string[];
+
 /** @throws if the recording exists, since none may ever change */
 export function writeRecording(name: string, folder: string, facts: object): void;
 

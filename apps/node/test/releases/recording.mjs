@@ -23,11 +23,13 @@ export const RELEASES = readReleases();
 
 /** What is recorded, with the first release that has it, and the last if there is one. */
 const SUBJECTS = {
+  node: ["0.0.1"],
   cluster: ["0.0.1"],
   secured: ["0.0.2"],
   stores: ["0.0.2"],
   standby: ["0.2.0"],
   collections: ["0.3.0"],
+  formats: ["0.3.0"],
   aged: ["0.6.0", "0.6.0"],
   placement: ["0.5.0", "0.7.0"],
 };
@@ -52,11 +54,15 @@ export function readRecording(name) {
   return JSON.parse(gunzipSync(readFileSync(recordingPath(name))).toString());
 }
 
+export function recordedPaths(folder) {
+  return readdirSync(folder, { recursive: true })
+    .map((path) => path.replaceAll(sep, "/"))
+    .filter((path) => !LOCK.test(path) && statSync(join(folder, path)).isFile());
+}
+
 export function writeRecording(name, folder, facts) {
   const [files, sizes] = [{}, {}];
-  for (const entry of readdirSync(folder, { recursive: true })) {
-    const path = entry.replaceAll(sep, "/");
-    if (LOCK.test(path) || !statSync(join(folder, path)).isFile()) continue;
+  for (const path of recordedPaths(folder)) {
     const bytes = readFileSync(join(folder, path));
     const end = SPARE.test(path) ? 0 : bytes.findLastIndex((byte) => byte !== 0) + 1;
     files[path] = bytes.toString("base64", 0, end);

@@ -3,18 +3,9 @@ import { TitanClient } from "@titan/client";
 import { describe, expect, test } from "vitest";
 import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
+import { RELEASES } from "./recording.mjs";
 
-describe.each([
-  "e77ed7d",
-  "2b353c36",
-  "9eb556e5",
-  "9c69d673",
-  "2d6265e2",
-  "b4920257",
-  "06984175",
-  "aeb374e7",
-  "3d43de91e",
-])("a node with the data of release %s", (release) => {
+describe.each(RELEASES)("a node with the data of release $version", ({ commit: release }) => {
   test.each([
     ["stopped", "value 1", 5],
     ["killed", "written after a restart", 6],

@@ -1,26 +1,25 @@
 /**
- * The data that `write-formats.mjs` has stored is read whole, and its users continue where they
+ * The data that `recorders/formats.mjs` has stored is read whole, and its users continue where they
  * were.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { gunzipSync } from "node:zlib";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { Bitcask, decodeKey, encodeKey, keyPrefix } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { followBackup, restore } from "@titan/client/backup";
 import { openCollection } from "@titan/collections";
 import { openQueue } from "@titan/collections/queue";
 import { freeAddress } from "@titan/testkit";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { type TestNodes, withNodes } from "../cluster/support/nodes.js";
+import { ports, unpackAtItsTime } from "./recorded-time.js";
+import { isFrom, type Recording, releasesWith } from "./recording.mjs";
 
-interface Stored {
-  readonly writtenAtMs: number;
+interface Stored extends Recording {
   readonly session: string;
   readonly answer: object;
   readonly cursor: string;
-  readonly files: Readonly<Record<string, string>>;
 }
 
 const USERS = {
@@ -29,22 +28,8 @@ const USERS = {
   indexes: { email: { fields: ["email"], unique: true }, tag: { fields: ["tags[]", "email"] } },
 } as const;
 
-/** On the machine that wrote the data, a node would take the elapsed time from its uptime. */
-const ports = { machineTime: undefined };
-
-/** Also sets the clock to just after the data was written, since sessions and journals expire. */
 function unpack(release: string, nodes: TestNodes): Stored {
-  const bytes = readFileSync(join(import.meta.dirname, `${release}-formats.json.gz`));
-  const stored = JSON.parse(gunzipSync(bytes).toString()) as Stored;
-  for (const [path, content] of Object.entries(stored.files)) {
-    mkdirSync(dirname(nodes.dataDir(path)), { recursive: true });
-    writeFileSync(nodes.dataDir(path), Buffer.from(content, "base64"));
-  }
-  const now = Date.now.bind(Date);
-  const offsetMs = stored.writtenAtMs + 1_000 - now();
-  const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
-  onTestFinished(() => clock.mockRestore());
-  return stored;
+  return unpackAtItsTime<Stored>(`${release}-formats`, nodes.dataDir("."));
 }
 
 async function connect(nodes: TestNodes, nodeId: string): Promise<TitanClient> {
@@ -66,7 +51,13 @@ async function expectMigrations(db: Bitcask | TitanClient): Promise<void> {
   const notes = await openCollection(db, "{app}notes", {
     schema: z.object({ id: z.number(), title: z.string(), due: z.number().optional() }),
     key: "id",
-    migrations: [({ name, ...note }) => ({ title: name, ...note })],
+    migrations: [
+      {
+        name: "title",
+        up: ({ name, ...note }) => ({ title: name, ...note }),
+        olderVersions: "allow",
+      },
+    ],
     indexes: {
       title: { fields: ["title"], unique: true, ignoreCase: true },
       due: { fields: ["due"], includeMissing: true },
@@ -88,18 +79,6 @@ async function expectTuples(db: Bitcask | TitanClient): Promise<void> {
   expect(keys.map((key) => decodeKey(key))).toEqual(tuples);
   expect(tuples.map((tuple) => encodeKey(tuple))).toEqual(keys);
 }
-
-test("the migrations and tuple keys of release b4920257 work in its store and on its node", () =>
-  withNodes(async (nodes) => {
-    unpack("b4920257", nodes);
-    await using store = await Bitcask.open(nodes.dataDir("store"));
-    await using client = await connect(nodes, "n1");
-    for (const db of [store, client]) {
-      await expectMigrations(db);
-      await expectTuples(db);
-    }
-    expect(await client.get("price")).toBe('{"net":0.2}');
-  }));
 
 async function expectNamedMigration(db: Bitcask | TitanClient): Promise<void> {
   const prices = await openCollection(db, "prices", {
@@ -141,18 +120,6 @@ async function expectQueue(db: Bitcask | TitanClient): Promise<void> {
   expect(await mails.count()).toBe(1);
 }
 
-test("the named migrations and queues of release 06984175 work in its store and on its node", () =>
-  withNodes(async (nodes) => {
-    unpack("06984175", nodes);
-    await using store = await Bitcask.open(nodes.dataDir("store"));
-    await using client = await connect(nodes, "n1");
-    for (const db of [store, client]) {
-      await expectMigrations(db);
-      await expectNamedMigration(db);
-      await expectQueue(db);
-    }
-  }));
-
 /** Works until the queue is empty, and returns the attempts that ran and the dead letters. */
 async function drain(db: Bitcask | TitanClient, name: string) {
   const queue = await openQueue<string>(db, name, { backoffMs: [0] });
@@ -170,24 +137,35 @@ async function drain(db: Bitcask | TitanClient, name: string) {
   return { attempts: attempts.toSorted(), dead };
 }
 
-test("the keys of release aeb374e7 tell which interrupted jobs get an extra attempt", () =>
-  withNodes(async (nodes) => {
-    unpack("aeb374e7", nodes);
-    await using store = await Bitcask.open(nodes.dataDir("store"));
-    await using client = await connect(nodes, "n1");
-    for (const db of [store, client]) {
-      await expectNamedMigration(db);
-      await expectQueue(db);
-      expect(await drain(db, "together")).toEqual({ attempts: ["a 3", "b 3"], dead: [] });
-      expect(await drain(db, "alone")).toEqual({ attempts: [], dead: ["c 2"] });
-    }
-  }));
+const from = (first: string) =>
+  releasesWith("formats").filter(({ version }) => isFrom(version, first));
 
-test.each(["memory", "disk"] as const)(
-  "the horizons in a manifest of release 3d43de91e let no deleted key return to a %s index",
-  (index) =>
+test.each(from("0.4.0"))(
+  "the migrations, tuple keys and queues of release $version work in its store and on its node",
+  ({ commit, version }) =>
     withNodes(async (nodes) => {
-      unpack("3d43de91e", nodes);
+      unpack(commit, nodes);
+      await using store = await Bitcask.open(nodes.dataDir("store"));
+      await using client = await connect(nodes, "n1");
+      expect(await client.get("price")).toBe('{"net":0.2}');
+      for (const db of [store, client]) {
+        await expectMigrations(db);
+        await expectTuples(db);
+        if (!isFrom(version, "0.5.0")) continue;
+        await expectNamedMigration(db);
+        await expectQueue(db);
+        if (!isFrom(version, "0.6.0")) continue;
+        // Their keys tell which interrupted jobs get an extra attempt.
+        expect(await drain(db, "together")).toEqual({ attempts: ["a 3", "b 3"], dead: [] });
+        expect(await drain(db, "alone")).toEqual({ attempts: [], dead: ["c 2"] });
+      }
+    }),
+);
+
+describe.each(from("0.7.0"))("the horizons in a manifest of release $version", ({ commit }) => {
+  test.each(["memory", "disk"] as const)("let no deleted key return to a %s index", (index) =>
+    withNodes(async (nodes) => {
+      unpack(commit, nodes);
       const directory = nodes.dataDir("merged");
       expect(readFileSync(join(directory, "manifest"), "utf8")).toContain("liveAtSequence");
       {
@@ -203,11 +181,10 @@ test.each(["memory", "disk"] as const)(
       expect(await db.count({ prefix: "lasting/" })).toBe(98);
       expect(await db.getMany(["lasting/0", "lasting/50"])).toEqual([undefined, undefined]);
     }),
-);
+  );
+});
 
-const RELEASES = ["2d6265e2", "b4920257", "06984175", "aeb374e7", "3d43de91e"];
-
-describe.each(RELEASES)("the data of release %s", (release) => {
+describe.each(releasesWith("formats"))("the data of release $version", ({ commit: release }) => {
   test("has its collection in an embedded store", () =>
     withNodes(async (nodes) => {
       unpack(release, nodes);

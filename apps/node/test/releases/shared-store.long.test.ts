@@ -1,4 +1,4 @@
-/** A process of an earlier release shares a store with this one. */
+/** A process of the last release shares a store with this one. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { openShared } from "@titan/bitcask/shared";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { canInstallRelease, installRelease } from "./install-release.mjs";
+import { afterAll, expect, onTestFinished } from "vitest";
+import { installRelease, lastRelease } from "./install-release.mjs";
+import { testWith } from "./release-test.js";
 
 const root = mkdtempSync(join(tmpdir(), "titan-shared-release-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -22,8 +23,8 @@ const PROGRAM = `
     console.log(JSON.stringify((await db[method](...args)) ?? null));
   }`;
 
-async function startReleased(release: string, directory: string) {
-  const { store } = installRelease(release, join(root, release));
+async function startReleased(directory: string) {
+  const { store } = installRelease(lastRelease(), root);
   const entry = pathToFileURL(join(store, "../shared/index.js")).href;
   const args = ["--input-type=module", "-e", PROGRAM, entry, directory];
   const child = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "inherit"] });
@@ -38,31 +39,26 @@ async function startReleased(release: string, directory: string) {
   return ask;
 }
 
-describe.each(["9c69d673", "2d6265e2", "b4920257", "06984175", "aeb374e7", "3d43de91e"])(
-  "with release %s",
-  (release) => {
-    test.runIf(canInstallRelease(release)).each(["released", "new"])(
-      "the %s process owns the shared store, and hands it over to the other",
-      async (owner) => {
-        const directory = join(root, `${release}-${owner}`);
-        const first = owner === "released" ? await startReleased(release, directory) : undefined;
-        await using db = await openShared(directory, OPTIONS);
-        const ask = first ?? (await startReleased(release, directory));
-        expect(db.isOwner).toBe(owner === "new");
-        // Enough writes to be confirmed, which a released owner would not understand.
-        await Promise.all(Array.from({ length: 600 }, () => db.increment("n")));
-        expect(await ask("increment", "n")).toEqual({ value: 601 });
-        await db.transaction(async (tx) => {
-          for (const key of ["job1", "job2", "job3"]) tx.put(key, `${await tx.get("n")}`);
-        });
-        const hold = { prefix: "job", holdMs: 600_000 };
-        expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
-        expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
-        await (first ? ask("close") : db.close());
-        expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
-          { key: "job3", value: "601" },
-        ]);
-      },
-    );
+testWith(lastRelease()).each(["released", "new"])(
+  "the %s process owns the shared store, and hands it over to the other",
+  async (owner) => {
+    const directory = join(root, owner);
+    const first = owner === "released" ? await startReleased(directory) : undefined;
+    await using db = await openShared(directory, OPTIONS);
+    const ask = first ?? (await startReleased(directory));
+    expect(db.isOwner).toBe(owner === "new");
+    // Enough writes to be confirmed to the owner.
+    await Promise.all(Array.from({ length: 600 }, () => db.increment("n")));
+    expect(await ask("increment", "n")).toEqual({ value: 601 });
+    await db.transaction(async (tx) => {
+      for (const key of ["job1", "job2", "job3"]) tx.put(key, `${await tx.get("n")}`);
+    });
+    const hold = { prefix: "job", holdMs: 600_000 };
+    expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
+    expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
+    await (first ? ask("close") : db.close());
+    expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
+      { key: "job3", value: "601" },
+    ]);
   },
 );

@@ -5,22 +5,16 @@ import { expect, test } from "vitest";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
+import { RELEASES } from "./recording.mjs";
 
 const LONG_TIMEOUT_MS = 120_000;
+const CASES = RELEASES.map(
+  (release, at) => ({ ...release, index: at % 2 === 0 ? "memory" : "disk" }) as const,
+);
 
-test.each([
-  ["e77ed7d", "disk"],
-  ["2b353c36", "memory"],
-  ["9eb556e5", "memory"],
-  ["9c69d673", "disk"],
-  ["2d6265e2", "memory"],
-  ["b4920257", "disk"],
-  ["06984175", "memory"],
-  ["aeb374e7", "disk"],
-  ["3d43de91e", "memory"],
-] as const)(
-  "the data of release %s survives a split with a %s index",
-  (release, index) =>
+test.each(CASES)(
+  "the data of release $version survives a split with a $index index",
+  ({ commit: release, index }) =>
     withNodes(async (nodes) => {
       await unpackRelease(release, "killed", nodes.dataDir("n1"));
       const node = await nodes.start({ nodeId: "n1", index });
@@ -38,7 +32,7 @@ test.each([
       const begin = () =>
         meta.change({ type: "begin-split", shard: 0 }, { timeoutMs: LONG_TIMEOUT_MS });
       await waitUntil(() => begin().catch(() => undefined), {
-        what: "level 7",
+        what: "the split to begin",
         timeoutMs: LONG_TIMEOUT_MS,
       });
       await waitUntil(() => replicas.replica(count), {

@@ -1,4 +1,4 @@
-/** Workers and writers of release 0.7.0 on a queue with keys and schedules. */
+/** Workers and writers of release 0.8.0 on a queue with keys and schedules. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { openQueue } from "@titan/collections/queue";
@@ -13,10 +13,10 @@ import {
   startWorker,
 } from "../../../collections/test/queue/support.js";
 
-const RELEASE = "3d43de91e";
+const RELEASE = "9f12b701c";
 const MINUTE_MS = 60_000;
 
-describe.runIf(canBuildRelease(RELEASE))("beside release 0.7.0", () => {
+describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
   let openOld: typeof openQueue;
   beforeAll(async () => {
     const file = join(buildRelease(RELEASE).folder, "packages/collections/dist/queue/index.js");
@@ -42,55 +42,33 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.7.0", () => {
     expect([await cancelled, worker.runs]).toEqual([true, []]);
   });
 
-  test("an old worker frees the keys of its jobs, and a new one removes what it has left", async () => {
+  test("each release replaces and cancels the keyed jobs of the other, and runs the rest", async () => {
     const { db, old, queue } = await setUp();
-    const ids = await Promise.all(range(200).map((job) => queue.add(job, { key: `k${job}` })));
-    await old.add(200);
-    expect(new Set((await drain(old)).jobs())).toEqual(new Set(range(201)));
-    expect(await queue.cancel("k0")).toBe(false);
-    expect(await queue.add("next", { key: "k1", delayMs: MINUTE_MS })).not.toBe(ids[1]);
-    await queue.schedule("k2", "job", { cron: "@yearly" });
-    startWorker(queue);
-    await expect.poll(() => db.count({ prefix: "q~queue{q}#key#" })).toBe(1);
-    expect([await queue.cancel("k1"), await queue.cancel("k2")]).toEqual([true, true]);
-    expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
+    for (const [first, second] of [
+      [old, queue],
+      [queue, old],
+    ] as const) {
+      const ids = await Promise.all(range(20).map((job) => first.add(job, { key: `k${job}` })));
+      expect(await second.add("ignored", { key: "k0" })).toBe(ids[0]);
+      await second.add("replaced", { key: "k1", replace: true });
+      expect(await second.cancel("k2")).toBe(true);
+      const jobs = (await drain(second)).jobs();
+      expect(jobs).toHaveLength(19);
+      expect(new Set(jobs)).toEqual(new Set([0, "replaced", ...range(20).slice(3)]));
+      expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
+    }
   });
 
-  test("a series continues beside old workers, pauses in a rollback, and then resumes", async () => {
-    const { db, old, queue, advance } = await setUp();
+  test("each occurrence of a schedule runs once, whichever releases work", async () => {
+    const { old, queue, advance } = await setUp();
     await queue.schedule("s", "job", { cron: "* * * * *" });
-    const [before, beside] = [startWorker(old), startWorker(queue)];
-    await advance(3 * MINUTE_MS, MINUTE_MS);
-    expect(before.runs.length + beside.runs.length).toBe(3);
-    await Promise.all([before.stop(), beside.stop()]);
-
-    await queue.add("reminder", { key: "k", delayMs: MINUTE_MS });
-    const reopened = await openOld(db, "q");
-    const rolledBack = startWorker(reopened);
-    await advance(5 * MINUTE_MS, MINUTE_MS);
-    expect([rolledBack.jobs(), rolledBack.errors]).toEqual([["reminder"], []]);
-    expect(await reopened.stats()).toMatchObject({ due: 0, delayedOrRunning: 0, dead: 0 });
-    await rolledBack.stop();
-
-    const upgraded = startWorker(queue);
-    await advance(0);
-    await advance(MINUTE_MS);
-    expect(upgraded.jobs()).toEqual(["job", "job"]);
-  });
-
-  test("plain jobs cause the same calls as in that release", async () => {
-    const callsOf = async (open: typeof openQueue): Promise<string[]> => {
-      const { db, advance } = await manualStore();
-      const calls: string[] = [];
-      const counted = intercepted(db, (method, call) => calls.push(method) && call());
-      const queue = await open(counted, "q");
-      for (const job of range(4)) await queue.add(job, { delayMs: job * MINUTE_MS });
-      const worker = startWorker(queue);
-      await advance(5 * MINUTE_MS, MINUTE_MS);
-      await worker.stop();
-      expect(worker.jobs()).toEqual(range(4));
-      return calls;
-    };
-    expect(await callsOf(openQueue)).toEqual(await callsOf(openOld));
+    for (const queues of [[old, queue], [old], [queue]]) {
+      const workers = queues.map((one) => startWorker(one));
+      await advance(3 * MINUTE_MS, MINUTE_MS);
+      await Promise.all(workers.map((worker) => worker.stop()));
+      expect(workers.flatMap((worker) => worker.jobs())).toEqual(["job", "job", "job"]);
+      expect(workers.flatMap(({ errors }) => errors)).toEqual([]);
+    }
+    expect(await old.cancel("s")).toBe(true);
   });
 });

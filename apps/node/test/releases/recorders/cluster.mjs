@@ -15,20 +15,22 @@ const MAX_PAUSE_MS = 50;
 const TRANSACTIONS_BEFORE_KILL = 80;
 
 /**
- * Starts a node on each of `hosts`. The ports are below those of `freeAddresses`, and each
- * recording has its own, so that the tests can run the nodes at their recorded addresses.
+ * Each recording has its own ports after `lockPort`, below those of `freeAddresses`, so that the
+ * tests can run the nodes at their recorded addresses.
  */
-export async function foundCluster(release, folder, { hosts, shards, firstPort }) {
-  const peers = hosts.map((host, at) => ({
-    id: `n${at + 1}`,
-    grpcAddr: `${host}:${firstPort + 2 * at + 1}`,
-    raftAddr: `${host}:${firstPort + 2 * at + 2}`,
-  }));
+export function peerAt(id, host, lockPort, place) {
+  const port = lockPort + 2 * place + 1;
+  return { id, grpcAddr: `${host}:${port}`, raftAddr: `${host}:${port + 1}` };
+}
+
+/** Starts a node on each of `hosts`. */
+export async function foundCluster(release, folder, { hosts, shards, lockPort }) {
+  const peers = hosts.map((host, at) => peerAt(`n${at + 1}`, host, lockPort, at));
   const list = peers.map(({ id, grpcAddr, raftAddr }) => `${id}@${grpcAddr}@${raftAddr}`);
   const flags = [`--peers=${list.join()}`, `--shards=${shards}`];
   const nodes = await Promise.all(peers.map((peer) => release.startNode(folder, peer, flags)));
   const [level] = await Promise.all(peers.map(({ id }) => release.reachLevel(join(folder, id))));
-  return { nodes, facts: { peers, level, lockPort: firstPort } };
+  return { nodes, facts: { peers, level, lockPort } };
 }
 
 /** Writes keys, and keeps what each must read as. */
@@ -132,7 +134,7 @@ export async function recordCluster(release, folder) {
   const { nodes, facts } = await foundCluster(release, folder, {
     hosts: Array(3).fill("127.0.0.1"),
     shards: 2,
-    firstPort: 10_300 + 10 * release.position,
+    lockPort: 10_300 + 10 * release.position,
   });
   const directories = facts.peers.map(({ id }) => join(folder, id));
   const options = { exactlyOnce: true, discovery: false };

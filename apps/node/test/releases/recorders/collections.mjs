@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { z } from "zod";
 
-const PRICES = 300;
+const PRICES = 600;
 const DAY_MS = 86_400_000;
 
 async function writeDefaults(openCollection, db) {

@@ -2,7 +2,7 @@
  * Two encrypted single nodes with access control, `stopped` and `killed`, and the backups of the
  * first: `plain` and `sealed`, each with an incremental one.
  */
-import { writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FOR_EVER_MS } from "./release.mjs";
 
@@ -71,6 +71,9 @@ async function writeNode(release, folder, id) {
   if (id === "stopped") await writeBackups(release, client, folder);
   await Promise.all([client.close(), json.close()]);
   await (id === "stopped" ? node.terminate() : node.kill());
+  // Index images are only a cache, and encrypted ones would make the recording large.
+  for (const path of readdirSync(join(folder, id), { recursive: true }))
+    if (path.endsWith("keydir.image")) rmSync(join(folder, id, path));
   return { index, token, context, isNineGreater, fencingToken: lock.token, access };
 }
 

@@ -1,6 +1,7 @@
 /** A `primary`, its continuous backup `feed`, and a `standby`. Each lacks writes of the one before. */
 import { join } from "node:path";
 import { waitUntil } from "@titan/testkit";
+import { peerAt } from "./cluster.mjs";
 import { FOR_EVER_MS } from "./release.mjs";
 
 /** @returns a function that stops `work` */
@@ -13,11 +14,15 @@ function run(work) {
 /** @param {import("./release.mjs").Release} release */
 export async function recordStandby(release, folder) {
   const { followBackup, followRestore, isFeed } = await release.load("client/dist/backup");
-  const sites = await Promise.all([
-    release.startAlone(folder, "primary", ["--shards=2"]),
-    release.startAlone(folder, "standby", ["--shards=1", "--standby"]),
+  // The backup records the primary's address, so the ports are fixed as those of a cluster are.
+  const lockPort = 10_800 + 10 * release.position;
+  const peers = ["primary", "standby"].map((id, at) => peerAt(id, "127.0.0.1", lockPort, at));
+  const nodes = await Promise.all([
+    release.startNode(folder, peers[0], ["--shards=2"]),
+    release.startNode(folder, peers[1], ["--shards=1", "--standby"]),
   ]);
-  const [from, to] = await Promise.all(sites.map(({ endpoints }) => release.connect(endpoints)));
+  await Promise.all(peers.map(({ id }) => release.reachLevel(join(folder, id))));
+  const [from, to] = await Promise.all(peers.map(({ grpcAddr }) => release.connect([grpcAddr])));
   const feed = join(folder, "feed");
   const write = async (key) => {
     await from.keyspace("carts").put(key, "1");
@@ -39,6 +44,6 @@ export async function recordStandby(release, folder) {
   await stopFollower();
   await write("unsaved");
   await Promise.all([from.close(), to.close()]);
-  await Promise.all(sites.map(({ node }) => node.terminate()));
-  return {};
+  await Promise.all(nodes.map((node) => node.terminate()));
+  return { peers, lockPort };
 }

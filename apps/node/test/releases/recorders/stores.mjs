@@ -31,7 +31,8 @@ export async function recordStores(release, folder) {
     const db = await Bitcask.open(join(folder, name), {
       values: "json",
       sync: "never",
-      minImagedKeys: 0,
+      // An encrypted image is large, since it does not compress, so only the first release has one.
+      ...((name !== "encrypted" || release.version === since) && { minImagedKeys: 0 }),
       dataFileMaxBytes: isTuned ? 65_536 : 8_192,
       compression: { codec: deflateCodec(), minBytes: 100 },
       ...options,
