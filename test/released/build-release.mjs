@@ -1,6 +1,6 @@
 /**
  * Builds a release from its commit, with its own lockfile, for the tests that run its programs or
- * its tests. The result stays in the user's cache, so all checkouts share one build of each commit.
+ * its manual. The result stays in the user's cache, so all checkouts share one build of each commit.
  * As a command, it prints the folder of the build:
  *
  *     node test/released/build-release.mjs COMMIT
@@ -9,15 +9,12 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { readReleases } from "../../scripts/project.mjs";
 import { pnpmScript, ROOT } from "../../scripts/toolchain.mjs";
 
 /** Raise the number when `build` changes what it produces, because builds outlive the checkout. */
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "titan-releases-2");
 /** Written last, so that an interrupted build is not used. It lists the files of the commit. */
 const FILE_LIST = ".release-files";
-/** No test runs the command line of a release before this one, 0.6.0. */
-const FIRST_WITH_CLI = "aeb374e7";
 const LOCK_WAIT_MS = 1_200_000;
 const OUTPUT = { encoding: "utf8", maxBuffer: 64 * 1024 * 1024 };
 
@@ -90,10 +87,7 @@ function build(commit, folder, files) {
     throw new Error(`pnpm ${args.join(" ")} failed in ${folder}:\n${run.stdout}${run.stderr}`);
   };
   if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(folder, ".npmrc"));
-  const packages = ["--filter=./packages/*", "--filter=@titan/node..."];
-  const releases = readReleases().map((release) => release.commit);
-  const withoutCli = releases.slice(0, releases.indexOf(FIRST_WITH_CLI));
-  if (!withoutCli.includes(commit)) packages.push("--filter=@titan/cli");
+  const packages = ["--filter=./packages/*", "--filter=@titan/node...", "--filter=@titan/cli"];
   pnpm("install", "--frozen-lockfile", "--prefer-offline", "--ignore-scripts", ...packages);
   for (const script of files.match(/^(.*\/)?scripts\/.*declarations\.mjs$/gm)) {
     writeFileSync(join(folder, script), "");
