@@ -18,7 +18,7 @@ test.each([
   [{ indexMemoryBytes: Number.NaN }, "at least 4194304 bytes"],
   [{ indexMemoryBytes: "64MB" }, "must be a number"],
   [{ index: "lsm" }, '"memory" or "disk"'],
-  [{ indexMemory: 8 * MIB }, "use indexMemoryBytes"],
+  [{ indexMemory: 8 * MIB }, "pass new IndexMemory"],
   [{ indexMemory: new IndexMemory(8 * MIB), indexMemoryBytes: 8 * MIB }, "cannot be combined"],
 ])(
   "the invalid index options %j are refused before anything is written",

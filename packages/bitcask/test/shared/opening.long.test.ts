@@ -98,7 +98,7 @@ test.runIf(process.platform === "linux")(
       return channel;
     };
     const stranger = await greeted();
-    stranger.send([new Uint8Array(16), undefined, 1000]);
+    stranger.send([new Uint8Array(16), undefined, 1000, "member"]);
     expect([await stranger.receive(), await stranger.receive()]).toEqual([["access"], undefined]);
 
     const oldest = await greeted();
