@@ -4,7 +4,7 @@ import type * as Backups from "@titan/client/backup";
 /** @returns its commit */
 export function lastRelease(): string;
 
-/** @returns the folder of its build, which has the command line from 0.6.0 on */
+/** @returns the folder of its build */
 export function checkoutOf(release: string): string;
 
 export function installRelease(

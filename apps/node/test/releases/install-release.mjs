@@ -29,12 +29,9 @@ export function installRelease(release, folder) {
   };
 }
 
-/** Imports the release's SDK and its backup functions, which the first release lacks. */
+/** Imports the release's SDK and its backup functions. */
 export async function importSdk(release) {
   const dist = join(checkoutOf(release), "packages/client/dist");
   const load = (path) => import(pathToFileURL(join(dist, path)).href);
-  return {
-    ...(await load("index.js")),
-    ...(release !== "e77ed7d" && (await load("backup/index.js"))),
-  };
+  return { ...(await load("index.js")), ...(await load("backup/index.js")) };
 }
