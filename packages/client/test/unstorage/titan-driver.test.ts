@@ -130,11 +130,9 @@ test("a watch survives a throwing callback and a binary key, and ends on dispose
   await expect.poll(async () => (await client.watch().next()).value?.type).toBe("progress");
 });
 
-test("an option that the driver ignores causes a warning", () => {
-  const { warn } = inMemory({ driver: "titan", endpoints: [] });
-  expect(warn.mock.calls).toEqual([
-    [expect.stringContaining("endpoints"), "TitanUnstorageWarning"],
-  ]);
+test("an unknown option is refused, except for Nitro's driver", () => {
+  expect(() => inMemory({ driver: "titan" })).not.toThrow();
+  expect(() => titanDriver({ endpoints: [] } as object)).toThrow(TypeError);
 });
 
 test("the driver supports everything except watches on a quorum keyspace", async () => {
