@@ -35,6 +35,8 @@ export interface Failure {
   readonly outcome: "not-applied" | "unknown";
   /** The server's reason, when a server answered. */
   readonly reason: string | undefined;
+  /** `"dns"` or `"tls"`, if that kept the command from connecting. */
+  readonly layer?: string;
   /** How far a command of many steps came. */
   readonly soFar?: Readonly<Record<string, number>>;
   readonly exitCode: ExitCode;
@@ -177,13 +179,13 @@ function adviceOf(
   endpoints: readonly string[],
   command: string,
 ): string | undefined {
-  const { code, outcome, reason, message } = error;
+  const { code, outcome, reason, message, metadata } = error;
   if (outcome === "unknown") {
     const check = CHECK_BY_COMMAND[command] ?? "get";
     return `The write may or may not have been applied: check with \`titan ${check}\` before you retry.`;
   }
   // Failures of TLS carry their own advice.
-  if (/\bTLS\b/.test(message)) return undefined;
+  if (metadata["layer"] === "tls") return undefined;
   if (message.includes("--max-hint-bytes")) {
     return "Start the nodes that `titan members` shows as down, so that their hints are delivered.";
   }
@@ -193,7 +195,7 @@ function adviceOf(
   }
   if (code !== "CLIENT_UNAVAILABLE") return undefined;
   if (reason !== undefined) return ASK_DOCTOR;
-  if (message.includes("the DNS lookup of ") && message.includes("has not finished")) {
+  if (metadata["lookup"] === "pending") {
     return "Check that every DNS server of this machine responds, or use a longer --timeout.";
   }
   const isLocal = endpoints.some((one) => /^(\w+:\/\/)?(127\.|localhost\b|\[::1\])/.test(one));
@@ -204,7 +206,16 @@ function clientFailure(error: ClientError, endpoints: readonly string[], command
   const { code, outcome, reason } = error;
   const advice = adviceOf(error, endpoints, command);
   const message = UNAVAILABLE_CODES.has(code) ? withEndpoints(error, endpoints) : error.message;
-  return { code, message, advice, outcome, reason, exitCode: exitCodeOf(error) };
+  const { layer } = error.metadata;
+  return {
+    code,
+    message,
+    advice,
+    outcome,
+    reason,
+    ...(layer && { layer }),
+    exitCode: exitCodeOf(error),
+  };
 }
 
 /** When nobody answers, the message must name the servers. Not all messages of the SDK do. */

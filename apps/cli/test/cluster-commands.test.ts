@@ -1,6 +1,7 @@
 /** Commands that look at a cluster and give it orders. */
 import type { ClusterStatus } from "@titan/client";
 import { describe, expect, test, vi } from "vitest";
+import { balancerOf } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { type TestClient, testClient } from "./test-client.js";
 
@@ -24,7 +25,7 @@ const CLUSTER: ClusterStatus = {
   replicationFactor: 2,
   metaLeader: "n1",
   clockCorrectionMs: 0,
-  balancer: { paused: false, activity: "nothing to do" },
+  balancer: balancerOf({ plan: { kind: "in-place", meaning: "nothing to do" } }),
   nodes: [node("n1"), { ...node("n2"), state: "draining", zone: "east", clockOffsetMs: 3 }],
   shards: [
     {

@@ -1,6 +1,7 @@
 /** The status of a healthy cluster of three nodes. Each test changes the part that it checks. */
 import type { ClusterNodeStatus, ClusterStatus, NodeStatus, ShardStatus } from "@titan/client";
 import type { StatusAnswer } from "@titan/client/doctor";
+import { type BalancerActivity, formatActivity } from "@titan/platform/status-sentences";
 import type { Failure } from "../src/failure.js";
 
 const NODE_IDS = ["n1", "n2", "n3"] as const;
@@ -18,6 +19,7 @@ function node(nodeId: string): ClusterNodeStatus {
     leads: 2,
     replicas: 6,
     version: "1.2.3",
+    troubles: [],
   };
 }
 
@@ -35,13 +37,21 @@ function shard(number: number): ShardStatus {
   };
 }
 
+/** The status of a balancer that runs. */
+export function balancerOf(given: Partial<BalancerActivity> = {}): ClusterStatus["balancer"] {
+  const activity = { stalls: [], blocked: [], ...given };
+  return { ...activity, paused: false, activity: formatActivity(activity) };
+}
+
+export const PAUSED: ClusterStatus["balancer"] = { ...balancerOf(), paused: true };
+
 export const THREE: ClusterStatus = {
   clusterId: "c1",
   epoch: 12,
   replicationFactor: 3,
   metaLeader: "n1",
   clockCorrectionMs: 0,
-  balancer: { paused: false, activity: "everything is in its place" },
+  balancer: balancerOf({ plan: { kind: "in-place", meaning: "everything is in its place" } }),
   nodes: NODE_IDS.map(node),
   shards: [0, 1, 2, 3, 4, 5].map(shard),
   divergent: [],

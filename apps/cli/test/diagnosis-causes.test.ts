@@ -1,8 +1,16 @@
 /** `titan doctor` shows each cause once, with advice that works in that state. */
 import type { ClusterStatus } from "@titan/client";
 import { diagnose, judgedForRestart, type StatusAnswer } from "@titan/client/doctor";
+import { toTrouble } from "@titan/platform/status-sentences";
 import { expect, test } from "vitest";
-import { answerOf, noAnswerOf, THREE, withNodes, withReplicas } from "./cluster-of-three.js";
+import {
+  answerOf,
+  balancerOf,
+  noAnswerOf,
+  THREE,
+  withNodes,
+  withReplicas,
+} from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -38,9 +46,10 @@ function empty(nodeId: string): StatusAnswer {
 }
 
 test("diverged Raft logs are reported as one cause, with advice to save the data and no promise of repair", () => {
-  const troubles = ["the cluster map", "shard 0"].map(
-    (part) => `${part} has a forked history on this node`,
-  );
+  const troubles = [
+    toTrouble({ kind: "forked-map" }),
+    toTrouble({ kind: "forked-replica", shard: 0 }),
+  ];
   const cluster = withNodes({ n3: { troubles } }, withReplicas({ n3: { lag: 5_000 } }));
   const own = { ...cluster, epoch: cluster.epoch + 9, metaLeader: undefined };
   const cause = onlyCause([answerOf("n1", cluster), answerOf("n2", cluster), answerOf("n3", own)]);
@@ -99,7 +108,7 @@ test("an isolated node and a broken link are each reported as a single cause", (
 });
 
 test("a full disk is reported as a single cause, and only as a warning until its replicas fall behind", () => {
-  const troubles = ["its disk is full (free space is below --min-free-bytes)"];
+  const troubles = [toTrouble({ kind: "full-disk" })];
   const full = withNodes({ n1: { troubles } });
   const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes: 0 };
   for (const [lag, severity] of [
@@ -121,8 +130,19 @@ test("a leaving node that cannot finish says what it waits for", () => {
   expect(cause.advice).toMatch(/too few nodes.*titan leave n3 --cancel/);
 });
 
+test.each([
+  [toTrouble({ kind: "old-peer", peer: "n3" }), "Stop n3, and start it with this release"],
+  [toTrouble({ kind: "stopped-replica", shard: 0, reason: "a" }), "the replica is reopened"],
+  [toTrouble({ kind: "damaged-replica", shard: 0, reason: "a" }), "replaced automatically"],
+  [{ kind: "full-disk", meaning: "in other words" }, "Enlarge the disk"],
+] as const)("the advice for %j follows from its kind", (trouble, advice) => {
+  const cause = onlyCause([answerOf("n1", withNodes({ n1: { troubles: [trouble] } }))]);
+  expect(cause).toMatchObject({ severity: "problem", advice: expect.stringContaining(advice) });
+});
+
 test("a stalled move is a warning", () => {
-  const balancer = { paused: false, activity: "stalled: shard 3: the copy does not progress" };
+  const meaning = "shard 3: the copy does not progress";
+  const balancer = balancerOf({ stalls: [{ kind: "move", shard: 3, meaning }] });
   const cause = onlyCause([answerOf("n1", { ...THREE, balancer })]);
   expect(cause).toMatchObject({ severity: "warning", meaning: expect.stringContaining("shard 3") });
 });

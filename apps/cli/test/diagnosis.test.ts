@@ -3,7 +3,15 @@ import type { ClusterStatus } from "@titan/client";
 import { diagnose, type StatusAnswer } from "@titan/client/doctor";
 import { describe, expect, test } from "vitest";
 import { listed } from "../../../packages/client/src/doctor/finding.js";
-import { answerOf, noAnswerOf, THREE, withNodes, withReplicas } from "./cluster-of-three.js";
+import {
+  answerOf,
+  balancerOf,
+  noAnswerOf,
+  PAUSED,
+  THREE,
+  withNodes,
+  withReplicas,
+} from "./cluster-of-three.js";
 
 const GIB = 1024 ** 3;
 const N3_AWAY = { n3: { reachable: false } };
@@ -210,12 +218,12 @@ describe("nodes", () => {
     ],
     [
       "a paused balancer",
-      { ...THREE, balancer: { paused: true, activity: "" } },
+      { ...THREE, balancer: PAUSED },
       "warning balancer: The balancer is paused: lost replicas are not replaced, and load is not rebalanced.",
     ],
     [
       "a balancer of which nothing is known",
-      { ...THREE, balancer: { paused: false, activity: "" } },
+      { ...THREE, balancer: balancerOf() },
       "warning balancer: The node that runs the balancer did not report its activity.",
     ],
     [
@@ -231,7 +239,7 @@ describe("nodes", () => {
     const packed = { ...ledBy(Array<string>(6).fill("n1")), leaderPlacement: "load" };
     const busy = withNodes({ n1: { cpuPercent: 95 } }, packed);
     expect([...troubles(all(packed)), ...troubles(all(busy))]).toEqual([]);
-    expect(troubles(all({ ...busy, balancer: { paused: true, activity: "" } }))).toContain(
+    expect(troubles(all({ ...busy, balancer: PAUSED }))).toContain(
       "warning even-leaders: Leaders are placed by load: n1 6, n2 0, n3 0. The CPU of n1 is saturated.",
     );
   });
@@ -297,7 +305,7 @@ describe("shards", () => {
 
   test.each<[string, Partial<ClusterStatus>, string]>([
     ["nodes are missing", { replicationFactor: 5 }, "add nodes"],
-    ["the balancer is paused", { balancer: { paused: true, activity: "" } }, "balancer resume"],
+    ["the balancer is paused", { balancer: PAUSED }, "balancer resume"],
     ["it is being mended", {}, "The balancer creates them"],
   ])("the advice for too few replicas depends on the cause: %s", (_, change, advice) => {
     const cluster = { ...withReplicas({ n3: { voter: false } }), ...change };

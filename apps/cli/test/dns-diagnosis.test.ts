@@ -18,7 +18,7 @@ test("for an unreachable node, doctor advises checking DNS before restarting it"
 });
 
 test("for an endpoint that cannot be resolved, doctor advises checking this machine's name servers", () => {
-  const failure = { message: "the DNS lookup of db3 has not finished" };
+  const failure = { message: "the DNS lookup of db3 has not finished", layer: "dns" };
   const { causes } = diagnose([{ ...noAnswerOf("db3:7420"), failure }]);
   expect(causes[0]?.advice).toContain("DNS server of this machine");
 });

@@ -1,8 +1,9 @@
 import type { ClusterStatus } from "@titan/client";
+import { toTrouble } from "@titan/platform/status-sentences";
 import { VirtualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
-import { answerOf, THREE, withNodes } from "./cluster-of-three.js";
+import { answerOf, PAUSED, THREE, withNodes } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { type TestClient, testClient } from "./test-client.js";
 import { passTime } from "./time.js";
@@ -21,7 +22,7 @@ test("doctor exits with 0 for a healthy cluster, and lists its checks", async ()
 });
 
 test("warnings alone exit with 0", async () => {
-  const client = clientOf({ ...THREE, balancer: { paused: true, activity: "" } });
+  const client = clientOf({ ...THREE, balancer: PAUSED });
   const { code, stdout } = await titan(["doctor"], { client });
   expect(code).toBe(0);
   expect(stdout).toMatch(/^warning {2}The balancer is paused: .*\n {9}→ .*titan balancer resume/);
@@ -145,15 +146,16 @@ test("doctor does not advise restarting a dead node that is leaving", async () =
   expect(stdout).not.toMatch(/[Rr]estart (it|n3|that node)|Leave it running/);
 });
 
-test.each(["shard 2 is damaged here: a bad checksum", "shard 2 does not open here: EIO"])(
+test.each(["damaged-replica", "stopped-replica", "unopened-replica"] as const)(
   "doctor --wait allows no node to stop while another reports: %s",
-  async (trouble) => {
+  async (kind) => {
+    const trouble = toTrouble({ kind, shard: 2, reason: "EIO" });
     const { code, stdout } = await waitFor(
       "1s",
       clientOf(withNodes({ n2: { troubles: [trouble] } })),
     );
     expect(code).toBe(7);
-    expect(stdout).toContain(trouble);
+    expect(stdout).toContain(trouble.meaning);
     expect(stdout).not.toContain("all of them answer");
   },
 );

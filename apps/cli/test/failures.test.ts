@@ -259,6 +259,7 @@ describe("output that cannot be written", () => {
 test.each([
   ["get k", { reason: "NO_LEADER" }, "`titan doctor`"],
   ["get k --endpoint db.example:7420", {}, "Check the address"],
+  ["get k", { metadata: { layer: "dns", lookup: "pending" } }, "every DNS server"],
   ["keyspace drop jobs", { outcome: "unknown" }, "check with `titan keyspaces`"],
   ["put k v", { reason: "DISK_FULL", message: "at --max-hint-bytes" }, "Start the nodes"],
 ] as const)("the advice for %s fits %j", async (line, fields, advice) => {

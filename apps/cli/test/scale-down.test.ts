@@ -1,7 +1,7 @@
 import type { ClusterNodeStatus, ClusterStatus } from "@titan/client";
 import { expect, test, vi } from "vitest";
 import type { CliPorts } from "../src/ports.js";
-import { THREE } from "./cluster-of-three.js";
+import { PAUSED, THREE } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -47,7 +47,7 @@ test.each([
   ["--allow-fewer-replicas", "2", FIVE],
   ["positive integer", "0", FIVE],
   ["kv-1-0 would remain", "3", clusterOf([0, 1, 2, 3], { reachable: false })],
-  ["balancer is paused", "3", { ...FIVE, balancer: { paused: true, activity: "" } }],
+  ["balancer is paused", "3", { ...FIVE, balancer: PAUSED }],
   ["no node is named kv-1-NUMBER", "3", THREE],
 ])("scale-down is refused with the message '%s'", async (message, count, cluster) => {
   const { leave, run } = stage([cluster]);

@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "@titan/client";
 import { expect, test, vi } from "vitest";
-import { THREE } from "./cluster-of-three.js";
+import { balancerOf, THREE } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -8,7 +8,18 @@ const GROWING: ClusterStatus = { ...THREE, growth: { target: 7, reason: "size" }
 const CHILD = { ...THREE.shards[0]!, shard: 6, origin: { parent: 0, reason: "size" } };
 const GROWN: ClusterStatus = { ...THREE, shards: [...THREE.shards, CHILD] };
 
-const saying = (activity: string) => ({ ...GROWING, balancer: { paused: false, activity } });
+const OBSTRUCTED: ClusterStatus = {
+  ...GROWING,
+  balancer: balancerOf({
+    plan: { kind: "cannot-split", reason: "no room", meaning: "waiting: cannot split: no room" },
+  }),
+};
+const STALLED: ClusterStatus = {
+  ...GROWING,
+  balancer: balancerOf({
+    stalls: [{ kind: "split", shard: 2, meaning: "shard 2 is being split: no clone" }],
+  }),
+};
 
 /** The cluster takes the next state each time that the command sleeps. */
 function start(...states: ClusterStatus[]) {
@@ -44,11 +55,11 @@ test.each([
 });
 
 test("shards grow shows what it waits for, and ends when the cluster has the requested shards", async () => {
-  const { grow, run } = start(GROWING, saying("waiting: cannot split: no room"), GROWN);
+  const { grow, run } = start(GROWING, OBSTRUCTED, GROWN);
   const { code, stdout, stderr } = await run("shards grow 7");
   expect(grow).toHaveBeenCalledWith(7, expect.anything());
   expect([code, stdout]).toEqual([0, "The cluster has 7 shards\n"]);
-  expect(stderr).toContain("6 of 7 shards; cannot split: no room");
+  expect(stderr).toContain("6 of 7 shards; waiting: cannot split: no room");
 });
 
 test("grow exits with 7 when the time runs out or the growth is stopped", async () => {
@@ -68,27 +79,14 @@ test("shards auto and shards stop are sent to the cluster", async () => {
   expect(stop).toHaveBeenCalledOnce();
 });
 
-test("every command that allows splits warns about earlier clients", async () => {
-  const warns = async (line: string, ...states: ClusterStatus[]) => {
-    const { client, run } = start(...states);
-    vi.spyOn(client.alter, "autoSplit").mockResolvedValue();
-    return (await run(line)).stderr.includes("upgrade clients");
-  };
-  expect(await warns("shards auto")).toBe(true);
-  expect(await warns("shards auto off")).toBe(false);
-  expect(await warns("shards grow 7", GROWING, GROWN)).toBe(true);
-  expect(await warns("shards grow 7", GROWN)).toBe(true);
-  expect(await warns("shards grow 6")).toBe(false);
-});
-
 test("shards, status and doctor report why shards are splitting and what blocks them", async () => {
   expect((await start(GROWN).run("shards")).stdout).toMatch(/^6 .*from 0 \(data size\)$/m);
   expect((await start(GROWING).run("status")).stdout).toContain(
     "split automatically; growing to 7 (data size)",
   );
-  const blocked = await start(saying("waiting: cannot split: no room")).run("doctor");
+  const blocked = await start(OBSTRUCTED).run("doctor");
   expect(blocked.stdout).toMatch(/cannot\s+go\s+on:\s+no\s+room/);
-  const stuck = await start(saying("stalled: shard 2 is being split: no clone")).run("doctor");
+  const stuck = await start(STALLED).run("doctor");
   expect([stuck.code, stuck.stdout]).toEqual([7, expect.stringContaining("A split is stuck")]);
   expect(stuck.stdout).not.toContain("replica move");
 });

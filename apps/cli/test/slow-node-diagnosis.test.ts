@@ -1,24 +1,34 @@
 /** `titan doctor` names nodes that answer but do not work. */
 import { diagnose, judgedForRestart } from "@titan/client/doctor";
+import { toTrouble } from "@titan/platform/status-sentences";
 import { expect, test } from "vitest";
-import { answerOf, withNodes } from "./cluster-of-three.js";
+import { answerOf, balancerOf, withNodes } from "./cluster-of-three.js";
 
 const SLOW = { slowRoundTripMs: 620 };
 
 test("a node that cannot write is a warning that keeps --wait waiting", () => {
-  const troubles = ["it cannot write, so its replicas store nothing new"];
+  const troubles = [toTrouble({ kind: "cannot-write" })];
   const found = diagnose([answerOf("n1", withNodes({ n3: { troubles } }))]);
-  expect(found.causes).toMatchObject([{ severity: "warning", meaning: `n3: ${troubles[0]}.` }]);
+  expect(found.causes).toMatchObject([
+    { severity: "warning", meaning: `n3: ${troubles[0]?.meaning}.` },
+  ]);
   expect(judgedForRestart(found).counts.problem).toBe(1);
 });
 
 test("the work that waits for a node that cannot write is reported with that node", () => {
-  const troubles = ["it cannot write, so its replicas store nothing new", "its disk is slow"];
-  const activity =
-    "waiting: node n3 cannot write; blocked: a vote waits for node n3: repair its disk";
-  const cluster = { ...withNodes({ n3: { troubles } }), balancer: { paused: false, activity } };
+  const troubles = [toTrouble({ kind: "cannot-write" }), toTrouble({ kind: "slow-disk" })];
+  const cause = "a vote waits for node n3";
+  const balancer = balancerOf({
+    plan: { kind: "wait", meaning: "waiting: node n3 cannot write" },
+    blocked: [{ kinds: ["meta-vote"], cause, remedy: "repair its disk", remedyKind: "repair" }],
+  });
+  const cluster = { ...withNodes({ n3: { troubles } }), balancer };
   expect(diagnose([answerOf("n1", cluster)]).causes).toMatchObject([
-    { severity: "problem", meaning: `n3: ${troubles[0]}.`, effects: [{}, { check: "balancer" }] },
+    {
+      severity: "problem",
+      meaning: `n3: ${troubles[0]?.meaning}.`,
+      effects: [{}, { check: "balancer" }],
+    },
   ]);
 });
 
@@ -64,7 +74,7 @@ test.each([
 });
 
 test("avoiding leaders is an effect of a slow disk", () => {
-  const n3 = { troubles: ["its disk is slow"], avoidsLeading: "disk" };
+  const n3 = { troubles: [toTrouble({ kind: "slow-disk" })], avoidsLeading: "disk" };
   expect(diagnose([answerOf("n1", withNodes({ n3 }))]).causes).toMatchObject([
     {
       meaning: "n3: its disk is slow.",

@@ -124,7 +124,7 @@ async function loseMajority(...machines) {
 
 /** Any node may lead the shard that is written next, so each has to know. */
 async function untilDisksFull(count) {
-  const isFull = ({ troubles = [] }) => troubles.some((trouble) => trouble.includes("disk"));
+  const isFull = ({ troubles }) => troubles.some(({ kind }) => kind === "full-disk");
   for (const machine of MACHINES) {
     await until(async () => {
       const { nodes: all } = (await ask(machine, (client) => client.status())).cluster;
@@ -238,7 +238,7 @@ async function rollBack(machines, profile) {
     const { cluster } = await ask(FIRST, (client) => client.status());
     const forks = cluster.nodes
       .flatMap(({ troubles }) => troubles)
-      .filter((one) => one.includes("forked"));
+      .filter(({ kind }) => kind === "forked-map" || kind === "forked-replica");
     return forks.length === cluster.shards.length + 1;
   });
 }

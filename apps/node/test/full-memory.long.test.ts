@@ -29,7 +29,10 @@ test("full key memory refuses only new keys, and deletes free it", () =>
       const { store, cluster } = await node.status();
       expect(store?.maxKeyMemoryBytes).toBe(MIB);
       expect(store?.keyMemoryBytes).toBeGreaterThanOrEqual(MIB);
-      expect(cluster?.nodes[0]?.troubles[0]?.meaning).toContain("--max-key-memory");
+      expect(cluster?.nodes[0]?.troubles[0]).toMatchObject({
+        kind: "full-key-memory",
+        meaning: expect.stringContaining("--max-key-memory"),
+      });
       for (let at = 0; at < count; at += 1) await kv.delete({ key: keyOf(at) });
       await expect.poll(() => kv.put({ key: keyOf(count), value })).toBeDefined();
     },

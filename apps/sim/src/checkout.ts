@@ -6,7 +6,7 @@ export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
 export { backup as backUpOver } from "../../../packages/backup/src/create/backup.js";
 export { connectionOf } from "../../../packages/client/src/backup/connection.js";
 export { TokenRanges, tokenOf } from "../../../packages/ring/src/index.js";
-export { describeBalancer } from "../../node/src/cluster/balancer/cluster-balancer.js";
+export { describeBalancer } from "../../node/src/cluster/balancer/activity.js";
 export { FEATURE_LEVEL } from "../../node/src/model/map/feature-level.js";
 export { layoutAt, layoutOf } from "../../node/src/model/map/shard-layout.js";
 export { PeerNetwork } from "../../node/src/peer/peer-network.js";

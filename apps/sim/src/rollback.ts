@@ -123,7 +123,8 @@ async function reportedForks({ nodes }: SimCluster): Promise<SimNode[]> {
   for (const node of nodes) {
     const { cluster } = await ask(node, (sdk) => sdk.status());
     const own = cluster?.nodes.find(({ nodeId }) => nodeId === node.id);
-    if (own?.troubles?.some((trouble) => trouble.includes("forked"))) forked.push(node);
+    // The last release's SDK returns sentences, and this one objects.
+    if (JSON.stringify(own?.troubles ?? []).includes("forked")) forked.push(node);
   }
   return forked;
 }

@@ -1,8 +1,10 @@
 /** What the client tells of a cluster, and the orders that it passes on. */
-import { NodeState } from "@titan/proto";
+import { ClusterStatus, NodeState, NodeStatus } from "@titan/proto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { TitanClient } from "../src/index.js";
 import { FakeNode } from "./fakes/fake-node.js";
+
+const PLAN = { kind: "wait", reason: "a pause", meaning: "paused" };
 
 let node: FakeNode;
 let client: TitanClient;
@@ -20,6 +22,16 @@ afterEach(async () => {
 describe("status", () => {
   test("reports no cluster before the node has joined one", async () => {
     expect((await client.status()).cluster).toBeUndefined();
+  });
+
+  test("takes a trouble's kind from the node, and from its sentence only if there is none", async () => {
+    const meaning = "its disk is slow";
+    const troubles = [{ kind: "later", meaning }, { meaning }];
+    const nodes = [NodeStatus.create({ troubles })];
+    node.cluster = ClusterStatus.create({ nodes, balancer: "everything is in its place" });
+    const { cluster } = await client.status();
+    expect(cluster?.nodes[0]?.troubles).toEqual([troubles[0], { kind: "slow-disk", meaning }]);
+    expect(cluster?.balancer.plan?.kind).toBe("in-place");
   });
 
   test("names nodes by their ids", async () => {
@@ -41,6 +53,7 @@ describe("status", () => {
       balancerPaused: true,
       clockCorrectionMs: 5,
       balancer: "paused",
+      balancerActivity: { plan: PLAN, stalls: [], blocked: [] },
       nodes: [
         { node: { number: 7, nodeId: "n7", state: NodeState.DRAINING, ...address }, ...seen },
       ],
@@ -76,7 +89,7 @@ describe("status", () => {
       epoch: 4,
       metaLeader: "n7",
       replicationFactor: 3,
-      balancer: { paused: true, activity: "paused" },
+      balancer: { paused: true, activity: "paused", plan: PLAN, stalls: [], blocked: [] },
       clockCorrectionMs: 5,
       nodes: [
         {

@@ -1,7 +1,7 @@
 /** `replication` shows or changes the number of replicas of each shard. */
 
 import type { ClusterStatus } from "@titan/client";
-import { parseActivity, replicationObstacleOf } from "@titan/platform/status-sentences";
+import { formatBlockedWork } from "@titan/platform/status-sentences";
 import { EXIT } from "../exit-codes.js";
 import { failureOf } from "../failure.js";
 import { counted } from "../output/format.js";
@@ -106,12 +106,14 @@ function progressOf(cluster: ClusterStatus) {
 export function progressText(cluster: ClusterStatus): string {
   const { replicationFactor, shards, pendingShards: pending } = progressOf(cluster);
   const replicas = replicasOf(cluster);
-  const obstacle = replicationObstacleOf(parseActivity(cluster.balancer.activity));
+  const obstacle = cluster.balancer.blocked.find(
+    ({ kinds }) => kinds.includes("raise-replication") || kinds.includes("lower-replication"),
+  );
   const notes = [
     `${shards - pending} of ${counted(shards, "shard")} at ${counted(replicas, "replica")}`,
     ...(replicas < replicationFactor ? ["more need more nodes"] : []),
     ...(pending > 0 && cluster.balancer.paused ? ["the balancer is paused"] : []),
-    ...(pending > 0 && obstacle !== undefined ? [obstacle] : []),
+    ...(pending > 0 && obstacle !== undefined ? [formatBlockedWork(obstacle)] : []),
   ];
   return notes.join("; ");
 }

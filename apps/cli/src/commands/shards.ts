@@ -1,7 +1,7 @@
 /** `shards` lists the shards, and raises their number. */
 
 import type { ClusterStatus, ShardStatus } from "@titan/client";
-import { delayOf } from "@titan/platform/status-sentences";
+import { formatActivity } from "@titan/platform/status-sentences";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { failureOf } from "../failure.js";
@@ -21,12 +21,6 @@ const MAX_SHARDS = 1024;
 const POLL_MS = 500;
 /** The command gives up on a cluster that has not answered for this long. */
 const SILENCE_MS = 120_000;
-
-/**
- * Older clients derive a key's shard from its position in the cluster map, which splits invalidate.
- */
-const EARLIER_CLIENTS =
-  "upgrade clients of release 0.1.0 and earlier that use locate() or the shard of initial watch entries";
 
 const REASONS: Readonly<Record<string, string>> = {
   size: "data size",
@@ -85,7 +79,6 @@ function plan(action: string | undefined, value: string | undefined, flags: Shar
 
 async function setAuto({ client, call, print }: CommandContext, autoSplit: boolean): Ending {
   await client.alter.autoSplit(autoSplit, call);
-  if (autoSplit && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
   await print.done(`Automatic splits are ${autoSplit ? "on" : "off"}`, { autoSplit });
 }
 
@@ -101,9 +94,6 @@ async function grow(context: CommandContext, target: number, flags: ShardsFlags)
   const endMs = ports.clock.monotonicMs() + (flags.detach ? 0 : (flags.wait ?? Infinity));
   const poll = poller(context);
   let cluster = await clusterOf(context);
-  // Also check for shards that a split has created, because the growth may already have finished.
-  const hasSplits = cluster.shards.length < target || cluster.shards.some(({ origin }) => origin);
-  if (hasSplits && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
   let reported = "";
   // Count polls that show no growth instead of giving up at once, because a node may not have the
   // new map yet.
@@ -156,9 +146,14 @@ function isGrown({ shards, growth }: ClusterStatus, target: number): boolean {
 }
 
 function progressText({ shards, balancer }: ClusterStatus, target: number): string {
-  const waiting = delayOf(balancer.activity);
-  const note = balancer.paused ? "the balancer is paused" : waiting;
+  const note = balancer.paused ? "the balancer is paused" : delayOf(balancer);
   return `${shards.length} of ${counted(target, "shard")}${note === undefined ? "" : `; ${note}`}`;
+}
+
+/** Describes the obstacle to a split and the stalled work, if there are any. */
+function delayOf({ plan, stalls, blocked }: ClusterStatus["balancer"]): string | undefined {
+  if (plan?.kind === "cannot-split") return formatActivity({ plan, stalls, blocked });
+  return stalls.length === 0 ? undefined : formatActivity({ stalls, blocked });
 }
 
 /** The notes on splits for `titan status`. */

@@ -2,7 +2,7 @@
 
 import type { CallActivity, ClusterStatus, DiskIndexStatus, NodeStatus } from "@titan/client";
 import type { StatusAnswer as Answer } from "@titan/client/doctor";
-import { formatActivity, parseActivity } from "@titan/platform/status-sentences";
+import { formatBlockedWork, formatProgress } from "@titan/platform/status-sentences";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { type Failure, failureOf, withContainerAdvice } from "../failure.js";
@@ -270,10 +270,8 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   if (degraded > 0) rows.push(["degraded", `${counted(degraded, "shard")} with a replica down`]);
   if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
   if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
-  const { plan, stalls, blocked: blockedWork } = parseActivity(balancer.activity);
-  const activity = formatActivity({ plan, stalls, blocked: [] });
-  rows.push(["balancer", balancer.paused ? "paused" : activity || "unknown"]);
-  for (const work of blockedWork) rows.push(["WAITING", work]);
+  rows.push(["balancer", balancer.paused ? "paused" : formatProgress(balancer) || "unknown"]);
+  for (const work of balancer.blocked) rows.push(["WAITING", formatBlockedWork(work)]);
   rows.push(...backupRows(cluster));
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");
@@ -284,8 +282,8 @@ function clusterRows(cluster: ClusterStatus): Row[] {
     const age = formatDuration(blocked.oldestMs);
     rows.push(["BLOCKED", `${what} for ${age}, waiting for shard ${blocked.decidingShard}`]);
   }
-  for (const { nodeId, troubles = [] } of nodes) {
-    for (const trouble of troubles) rows.push(["TROUBLE", `${nodeId}: ${trouble}`]);
+  for (const { nodeId, troubles } of nodes) {
+    for (const { meaning } of troubles) rows.push(["TROUBLE", `${nodeId}: ${meaning}`]);
   }
   return rows;
 }

@@ -3,7 +3,6 @@
  */
 
 import { posixCode, reasonOf } from "@titan/platform";
-import { SHARD_STOPPED } from "@titan/platform/status-sentences";
 import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
 import { type Meaning, OUT_OF_DESCRIPTORS, toKvError } from "../model/kv/engine-failure.js";
 import { fromStoreKey } from "../model/kv/keyspace.js";
@@ -13,7 +12,7 @@ import { NodeError } from "../model/node-error.js";
 const NOT_LEADER: Meaning = ["NOT_LEADER", "another node is, or is becoming, the shard's leader"];
 const NO_LEADER: Meaning = ["NO_LEADER", "the shard has no leader at the moment"];
 const OVERLOADED: Meaning = ["OVERLOADED", "the shard is overloaded; the request was not applied"];
-const FAILED: Meaning = ["STORE_FAILED", `${SHARD_STOPPED} on this node; see the node's log`];
+const FAILED: Meaning = ["STORE_FAILED", "the shard has stopped on this node; see the node's log"];
 const CLOSED: Meaning = ["NOT_SERVING", "the shard's replica on this node is closed"];
 const LOST_SIGHT: Meaning = ["NOT_LEADER", "the node lost leadership before the outcome was known"];
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
+import { describeBalancer } from "../../src/cluster/balancer/activity.js";
 import {
   BALANCER_DEFAULTS,
   Balancer,
   type BalancerPort,
 } from "../../src/cluster/balancer/balancer.js";
-import { describeBalancer } from "../../src/cluster/balancer/cluster-balancer.js";
 import type { Step } from "../../src/cluster/balancer/facts.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 

@@ -2,8 +2,8 @@
 
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
+import { describeBalancer } from "../../src/cluster/balancer/activity.js";
 import { BALANCER_DEFAULTS, Balancer } from "../../src/cluster/balancer/balancer.js";
-import { describeBalancer } from "../../src/cluster/balancer/cluster-balancer.js";
 import type { SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
 import { OutgrownDisk } from "../../src/cluster/control/outgrown-disk.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";

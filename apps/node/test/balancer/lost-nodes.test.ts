@@ -1,6 +1,9 @@
+import { formatBlockedWork } from "@titan/platform/status-sentences";
 import { describe, expect, test } from "vitest";
+import { parseActivity } from "../../../../packages/client/src/features/admin/sentence-parser.js";
 import { blockedWork } from "../../src/cluster/balancer/blocked-work.js";
 import { lackOfRoom } from "../../src/cluster/balancer/copy-room.js";
+import type { ClusterFacts, PlanOptions } from "../../src/cluster/balancer/facts.js";
 import { outageOf, RemovalDelay } from "../../src/cluster/balancer/lost-nodes.js";
 import { moveStep } from "../../src/cluster/balancer/move-step.js";
 import type { SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
@@ -15,6 +18,14 @@ import {
   settle,
 } from "./support/layouts.js";
 import type { ToyCluster } from "./support/toy-cluster.js";
+
+/** Also checks that the sentences alone, as a node of 0.8.0 sends them, give the same values. */
+function sentencesOf(facts: ClusterFacts, options: PlanOptions = OPTIONS): string[] {
+  const work = blockedWork(facts, options);
+  const sentences = work.map(formatBlockedWork);
+  expect(parseActivity(["", ...sentences].join("; blocked: ")).blocked).toEqual(work);
+  return sentences;
+}
 
 const SHARD = { keys: 10, liveBytes: 900, deadBytes: 100, indexBytes: 500 };
 
@@ -64,7 +75,7 @@ describe("capacity checks for rebuilding a lost node's replicas", () => {
       expect(settle(cluster, facts).type).toBe("wait");
       expect([1, 2, 3].map((node) => heldBy(cluster, node))).toEqual([7, 7, 7]);
       expect(statesOf(cluster)).toEqual(new Set(["active"]));
-      expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining(flag)]);
+      expect(sentencesOf(facts())).toEqual([expect.stringContaining(flag)]);
       expect(settle(cluster).type).toBe("even");
     },
   );
@@ -103,7 +114,9 @@ describe("capacity checks for rebuilding a lost node's replicas", () => {
       quorum: { keys: 100, tombstones: 0 },
       room: { keyMemory: { usedBytes: 6_000, maxBytes: 10_000 } },
     }))();
-    expect(lackOfRoom(facts, { shard: 0, add: 1, remove: undefined })).toContain("key memory");
+    expect(lackOfRoom(facts, { shard: 0, add: 1, remove: undefined })?.cause).toContain(
+      "key memory",
+    );
     expect(lackOfRoom(facts, { shard: 1, add: 1, remove: undefined })).toBeUndefined();
   });
 
@@ -114,9 +127,11 @@ describe("capacity checks for rebuilding a lost node's replicas", () => {
       reporting(cluster, () => ({ room: { diskBytes: 3_000, quorumBytes } }))();
     const to = (add: number) => ({ shard: add, add, remove: undefined });
     expect(lackOfRoom(factsOf(0), to(1), [to(3)])).toBeUndefined();
-    expect(lackOfRoom(factsOf(0), to(1), [to(2)])).toContain("disk space");
-    expect(lackOfRoom({ ...factsOf(0), recentCopies: [to(2)] }, to(1))).toContain("disk space");
-    expect(lackOfRoom(factsOf(8_000), to(1))).toContain("disk space");
+    expect(lackOfRoom(factsOf(0), to(1), [to(2)])?.cause).toContain("disk space");
+    expect(lackOfRoom({ ...factsOf(0), recentCopies: [to(2)] }, to(1))?.cause).toContain(
+      "disk space",
+    );
+    expect(lackOfRoom(factsOf(8_000), to(1))?.cause).toContain("disk space");
   });
 });
 
@@ -125,7 +140,7 @@ test("while all nodes respond, a move needs only room for the finished replica",
   const lackWith = (report: object) =>
     lackOfRoom(reporting(cluster, () => report)(), { shard: 0, add: 1, remove: 2 });
   expect(lackWith({ room: { diskBytes: 1_000 }, writeRate: 1 })).toBeUndefined();
-  expect(lackWith({ room: { diskBytes: 999 } })).toContain("disk space");
+  expect(lackWith({ room: { diskBytes: 999 } })?.cause).toContain("disk space");
 });
 
 describe("a move that only separates hosts leaves a quarter of the receiver's room", () => {
@@ -149,8 +164,8 @@ describe("a move that only separates hosts leaves a quarter of the receiver's ro
       const facts = withRoom(cluster, 8);
       expect(settle(cluster, facts).type).toBe("wait");
       expect([heldBy(cluster, 4), heldBy(cluster, 5)]).toEqual([6, 6]);
-      expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining(flag)]);
-      expect(blockedWork(facts(), OPTIONS)[0]).toMatch(/^[^:;]*a quarter free[^:;]*: [^;]*$/);
+      expect(sentencesOf(facts())).toEqual([expect.stringContaining(flag)]);
+      expect(sentencesOf(facts())[0]).toMatch(/^[^:;]*a quarter free[^:;]*: [^;]*$/);
 
       expect(settle(cluster, withRoom(cluster, 11)).type).toBe("even");
       expect([heldBy(cluster, 4), heldBy(cluster, 5)]).toEqual([8, 8]);
@@ -163,7 +178,7 @@ describe("a move that only separates hosts leaves a quarter of the receiver's ro
         node === 3 ? { room: roomOf(replicas + 1, replicas) } : {},
       );
       expect(settle(cluster, facts).type).toBe("wait");
-      expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining("a quarter free")]);
+      expect(sentencesOf(facts())).toEqual([expect.stringContaining("a quarter free")]);
     });
 
     test("other moves may fill the receiver", () => {
@@ -178,7 +193,7 @@ describe("a move that only separates hosts leaves a quarter of the receiver's ro
         return lackOfRoom(facts, { shard: 0, add: 4, remove: 1 });
       };
       const leave = (cluster: ToyCluster) => cluster.perform({ type: "drain", node: 1 });
-      expect(lackAfter({ hosts: "aabc" })).toContain(flag);
+      expect(Object.values(lackAfter({ hosts: "aabc" })!).join()).toContain(flag);
       expect(lackAfter({ hosts: "abcd" })).toBeUndefined();
       expect(lackAfter({ hosts: "aabc", zones: "xxyz" })).toBeUndefined();
       expect(lackAfter({ hosts: "aabc", level: 9 })).toBeUndefined();
@@ -201,9 +216,9 @@ describe("a join or a leave waits only if the replica certainly does not fit", (
       return lackOfRoom(facts, { shard: 0, add, remove });
     };
     expect(lackWith(640)).toBeUndefined();
-    expect(lackWith(639)).toContain("key memory");
+    expect(lackWith(639)?.cause).toContain("key memory");
     lose(cluster, [remove]);
-    expect(lackWith(1_279)).toContain("key memory");
+    expect(lackWith(1_279)?.cause).toContain("key memory");
   });
 
   test("quorum records count on disk only if their size is known", () => {
@@ -216,7 +231,7 @@ describe("a join or a leave waits only if the replica certainly does not fit", (
       return lackOfRoom(facts, move);
     };
     expect(lackWith([50, 50])).toBeUndefined();
-    expect(lackWith([100, 0])).toContain("disk space");
+    expect(lackWith([100, 0])?.cause).toContain("disk space");
   });
 
   test("the leave of a silent node counts a shard's share of the quorum data", () => {
@@ -229,7 +244,7 @@ describe("a join or a leave waits only if the replica certainly does not fit", (
       quorum: { keys: 100, tombstones: 0 },
       room: { diskBytes: 10_000, quorumBytes: 1_000_000 },
     }))();
-    expect(lackOfRoom(facts, { ...move, remove })).toContain("disk space");
+    expect(lackOfRoom(facts, { ...move, remove })?.cause).toContain("disk space");
   });
 
   test("a leave needs no margin while another node is silent", () => {
@@ -251,7 +266,7 @@ test("a rebuild keeps key memory in reserve only while several nodes are silent"
   lose(cluster, [remove!]);
   expect(lackOfRoom(facts(), { shard: 0, add, remove })).toBeUndefined();
   lose(cluster, [other!]);
-  expect(lackOfRoom(facts(), { shard: 0, add, remove })).toContain("key memory");
+  expect(lackOfRoom(facts(), { shard: 0, add, remove })?.cause).toContain("key memory");
 });
 
 test("removing a silent node lifts the margin for rebuilds", () => {
@@ -259,7 +274,7 @@ test("removing a silent node lifts the margin for rebuilds", () => {
   lose(cluster, [4]);
   const facts = reporting(cluster, () => ({ room: { diskBytes: 1_000 } }))();
   const move = { shard: 0, add: 1, remove: 4 };
-  expect(lackOfRoom(facts, move)).toContain("disk space");
+  expect(lackOfRoom(facts, move)?.cause).toContain("disk space");
   const nodes = facts.map.nodes.map((node) =>
     node.number === 4 ? { ...node, state: "draining" as const } : node,
   );
@@ -290,7 +305,7 @@ test("when half of the nodes are lost, their replicas are rebuilt, but removing 
   settle(cluster, unconfirmed);
   expect(isHealed(cluster)).toBe(true);
   expect(statesOf(cluster)).toEqual(new Set(["active"]));
-  expect(blockedWork(unconfirmed(), OPTIONS).join()).toContain("must confirm a removal");
+  expect(sentencesOf(unconfirmed()).join()).toContain("must confirm a removal");
 });
 
 test.each([
@@ -351,7 +366,7 @@ describe("during an upgrade", () => {
     const mixed = reporting(cluster, (node) => (node === 1 ? { featureLevel: 9 } : {}));
     lose(cluster, [6, 7]);
     expect(outageOf(mixed(), OPTIONS).lost).toEqual([]);
-    expect(blockedWork(mixed(), OPTIONS).join()).toContain("finish the upgrade");
+    expect(sentencesOf(mixed()).join()).toContain("finish the upgrade");
     cluster.down.add(1);
     expect(outageOf(mixed(), OPTIONS).lost).toEqual([]);
     cluster.down.delete(1);
@@ -385,7 +400,7 @@ describe("blocked work names its cause and the remedy", () => {
     const cluster = clusterOf(layout);
     lose(cluster, [5, 6]);
     expect(settle(cluster).type).toBe("wait");
-    expect(blockedWork(cluster.facts(), OPTIONS).join()).toMatch(sentence);
+    expect(sentencesOf(cluster.facts()).join()).toMatch(sentence);
   });
 
   const sloppy = { name: "q", number: 2, defaultTtlMs: 0, quorum: { r: 1, w: 1, sloppy: true } };
@@ -402,7 +417,7 @@ describe("blocked work names its cause and the remedy", () => {
     const cluster = clusterOf({ hosts: "abcd" });
     cluster.map = { ...cluster.map, ...change };
     cluster.down.add(3);
-    const all = blockedWork({ ...reporting(cluster)(), metaVoters: [1, 2, 3] }, OPTIONS);
+    const all = sentencesOf({ ...reporting(cluster)(), metaVoters: [1, 2, 3] });
     expect(all.find((one) => work.test(one))).toMatch(/^[^;:]*node node3[^;:]*: [^;]*leave node3/);
   });
 
@@ -410,7 +425,7 @@ describe("blocked work names its cause and the remedy", () => {
     const cluster = clusterOf({ hosts: "abcd" });
     cluster.down.add(3);
     const blocked = () =>
-      blockedWork(cluster.facts(), { ...OPTIONS, replaceAfterMs: Infinity }).join();
+      sentencesOf(cluster.facts(), { ...OPTIONS, replaceAfterMs: Infinity }).join();
     expect(blocked()).toContain("--replace-after is 0s");
     cluster.setState(1, "draining");
     expect(blocked()).toContain("the removal of node node1 waits for node node3");

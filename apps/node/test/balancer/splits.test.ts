@@ -8,6 +8,7 @@ import { SplittingCluster } from "./support/splitting-cluster.js";
 const GIB = 1024 ** 3;
 const stepOf = (step: object) => ({ type: "step", step });
 const waitFor = (reason: RegExp) => ({ type: "wait", reason: expect.stringMatching(reason) });
+const obstacle = (reason: RegExp) => ({ ...waitFor(reason), isSplitObstacle: true });
 
 describe("splits in the cluster map", () => {
   test("new shards get the next free numbers, and their ancestry is recorded", () => {
@@ -128,7 +129,7 @@ describe("the balancer", () => {
     ["down", /node n2, which has a replica of shard 0, is not responding/],
     [{ version: "2" }, /finish the upgrade first/],
     [
-      { shardTroubles: [{ shard: 0, text: "shard 0 is damaged on this node: x" }] },
+      { troubles: [{ shard: 0, meaning: "shard 0 is damaged on this node: x" }] },
       /n2 reports that shard 0 is damaged/,
     ],
     [{ divergent: [{ shard: 0, node: 2 }] }, /on node n2 differs/],
@@ -143,9 +144,7 @@ describe("the balancer", () => {
     else cluster.reports.set(2, report);
     expect(growthObstacle(cluster.facts().reports, cluster.map, 2)).toMatch(message);
     cluster.grow(2);
-    expect(cluster.plan({ placement: "load" })).toEqual(
-      waitFor(new RegExp(`^cannot split: .*${message.source}`)),
-    );
+    expect(cluster.plan({ placement: "load" })).toEqual(obstacle(message));
   });
 
   test("does not reserve the same disk space for two splits", () => {
@@ -200,7 +199,11 @@ describe("the balancer", () => {
       cluster.apply({ type: "begin-split", shard: 0 });
       progress.begun(0, 1);
       expect(after(0).stalled.size).toBe(0);
-      expect(after(30_000).stalled.get(0)).toBe("shard 0 is being split: no clone");
+      expect(after(30_000).stalled.get(0)).toEqual({
+        kind: "split",
+        shard: 0,
+        meaning: "shard 0 is being split: no clone",
+      });
       cluster.apply({ type: "cancel-split", shard: 0, epoch: cluster.map.epoch, failure: "a; b" });
       expect(after(0).stalled.size).toBe(0);
       expect(after(delayMs - 1).splitBackoff).toMatch(/cancelled \(a, b\)/);
@@ -264,7 +267,7 @@ describe("automatic splits", () => {
       cluster.reports.set(2, { room: { keyMemory: { usedBytes: GIB, maxBytes } } });
     limitTo(1.5 * GIB);
     expect(cluster.settle()).toEqual(
-      waitFor(/^cannot split: node n2 .* restart it with --max-key-memory above 2048 MiB/),
+      obstacle(/^node n2 .* restart it with --max-key-memory above 2048 MiB/),
     );
     limitTo(2 * GIB + 1);
     expect(cluster.settle()).toEqual({ type: "even" });

@@ -127,7 +127,11 @@ test("a snapshot from a node without encryption ends up encrypted", LONG_TIMEOUT
     const second = await nodes.start({ ...joining, ...(await withKeys(nodes, OLD)) });
     const keyCount = (node = second) => partsOf(node).cluster.replicas.replica(0)?.status().keys;
     await expect.poll(keyCount, LONG_TIMEOUT).toBe(2);
-    const troubles = async () => (await reports.all()).get(1)?.troubles.join();
+    const troubles = async () =>
+      (await reports.all())
+        .get(1)
+        ?.troubles.map(({ meaning }) => meaning)
+        .join();
     await expect.poll(troubles, LONG_TIMEOUT).toContain("lacks the encryption key of node n2");
     await second.close();
     expect(await readdir(join(nodes.dataDir("n2"), "shards", "0"))).toContain("store-2");

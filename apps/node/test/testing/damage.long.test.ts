@@ -77,7 +77,7 @@ async function ownValue(
 
 async function troublesOf(cluster: TestCluster): Promise<readonly string[]> {
   const { cluster: seen } = await cluster.client().status();
-  return seen?.nodes.flatMap(({ troubles = [] }) => troubles) ?? [];
+  return seen?.nodes.flatMap(({ troubles }) => troubles.map(({ meaning }) => meaning)) ?? [];
 }
 
 test("a replica that stopped because of a damaged value is rebuilt from the other replicas", async () => {

@@ -47,7 +47,7 @@ test("a node starts and repairs its replica, whichever file was damaged while it
     expect(found, name).toEqual(KEYS.map((key) => `value of ${key}`));
     await own.put("last", name ?? "");
     const troubles = async (): Promise<number> =>
-      (await client.status()).cluster?.nodes.flatMap((node) => node.troubles ?? []).length ?? 1;
+      (await client.status()).cluster?.nodes.flatMap((node) => node.troubles).length ?? 1;
     await cluster.until(`${name} is mended`, async () => (await troubles()) === 0);
   }
 });

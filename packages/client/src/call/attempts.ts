@@ -428,15 +428,15 @@ export class Attempts {
       const why = { reason, ...(metadata && { metadata }) };
       return new ClientError({ ...init, ...why, code: "CLIENT_TIMEOUT", message });
     }
-    const why = this.#context.pool.problemSuffix();
+    const { suffix: why, metadata } = this.#context.pool.problem();
     if (phase === "queued") {
       const message = `not started ${within}: too many concurrent calls${why}`;
-      return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message });
+      return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message, metadata });
     }
     if (this.#last !== undefined) return this.#last;
     const missing = phase === "opening" ? "no session for the write" : "no connection";
     const message = `${missing} ${within}${why}`;
-    return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message });
+    return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message, metadata });
   }
 
   /** Whether the server has sent nothing since this try began, and for at least half of the timeout. */
@@ -511,7 +511,13 @@ export class Attempts {
     if (cause instanceof ConnectFailure && cause.wrongCluster !== undefined) {
       return cause.wrongCluster.toClientError(init);
     }
-    return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message: reasonOf(cause) });
+    const metadata = cause instanceof ConnectFailure ? cause.failedLayer : undefined;
+    return new ClientError({
+      ...init,
+      code: "CLIENT_UNAVAILABLE",
+      message: reasonOf(cause),
+      metadata,
+    });
   }
 
   async #wait(delayMs: number): Promise<void> {

@@ -1,11 +1,5 @@
 /** Checks that the balancer runs, that splits make progress, and that leaders are placed as configured. */
-import {
-  formatActivity,
-  IN_PLACE,
-  isSplit,
-  parseActivity,
-  splitObstacleOf,
-} from "@titan/platform/status-sentences";
+import { formatProgress } from "@titan/platform/status-sentences";
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { checkBlockedWork } from "./blocked-work.js";
 import {
@@ -33,41 +27,39 @@ export function checkBalancer(cluster: ClusterStatus): readonly Observation[] {
 function checkSplits(cluster: ClusterStatus): readonly Observation[] {
   const { balancer, growth, shards } = cluster;
   const cause = outageOf(cluster);
-  const activity = parseActivity(balancer.activity);
-  const stuck = activity.stalls.find(isSplit);
+  const stuck = balancer.stalls.find(({ kind }) => kind === "split");
   if (stuck !== undefined) {
-    const meaning = `A split is stuck, and its keys may be unavailable: ${stuck}.`;
+    const meaning = `A split is stuck, and its keys may be unavailable: ${stuck.meaning}.`;
     const advice =
       "Start the shard's nodes, or free space on their disks. The split then ends by itself.";
     return [problem("balancer", meaning, advice, { cause })];
   }
   if (growth === undefined) return [];
   const progress = `The cluster is growing from ${shards.length} to ${growth.target} shards (reason: ${growth.reason})`;
-  const obstacle = splitObstacleOf(activity);
-  if (obstacle === undefined) return [ok("balancer", `${progress}.`)];
+  if (balancer.plan?.kind !== "cannot-split") return [ok("balancer", `${progress}.`)];
   const advice = "The growth resumes by itself once that is resolved. `titan shards stop` ends it.";
-  return [warning("balancer", `${progress}, but cannot go on: ${obstacle}.`, advice, { cause })];
+  const meaning = `${progress}, but cannot go on: ${balancer.plan.reason}.`;
+  return [warning("balancer", meaning, advice, { cause })];
 }
 
 function checkMoves(cluster: ClusterStatus): readonly Observation[] {
-  const { paused } = cluster.balancer;
-  const { plan, stalls } = parseActivity(cluster.balancer.activity);
-  const activity = formatActivity({ plan, stalls, blocked: [] });
+  const { paused, plan, stalls } = cluster.balancer;
+  const activity = formatProgress(cluster.balancer);
   if (paused) {
     const meaning =
       "The balancer is paused: lost replicas are not replaced, and load is not rebalanced.";
     const advice = "When maintenance is complete, run `titan balancer resume`.";
     return [warning("balancer", meaning, advice, rootOf(PAUSED_BALANCER))];
   }
-  if (!stalls.every(isSplit)) {
+  if (stalls.some(({ kind }) => kind !== "split")) {
     const meaning = `A replica move is taking long: ${activity}.`;
     const advice =
       "Large shards need time. Otherwise, check the disks and logs of the nodes that `titan shards` shows for the move.";
     return [warning("balancer", meaning, advice, { cause: outageOf(cluster) })];
   }
-  // The balancer can report this while a node is down: always in releases up to 0.5.0, and
-  // otherwise until its next check.
-  if (activity === IN_PLACE && outageOf(cluster) !== undefined) {
+  // The balancer reports this while a node is down, until its next check.
+  const isIdle = plan?.kind === "in-place" && plan.failure === undefined && stalls.length === 0;
+  if (isIdle && outageOf(cluster) !== undefined) {
     return [ok("balancer", "The balancer is on.")];
   }
   if (activity !== "") return [ok("balancer", `The balancer is on: ${activity}.`)];

@@ -1,10 +1,6 @@
 /** Whether slow or failed DNS lookups keep nodes apart. */
 import { type Observation, type View, warning } from "./finding.js";
 
-export function isLookupFailure(message: string): boolean {
-  return message.includes("the DNS lookup of ");
-}
-
 export function nameServerAdvice(machine: string): string {
   return `Check the host name, and that every DNS server of ${machine} responds.`;
 }

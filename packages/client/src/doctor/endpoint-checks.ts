@@ -2,7 +2,7 @@
 
 import { formatCount, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterStatus, NodeStatus } from "../features/admin/cluster-status.js";
-import { isLookupFailure, nameServerAdvice } from "./dns-checks.js";
+import { nameServerAdvice } from "./dns-checks.js";
 import {
   diskCause,
   type Finding,
@@ -45,7 +45,7 @@ export function checkEndpoints(
     const node = knownAt(endpoint, views);
     // A stopped container's name does not resolve either, so DNS is not blamed if the node is known
     // to be down.
-    if (isLookupFailure(failure.message) && node?.reachable !== false) {
+    if (failure.layer === "dns" && node?.reachable !== false) {
       return unanswered(meaning, nameServerAdvice("this machine"));
     }
     // With a reason, the server itself has refused the call.

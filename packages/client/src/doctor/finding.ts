@@ -73,6 +73,8 @@ export const rootOf = (cause: string): Relation => ({ cause, isRoot: true });
 export interface EndpointFailure {
   readonly message: string;
   readonly reason?: string | undefined;
+  /** The `metadata.layer` of the error. */
+  readonly layer?: string | undefined;
   readonly advice?: string | undefined;
 }
 

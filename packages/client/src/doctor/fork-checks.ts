@@ -1,24 +1,25 @@
 /** Reports the nodes whose history has forked from the cluster's. */
-import { parseTrouble } from "@titan/platform/status-sentences";
+import type { Trouble } from "@titan/platform/status-sentences";
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { listed, nodeCause, type Observation, problem, rootOf, shardsNamed } from "./finding.js";
 
 const MAP = "the cluster map";
 
-export function isFork(trouble: string): boolean {
-  const { kind } = parseTrouble(trouble);
+export function isFork({ kind }: Trouble): boolean {
   return kind === "forked-map" || kind === "forked-replica";
 }
 
 /** Whether a node's cluster map has forked. Its view of the cluster then cannot be trusted. */
 export function hasForkedMap(nodeId: string, { nodes }: ClusterStatus): boolean {
   const troubles = nodes.find((node) => node.nodeId === nodeId)?.troubles ?? [];
-  return troubles.some((trouble) => parseTrouble(trouble).kind === "forked-map");
+  return troubles.some(({ kind }) => kind === "forked-map");
 }
 
 export function checkForks(cluster: ClusterStatus): readonly Observation[] {
-  return cluster.nodes.flatMap(({ nodeId, grpcAddr, troubles = [] }) => {
-    const shards = troubles.map(parseTrouble).filter((one) => one.kind === "forked-replica");
+  return cluster.nodes.flatMap(({ nodeId, grpcAddr, troubles }) => {
+    const shards = troubles.flatMap(({ kind, shard }) =>
+      kind === "forked-replica" && shard !== undefined ? { shard } : [],
+    );
     const parts = hasForkedMap(nodeId, cluster) ? [MAP] : [];
     if (shards.length > 0) parts.push(shardsNamed(shards, cluster.shards.length));
     if (parts.length === 0) return [];

@@ -1,7 +1,6 @@
 /** Checks that a cluster's nodes are up, reach each other, and agree. */
-import { parseActivity, parseTrouble, SHARD_STOPPED } from "@titan/platform/status-sentences";
+import type { Trouble } from "@titan/platform/status-sentences";
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
-import { blockedWorkOf } from "./blocked-work.js";
 import { lookupAdvice } from "./dns-checks.js";
 import {
   damageCause,
@@ -177,7 +176,7 @@ export function howToReplace(cluster: ClusterStatus): string {
   const { balancer, nodes } = cluster;
   const mayBeStuck =
     hasQuorumData(cluster) ||
-    parseActivity(balancer.activity).stalls.length > 0 ||
+    balancer.stalls.length > 0 ||
     nodes.some(({ state, reachable }) => state === "active" && !reachable);
   return obstacleToMoves(cluster) ?? (mayBeStuck ? progress : `No action is needed: ${progress}`);
 }
@@ -192,7 +191,9 @@ export function obstacleToMoves(cluster: ClusterStatus): string | undefined {
   if (balancer.paused)
     return "The paused balancer cannot create them: run `titan balancer resume`.";
   const active = nodes.filter(({ state, reachable }) => state === "active" && reachable).length;
-  const blocked = blockedWorkOf(cluster).find(({ purpose }) => purpose !== undefined);
+  const blocked = balancer.blocked.find(
+    ({ kinds }) => kinds.includes("drain") || kinds.includes("raise-replication"),
+  );
   if (blocked !== undefined) return `${sentence(blocked.cause)}. ${sentence(blocked.remedy)}.`;
   const down = nodes.filter(({ reachable }) => !reachable);
   if (active < replicationFactor) {
@@ -224,41 +225,45 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
  * memory.
  */
 export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
-  return cluster.nodes.flatMap(({ nodeId, troubles = [] }) =>
-    troubles
-      .filter((trouble) => !isFork(trouble))
-      .map((trouble) => {
-        const found = (advice: string, relation?: Relation): Observation =>
-          problem("troubles", `${nodeId}: ${trouble}.`, advice, relation);
-        const parsed = parseTrouble(trouble);
-        if ("reason" in parsed) {
-          const advice = parsed.reason.includes(SHARD_STOPPED)
-            ? `The log of ${nodeId} says why. After a disk error the replica is reopened; otherwise restart the node, and replace it if the replica stops again.`
-            : howToRepair(nodeId, parsed.shard, cluster);
-          return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
-        }
-        if (parsed.kind === "cannot-write") {
-          const advice = "Repair its disk, or replace the node, before you stop another.";
-          const relation = { ...rootOf(diskCause(nodeId)), delaysRestart: true };
-          return warning("troubles", `${nodeId}: ${trouble}.`, advice, relation);
-        }
-        if (parsed.kind === "full-disk") {
-          const advice =
-            "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";
-          return found(advice, rootOf(diskCause(nodeId)));
-        }
-        if (parsed.kind === "slow-disk") {
-          const advice = "Check that disk's health, and what else is using it.";
-          return found(advice, rootOf(diskCause(nodeId)));
-        }
-        if (parsed.kind === "full-key-memory") {
-          return found(
-            "Delete keys, or restart it with --index disk or a higher --max-key-memory.",
-          );
-        }
-        return found("That node's log has the details.");
-      }),
+  return cluster.nodes.flatMap(({ nodeId, troubles }) =>
+    troubles.filter((one) => !isFork(one)).map((one) => checkTrouble(nodeId, one, cluster)),
   );
+}
+
+function checkTrouble(nodeId: string, trouble: Trouble, cluster: ClusterStatus): Observation {
+  const { kind, shard } = trouble;
+  const meaning = `${nodeId}: ${trouble.meaning}.`;
+  const found = (advice: string, relation?: Relation): Observation =>
+    problem("troubles", meaning, advice, relation);
+  if (shard !== undefined) {
+    const advice =
+      kind === "stopped-replica"
+        ? `The log of ${nodeId} says why. After a disk error the replica is reopened; otherwise restart the node, and replace it if the replica stops again.`
+        : howToRepair(nodeId, shard, cluster);
+    return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
+  }
+  if (kind === "cannot-write") {
+    const advice = "Repair its disk, or replace the node, before you stop another.";
+    const relation = { ...rootOf(diskCause(nodeId)), delaysRestart: true };
+    return warning("troubles", meaning, advice, relation);
+  }
+  if (kind === "full-disk") {
+    const advice =
+      "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";
+    return found(advice, rootOf(diskCause(nodeId)));
+  }
+  if (kind === "slow-disk") {
+    return found("Check that disk's health, and what else is using it.", rootOf(diskCause(nodeId)));
+  }
+  if (kind === "full-key-memory") {
+    return found("Delete keys, or restart it with --index disk or a higher --max-key-memory.");
+  }
+  if (kind === "old-peer") {
+    return found(
+      `Stop ${trouble.peer}, and start it with this release on the same data directory.`,
+    );
+  }
+  return found("That node's log has the details.");
 }
 
 export function checkKeptReplicas({ nodes }: ClusterStatus): readonly Observation[] {
@@ -279,11 +284,6 @@ function howToRepair(nodeId: string, number: number, { shards }: ClusterStatus):
     return `${check} No other replica exists: rewrite the keys that fail with CORRUPT, or restore a backup into a new cluster.`;
   }
   return `${check} A damaged replica is then replaced automatically.`;
-}
-
-/** Whether a trouble is about a replica that is damaged, lost or cannot be opened. */
-export function isOfReplica(trouble: string): boolean {
-  return "shard" in parseTrouble(trouble);
 }
 
 /** Clocks are compared with the median, as the cluster does. */

@@ -18,7 +18,7 @@ import {
 } from "./finding.js";
 import { isFork } from "./fork-checks.js";
 import { awayFrom, hasMajority, howToRegainMajority, upOf, votersOf } from "./majority.js";
-import { howToReplace, isOfReplica, obstacleToMoves } from "./node-checks.js";
+import { howToReplace, obstacleToMoves } from "./node-checks.js";
 
 /**
  * A replica this many entries behind gets a warning. The cluster hands no leadership to it either.
@@ -75,7 +75,8 @@ export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
   );
   if (many.length > 0) found.push(tooMany(many, cluster));
   // `checkTroubles` reports damaged replicas, so the replicas must not be called fine here.
-  if (cluster.nodes.some(({ troubles }) => troubles?.some(isOfReplica))) return found;
+  if (cluster.nodes.some(({ troubles }) => troubles.some(({ shard }) => shard !== undefined)))
+    return found;
   const each = counted(replicationFactor, "replica");
   return orFine(found, ok("replicas", `Every shard has its ${each}, and all of them answer.`));
 }
@@ -120,7 +121,7 @@ function tooMany(
 
 export function checkLag({ shards, nodes }: ClusterStatus): readonly Observation[] {
   // A forked replica never catches up, and `checkForks` reports it.
-  const forked = nodes.filter(({ troubles }) => troubles?.some(isFork)).map(({ nodeId }) => nodeId);
+  const forked = nodes.filter(({ troubles }) => troubles.some(isFork)).map(({ nodeId }) => nodeId);
   const behind = shards.flatMap(({ shard, replicas }) =>
     replicas
       .filter(({ lag, voter, reachable }) => lag >= LAG_ENTRIES && voter && reachable)

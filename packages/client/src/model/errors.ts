@@ -8,7 +8,10 @@ import type { TxnResult } from "./requests.js";
 
 /** Codes may be added, but never change. */
 export const CLIENT_ERROR_CODES = Object.freeze([
-  /** No node is reachable or able to serve. Check `titan status` or add endpoints. */
+  /**
+   * No node is reachable or able to serve. Check `titan status` or add endpoints. `metadata.layer` is
+   * `dns` or `tls` if that kept the gRPC client from connecting.
+   */
   "CLIENT_UNAVAILABLE",
   /** There was no response within `timeoutMs`. Raise it or reduce the load. */
   "CLIENT_TIMEOUT",

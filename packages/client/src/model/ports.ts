@@ -174,3 +174,8 @@ Object.defineProperty(systemClock, Symbol.for("titan.systemClock"), { value: tru
 export const systemRandom: Random = {
   nextInt: (bound) => randomInt(bound),
 };
+
+/** A connection failed in its TLS handshake. The message says what to do. */
+export class HandshakeFailure extends Error {
+  override readonly name: string = "HandshakeFailure";
+}

@@ -16,16 +16,22 @@ import {
   throwIfAborted,
   unlessAborted,
 } from "@titan/platform";
-import type {
-  BalancedTransport,
-  ClientPorts,
-  Connection,
-  Endpoint,
-  LogEntry,
-  Logger,
-  OnLeader,
+import {
+  type BalancedTransport,
+  type ClientPorts,
+  type Connection,
+  type Endpoint,
+  HandshakeFailure,
+  type LogEntry,
+  type Logger,
+  type OnLeader,
 } from "../model/ports.js";
 import { WrongCluster } from "./cluster-identity.js";
+
+/** The `metadata` of an error for which DNS or TLS is to blame. */
+export type FailedLayer =
+  | { readonly layer: "tls" }
+  | { readonly layer: "dns"; readonly lookup: "pending" | "failed" };
 
 /** The back-off between attempts to connect to the same endpoint. */
 const RECONNECT: BackoffBounds = { baseMs: 50, maxMs: 1_000 };
@@ -94,6 +100,7 @@ export class EndpointLink {
   wrongCluster: WrongCluster | undefined;
   /** The last failure, for error messages. */
   lastProblem: string = NOT_TRIED;
+  #lastLayer: FailedLayer | undefined;
   /** Whether an attempt is waiting for DNS, which has no timeout but that of the resolver. */
   isResolving = false;
 
@@ -117,6 +124,11 @@ export class EndpointLink {
     if (!this.isResolving) return this.lastProblem;
     const waiting = `the DNS lookup of ${this.endpoint.host} has not finished`;
     return this.lastProblem === NOT_TRIED ? waiting : `${this.lastProblem}; ${waiting}`;
+  }
+
+  /** The layer in which {@link problem} lies, if it is DNS or TLS. */
+  get failedLayer(): FailedLayer | undefined {
+    return this.isResolving ? { layer: "dns", lookup: "pending" } : this.#lastLayer;
   }
 
   /** Returns the connection if it takes calls, and starts replacing one that is worn. */
@@ -214,8 +226,9 @@ export class EndpointLink {
     this.#options.logger({ level, event, message, endpoint: this.endpoint.address });
   }
 
-  #backOff(problem: string): void {
+  #backOff(problem: string, layer?: FailedLayer): void {
     this.lastProblem = problem;
+    this.#lastLayer = layer;
     this.#failures += 1;
     const isUnproven = this.#options.isLearned === true && !this.#hasConnected;
     const bounds = isUnproven ? FIRST_CONNECT : RECONNECT;
@@ -281,10 +294,12 @@ export class EndpointLink {
     const stop = new AbortController();
     const { transport } = this.#ports;
     let cancel: (() => void) | undefined;
+    let layer: FailedLayer | undefined = { layer: "dns", lookup: "failed" };
     try {
       throwIfAborted(this.#closing.signal);
       const lookup = transport.resolveHost?.(this.endpoint.host);
       const endpoint = lookup === undefined ? this.endpoint : await this.#resolved(lookup);
+      layer = undefined;
       cancel = this.#startTimeout(stop);
       const connection = await transport.connect(endpoint, stop.signal, this.#options.onLeader);
       await this.#accept(connection, stop.signal);
@@ -299,7 +314,7 @@ export class EndpointLink {
       return connection;
     } catch (error) {
       this.wrongCluster = error instanceof WrongCluster ? error : undefined;
-      this.#backOff(reasonOf(error));
+      this.#backOff(reasonOf(error), error instanceof HandshakeFailure ? { layer: "tls" } : layer);
       // A worn connection stays in use until it takes no more calls.
       if (this.#connection?.isUp() !== true) this.#drop();
       if (!this.#closing.signal.aborted) {

@@ -14,7 +14,7 @@ import { waitFor } from "@titan/platform";
 import { nothing } from "../model/call-scope.js";
 import type { ClientPorts, Connection, Endpoint } from "../model/ports.js";
 import type { WrongCluster } from "./cluster-identity.js";
-import { EndpointLink, type Health, type LinkOptions } from "./endpoint-link.js";
+import { EndpointLink, type FailedLayer, type Health, type LinkOptions } from "./endpoint-link.js";
 
 /** How long a round waits for one endpoint before it also dials the next. */
 const STAGGER_MS = 250;
@@ -35,6 +35,7 @@ export class ConnectFailure extends Error {
   override readonly name: string = "ConnectFailure";
   /** Set if a node of another cluster answered. */
   wrongCluster: WrongCluster | undefined;
+  failedLayer: FailedLayer | undefined;
 }
 
 export class EndpointPool {
@@ -81,10 +82,11 @@ export class EndpointPool {
     );
   }
 
-  /** Says why there is no connection, for the end of an error message. Empty if there is one. */
-  problemSuffix(): string {
-    const isUp = this.#links.some((link) => link.up() !== undefined);
-    return isUp ? "" : `: ${this.#describe(this.#links).message}`;
+  /** Says why there is no connection, for the end of an error's message and for its metadata. */
+  problem(): { readonly suffix: string; readonly metadata?: FailedLayer | undefined } {
+    if (this.#links.some((link) => link.up() !== undefined)) return { suffix: "" };
+    const { message, failedLayer } = this.#describe(this.#links);
+    return { suffix: `: ${message}`, metadata: failedLayer };
   }
 
   /** Returns a route that is up. Silent, unfit and `besides` endpoints are the last resort. */
@@ -313,6 +315,7 @@ export class EndpointPool {
     const message = `cannot connect to ${named.join(", ")}`;
     const failure = new ConnectFailure(message, cause === undefined ? undefined : { cause });
     failure.wrongCluster = given.find((link) => link.wrongCluster !== undefined)?.wrongCluster;
+    failure.failedLayer = links.find((link) => link.failedLayer !== undefined)?.failedLayer;
     return failure;
   }
 

@@ -33,7 +33,10 @@ test("a DNS lookup does not count against the connect timeout, and errors mentio
   const { clock, pool } = poolOf("slow");
   const route = pool.connect();
   await clock.advanceAsync(5_000);
-  expect(pool.problemSuffix()).toContain("the DNS lookup of slow has not finished");
+  expect(pool.problem()).toEqual({
+    suffix: expect.stringContaining("the DNS lookup of slow has not finished"),
+    metadata: { layer: "dns", lookup: "pending" },
+  });
   await clock.advanceAsync(15_000);
   expect((await route).connection.isUp()).toBe(true);
 });

@@ -41,6 +41,7 @@ import {
   type Clock,
   type Connection,
   type Endpoint,
+  HandshakeFailure,
   RpcFailure,
   type Transport,
 } from "../model/ports.js";
@@ -204,10 +205,13 @@ function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
 }
 
 /** Extracts why a channel could not connect from the long message of a call on it. */
-function reasonIn(details: string): string {
-  const reason = connectionProblem(details);
-  if (reason === "Protocol error") return "the endpoint is not a gRPC server";
-  return explainHandshake(reason) ?? reason;
+function refusalIn(cause: GrpcError): Error {
+  const reason = connectionProblem(cause.details);
+  if (reason === "Protocol error") return new Error("the endpoint is not a gRPC server", { cause });
+  const advice = explainHandshake(reason);
+  return advice === undefined
+    ? new Error(reason, { cause })
+    : new HandshakeFailure(advice, { cause });
 }
 
 /** Eight digits are all that the protocol takes: more than a day, in milliseconds. */
@@ -517,8 +521,8 @@ class GrpcConnection implements Connection {
       await this.#rpc.getStatus({}, { signal });
       return new Error("the connection failed");
     } catch (error) {
-      const why = error instanceof GrpcError ? reasonIn(error.details) : "the connection failed";
-      return new Error(why, { cause: error });
+      if (error instanceof GrpcError) return refusalIn(error);
+      return new Error("the connection failed", { cause: error });
     }
   }
 }

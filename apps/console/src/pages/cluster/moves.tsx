@@ -1,5 +1,5 @@
 /** The balancer and the replicas that it is moving. */
-import { formatActivity, parseActivity } from "@titan/platform/status-sentences";
+import { formatBlockedWork, formatProgress } from "@titan/platform/status-sentences";
 import type { VNode } from "preact";
 import type { Cluster, Shard } from "../../model/api.js";
 import { formatCount, formatSize } from "../../model/quantities.js";
@@ -26,8 +26,7 @@ function progressOf({ move, replicas }: Shard): string {
 
 export function Moves({ cluster: { shards, balancer } }: { cluster: Cluster }): VNode {
   const moving = shards.filter(({ move }) => move !== undefined);
-  const { plan, stalls, blocked: blockedWork } = parseActivity(balancer.activity);
-  const activity = formatActivity({ plan, stalls, blocked: [] });
+  const activity = formatProgress(balancer);
   const verb = balancer.paused ? "Resume" : "Pause";
   const dialog = (
     <ActionDialog
@@ -57,9 +56,9 @@ export function Moves({ cluster: { shards, balancer } }: { cluster: Cluster }): 
         {moving.length === 0 && "No replica is being moved. "}
         {!balancer.paused && activity && `Balancer: ${activity}.`}
       </p>
-      {blockedWork.map((work) => (
+      {balancer.blocked.map((work) => (
         <p class="card-text">
-          <Badge tone="warning">Waiting</Badge> {withCode(work)}
+          <Badge tone="warning">Waiting</Badge> {withCode(formatBlockedWork(work))}
         </p>
       ))}
       {moving.length > 0 && <Table label="Moves" columns={COLUMNS} rows={moving} />}

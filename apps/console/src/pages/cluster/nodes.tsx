@@ -51,7 +51,7 @@ function statusOf({ reachable, state, troubles, lastSeenAgoMs, report }: Row): V
       </>
     );
   }
-  if (troubles?.length) return <Badge tone="warning">Impaired</Badge>;
+  if (troubles.length > 0) return <Badge tone="warning">Impaired</Badge>;
   return state === "draining" ? <Badge tone="info">Draining</Badge> : <Badge tone="ok">Up</Badge>;
 }
 

@@ -13,6 +13,7 @@
  */
 
 import { reasonOf } from "@titan/platform";
+import type { BlockedWork, Stall } from "@titan/platform/status-sentences";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
 import { NO_OUTAGE, type Outage } from "../control/outage.js";
 import { BlockedNodes } from "./blocked-nodes.js";
@@ -74,9 +75,9 @@ export interface BalancerStatus {
   /** Why the last step failed; undefined when it did not. */
   readonly failure: string | undefined;
   /** What each stalled move or split is waiting for. */
-  readonly stalls: readonly string[];
-  /** Describes the work that an unresponsive or full node blocks, and how to unblock it. */
-  readonly blocked: readonly string[];
+  readonly stalls: readonly Stall[];
+  /** The work that an unresponsive or full node blocks, and how to unblock it. */
+  readonly blocked: readonly BlockedWork[];
 }
 
 export class Balancer {
@@ -89,8 +90,8 @@ export class Balancer {
   #growth = new GrowthPolicy();
   #removalDelay = new RemovalDelay();
   #blockedNodes = new BlockedNodes();
-  #stalls: readonly string[] = [];
-  #blocked: readonly string[] = [];
+  #stalls: readonly Stall[] = [];
+  #blocked: readonly BlockedWork[] = [];
   #outage = NO_OUTAGE;
   /**
    * The replica copies that finished too recently (see `MEASURED_MS`) to show in the reports of
@@ -198,7 +199,7 @@ export class Balancer {
       this.#port.monotonicMs(),
     );
     const assessed = { ...observed, defersRemoval };
-    this.#stalls = [...this.#describeStalls(assessed), ...splits.stalled.values()];
+    this.#stalls = [...this.#moveStalls(assessed), ...splits.stalled.values()];
     this.#blocked = blockedWork(assessed, this.#options);
     this.#outage = facts.map.isBalancerPaused ? NO_OUTAGE : outageOf(assessed, this.#options);
     const plan = this.#decide(assessed);
@@ -269,12 +270,13 @@ export class Balancer {
     return step === undefined ? planNext(facts, this.#options) : { type: "step", step };
   }
 
-  #describeStalls(facts: ClusterFacts): readonly string[] {
-    return movesUnderWay(facts, this.#options).flatMap(({ shard, isStalled, plan }) => {
+  #moveStalls(facts: ClusterFacts): readonly Stall[] {
+    return movesUnderWay(facts, this.#options).flatMap(({ shard, isStalled, plan }): Stall[] => {
       if (!isStalled) return [];
-      if (plan.type === "wait") return [plan.reason];
+      if (plan.type === "wait") return [{ kind: "move", shard, meaning: plan.reason }];
       const failure = this.#stalledMoves.lastFailure(shard);
-      return failure === undefined ? [] : [`shard ${shard}: ${failure}`];
+      if (failure === undefined) return [];
+      return [{ kind: "move", shard, meaning: `shard ${shard}: ${failure}` }];
     });
   }
 

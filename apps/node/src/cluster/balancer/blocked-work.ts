@@ -1,10 +1,10 @@
 /**
  * Describes the work that an unresponsive or full node blocks, and how an operator can unblock it.
- * For `parseBlockedWork`, each sentence has the form `cause: remedy` and contains no semicolon.
+ * The SDK of 0.8.0 splits the sentences at colons and semicolons, so a cause contains neither.
  */
 
 import { counted, formatDuration } from "@titan/platform";
-import { formatPurpose, formatRemedy } from "@titan/platform/status-sentences";
+import type { BlockedWork } from "@titan/platform/status-sentences";
 import { type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { Outage } from "../control/outage.js";
@@ -25,7 +25,10 @@ import { hasQuorumKeyspaces } from "./quorum-gates.js";
 
 const MAX_NAMES = 8;
 
-export function blockedWork(facts: ClusterFacts, options: PlanOptions): readonly string[] {
+type Kind = BlockedWork["kinds"][number];
+type Remedy = Pick<BlockedWork, "remedy" | "remedyKind">;
+
+export function blockedWork(facts: ClusterFacts, options: PlanOptions): readonly BlockedWork[] {
   if (facts.map.isBalancerPaused) return [];
   const outage = outageOf(facts, options);
   const placement = placementOf(facts, outage.lost);
@@ -35,7 +38,7 @@ export function blockedWork(facts: ClusterFacts, options: PlanOptions): readonly
     ...(placement === undefined ? [] : blockedMoves(facts, placement)),
     keptNodes(facts, outage),
     otherWork(facts),
-  ].filter((sentence) => sentence !== undefined);
+  ].filter((work) => work !== undefined);
 }
 
 /** Formats a list of nodes for a message, such as `node n1` or `nodes n1 and n2`. */
@@ -45,18 +48,20 @@ export function nodesNamed(nodes: readonly MapNode[]): string {
   return `${nodes.length === 1 ? "node" : "nodes"} ${listed(ids)}`;
 }
 
-function lostMajority(facts: ClusterFacts): string | undefined {
+function lostMajority(facts: ClusterFacts): BlockedWork | undefined {
   const nodes = irreplaceableNodes(facts);
   if (nodes.length === 0) return undefined;
   const shards = counted(shardsWithoutMajority(facts).length, "shard");
-  return `${shards} cannot be rebuilt without a majority, which needs ${nodesNamed(nodes)}: ${restart(facts, nodes)} with the existing data, or see "Lost majority" in the runbooks`;
+  const cause = `${shards} cannot be rebuilt without a majority, which needs ${nodesNamed(nodes)}`;
+  const rest = ' with the existing data, or see "Lost majority" in the runbooks';
+  return { kinds: ["lost-majority"], cause, ...restart(facts, nodes, rest) };
 }
 
 function delayedRebuild(
   facts: ClusterFacts,
   outage: Outage,
   options: PlanOptions,
-): string | undefined {
+): BlockedWork | undefined {
   const beyondRepair = new Set(shardsWithoutMajority(facts));
   const shards = facts.map.shards.filter((shard) => !beyondRepair.has(shard));
   const holders = new Set(shards.flatMap(({ replicas }) => replicas));
@@ -65,74 +70,89 @@ function delayedRebuild(
       state === "active" && holders.has(number) && !outage.lost.includes(number),
   );
   if (nodes.length === 0) return undefined;
-  const subject = `the replicas of ${nodesNamed(nodes)}`;
+  const blocked = (why: string, remedy: Remedy): BlockedWork => {
+    return { kinds: ["rebuild"], cause: `the replicas of ${nodesNamed(nodes)} ${why}`, ...remedy };
+  };
   if (lacksNodes(facts)) {
     const kind = areBlocked(facts, nodes) ? "working node" : "responding node";
     const needed = counted(facts.map.replicationFactor, kind);
-    return `${subject} cannot be rebuilt, because that needs ${needed} and the cluster has ${respondingNodes(facts).length}: ${restart(facts, nodes)}, or add a node with --join`;
+    const why = `cannot be rebuilt, because that needs ${needed} and the cluster has ${respondingNodes(facts).length}`;
+    return blocked(why, restart(facts, nodes, ", or add a node with --join"));
   }
   const remedy = restartOrRemove(facts, nodes);
   if (options.replaceAfterMs === Infinity) {
-    return `${subject} are not rebuilt, because --replace-after is 0s: ${remedy}`;
+    return blocked("are not rebuilt, because --replace-after is 0s", remedy);
   }
   if (nodes.some(({ number }) => outage.overdue.includes(number))) {
-    return `${subject} are not rebuilt until all other nodes respond and run this release: finish the upgrade, or ${remedy}`;
+    const why = "are not rebuilt until all other nodes respond and run this release";
+    return blocked(why, either("finish the upgrade", remedy));
   }
   const state = areBlocked(facts, nodes) ? "without a write" : "of silence";
-  return `${subject} are rebuilt after ${formatDuration(options.replaceAfterMs)} ${state} (--replace-after): ${remedy}`;
+  const delay = formatDuration(options.replaceAfterMs);
+  return blocked(`are rebuilt after ${delay} ${state} (--replace-after)`, remedy);
 }
 
-/**
- * Describes the blocked moves. Moves with the same purpose, such as rebalancing, share one
- * sentence.
- */
-function blockedMoves(facts: ClusterFacts, { blocked, staying }: Placement): readonly string[] {
-  const sentences = new Map<string, string>();
+/** Describes the blocked moves. Moves with the same purpose, such as rebalancing, share one entry. */
+function blockedMoves(
+  facts: ClusterFacts,
+  { blocked, staying }: Placement,
+): readonly BlockedWork[] {
+  const byPurpose = new Map<string, BlockedWork>();
   for (const move of blocked) {
-    const purpose = purposeOf(facts, move, staying);
-    if (sentences.has(purpose)) continue;
+    const [kind, purpose] = purposeOf(facts, move, staying);
+    if (byPurpose.has(purpose)) continue;
     const silent = silentNodes(facts).filter(({ number }) => number === move.add);
-    const cause =
-      move.lack ??
-      `${nodesNamed(silent)}, which is not responding: ${restartOrRemove(facts, silent)}`;
-    sentences.set(purpose, `${purpose} waits for ${cause}`);
+    const lack = move.lack ?? {
+      cause: `${nodesNamed(silent)}, which is not responding`,
+      ...restartOrRemove(facts, silent),
+    };
+    byPurpose.set(purpose, { kinds: [kind], ...lack, cause: `${purpose} waits for ${lack.cause}` });
   }
-  return [...sentences.values()].slice(0, MAX_NAMES);
+  return [...byPurpose.values()].slice(0, MAX_NAMES);
 }
 
-function purposeOf({ map }: ClusterFacts, { remove }: Move, staying: ReadonlySet<number>): string {
-  if (remove === undefined) return formatPurpose("replication", map.replicationFactor);
-  if (staying.has(remove)) return "rebalancing";
+function purposeOf(
+  { map }: ClusterFacts,
+  { remove }: Move,
+  staying: ReadonlySet<number>,
+): readonly [Kind, string] {
+  if (remove === undefined) {
+    return ["raise-replication", `reaching the replication factor of ${map.replicationFactor}`];
+  }
+  if (staying.has(remove)) return ["rebalance", "rebalancing"];
   const node = nodeOf(map, remove);
   return node?.state === "draining"
-    ? formatPurpose("removal", node.id)
-    : "rebuilding lost replicas";
+    ? ["drain", `the removal of node ${node.id}`]
+    : ["rebuild", "rebuilding lost replicas"];
 }
 
-function keptNodes(facts: ClusterFacts, { lost }: Outage): string | undefined {
+function keptNodes(facts: ClusterFacts, { lost }: Outage): BlockedWork | undefined {
   if (lost.length === 0) return undefined;
   const nodes = silentNodes(facts).filter(({ number }) => lost.includes(number));
   const remedy = restartOrRemove(facts, nodes);
-  if (areBlocked(facts, nodes)) {
-    return `the cluster keeps ${nodesNamed(nodes)}, because a node that responds is never removed automatically: ${remedy}`;
-  }
+  const kept = (because: string, action: Remedy = remedy): BlockedWork => {
+    const cause = `the cluster keeps ${nodesNamed(nodes)}, because ${because}`;
+    return { kinds: ["remove-node"], cause, ...action };
+  };
+  if (areBlocked(facts, nodes)) return kept("a node that responds is never removed automatically");
   if (lacksHost(facts)) {
-    return `the cluster keeps ${nodesNamed(nodes)}, because the others are on too few hosts: add a node on another host, or ${remedy}`;
+    return kept("the others are on too few hosts", either("add a node on another host", remedy));
   }
   if (lacksZone(facts)) {
-    return `the cluster keeps ${nodesNamed(nodes)}, because the others cover too few zones: add a node in another zone, or ${remedy}`;
+    return kept("the others cover too few zones", either("add a node in another zone", remedy));
   }
   if (lost.some((node) => facts.confirmedSilentMs?.has(node) === false)) {
-    return `the cluster keeps ${nodesNamed(nodes)}, because a majority of all nodes must confirm a removal: ${remedy}`;
+    return kept("a majority of all nodes must confirm a removal");
   }
   if (facts.defersRemoval !== true || needsSilentNodes(facts)) return undefined;
-  return `the removal of ${nodesNamed(nodes)} waits until the rest of the cluster has been stable for --replace-after: ${remedy}`;
+  const cause = `the removal of ${nodesNamed(nodes)} waits until the rest of the cluster has been stable for --replace-after`;
+  return { kinds: ["remove-node"], cause, ...remedy };
 }
 
 /**
  * Describes the blocked work that needs an answer from every node, or from every member of a group.
  */
-function otherWork(facts: ClusterFacts): string | undefined {
+function otherWork(facts: ClusterFacts): BlockedWork | undefined {
   const { map, reachable, reports, metaVoters = [] } = facts;
   const nodes = silentNodes(facts);
   if (nodes.length === 0) return undefined;
@@ -140,24 +160,27 @@ function otherWork(facts: ClusterFacts): string | undefined {
     members.some((node) => !reachable.has(node));
   const degraded = map.shards.filter(({ replicas }) => hasSilent(replicas));
   const level = Math.min(...Array.from(reports?.values() ?? [], (one) => one.featureLevel));
-  const work: string[] = [];
-  if (hasSilent(metaVoters)) work.push("a vote in the meta group");
+  const work = new Map<Kind, string>();
+  if (hasSilent(metaVoters)) work.set("meta-vote", "a vote in the meta group");
   if (degraded.some(({ replicas }) => replicas.length > map.replicationFactor)) {
-    work.push("lowering the replication factor");
+    work.set("lower-replication", "lowering the replication factor");
   }
-  if (map.growth !== undefined && degraded.length > 0) work.push("splitting shards");
-  if (Number.isFinite(level) && level > featureLevelOf(map)) work.push(`feature level ${level}`);
-  if (map.droppedKeyspaces.length > 0) work.push("the cleanup of dropped keyspaces");
+  if (map.growth !== undefined && degraded.length > 0) work.set("split", "splitting shards");
+  if (Number.isFinite(level) && level > featureLevelOf(map))
+    work.set("feature-level", `feature level ${level}`);
+  if (map.droppedKeyspaces.length > 0)
+    work.set("keyspace-cleanup", "the cleanup of dropped keyspaces");
   if (hasQuorumKeyspaces(map)) {
-    work.push("the collection of quorum tombstones");
-    if (degraded.length > 0) work.push("the delivery of hints");
+    work.set("tombstones", "the collection of quorum tombstones");
+    if (degraded.length > 0) work.set("hints", "the delivery of hints");
   }
   if (map.keyspaces.some(({ quorum }) => quorum?.sloppy === true)) {
-    work.push("a complete backup of sloppy keyspaces");
+    work.set("sloppy-backup", "a complete backup of sloppy keyspaces");
   }
-  if (work.length === 0) return undefined;
-  const verb = work.length === 1 ? "waits" : "wait";
-  return `${listed(work)} ${verb} for ${nodesNamed(nodes)}: ${restartOrRemove(facts, nodes)}`;
+  if (work.size === 0) return undefined;
+  const verb = work.size === 1 ? "waits" : "wait";
+  const cause = `${listed([...work.values()])} ${verb} for ${nodesNamed(nodes)}`;
+  return { kinds: [...work.keys()], cause, ...restartOrRemove(facts, nodes) };
 }
 
 /** The unresponsive nodes that may have the only copy of a shard's latest writes. */
@@ -170,21 +193,27 @@ function areBlocked(facts: ClusterFacts, nodes: readonly MapNode[]): boolean {
   return nodes.length > 0 && nodes.every(({ number }) => isBlocked(facts, number));
 }
 
-function restart(facts: ClusterFacts, nodes: readonly MapNode[]): string {
-  if (areBlocked(facts, nodes))
-    return formatRemedy("repair", nodes.length === 1 ? "its disk" : "their disks");
-  return formatRemedy("restart", nodes.length === 1 ? "it" : "them");
+/** @param rest the end of the sentence */
+function restart(facts: ClusterFacts, nodes: readonly MapNode[], rest: string = ""): Remedy {
+  const isOne = nodes.length === 1;
+  return areBlocked(facts, nodes)
+    ? { remedy: `repair ${isOne ? "its disk" : "their disks"}${rest}`, remedyKind: "repair" }
+    : { remedy: `restart or reconnect ${isOne ? "it" : "them"}${rest}`, remedyKind: "restart" };
 }
 
-function restartOrRemove(facts: ClusterFacts, nodes: readonly MapNode[]): string {
+function either(first: string, { remedy }: Remedy): Remedy {
+  return { remedy: `${first}, or ${remedy}` };
+}
+
+function restartOrRemove(facts: ClusterFacts, nodes: readonly MapNode[]): Remedy {
   if (irreplaceableNodes(facts).some((node) => nodes.includes(node))) return restart(facts, nodes);
   const needsForce = hasQuorumKeyspaces(facts.map);
   const commands = nodes
     .filter(({ state, isForced }) => state === "active" || (needsForce && isForced !== true))
     .slice(0, MAX_NAMES)
     .map(({ id }) => `\`titan leave ${id}${needsForce ? " --force" : ""}\``);
-  if (commands.length === 0) return `${restart(facts, nodes)}, or let the removal finish`;
-  return `${restart(facts, nodes)}, or run ${listed(commands)} if the loss is permanent`;
+  if (commands.length === 0) return restart(facts, nodes, ", or let the removal finish");
+  return restart(facts, nodes, `, or run ${listed(commands)} if the loss is permanent`);
 }
 
 function listed(items: readonly string[]): string {

@@ -2,7 +2,6 @@
  * Connects the balancer to a cluster: it reads the nodes' reports and calls the shards' leaders.
  */
 
-import { formatActivity, IN_PLACE } from "@titan/platform/status-sentences";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
@@ -11,7 +10,7 @@ import { notLeader } from "../../shard/replica-errors.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { NodeReport } from "../control/node-report.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
-import type { BalancerPort, BalancerStatus } from "./balancer.js";
+import type { BalancerPort } from "./balancer.js";
 import type { ClusterFacts, ShardFacts, Step, Transfer } from "./facts.js";
 import { hasQuorumKeyspaces } from "./quorum-gates.js";
 import { CHANGE_REPLICAS, type ReplicaChange, TRANSFER_LEADER } from "./replica-change.js";
@@ -172,36 +171,6 @@ export class ClusterPort implements BalancerPort {
     if (leader === undefined) throw notLeader(undefined);
     return leader;
   }
-}
-
-/** Describes the balancer's activity in one line, or returns "" if it runs on another node. */
-export function describeBalancer(status: BalancerStatus): string {
-  if (!status.isInCharge) return "";
-  const { plan, stalls, blocked } = status;
-  const isOnlyStalled = plan?.type === "wait" && stalls.includes(plan.reason);
-  return formatActivity({ plan: isOnlyStalled ? "" : describePlan(status), stalls, blocked });
-}
-
-function describePlan({ plan, failure }: BalancerStatus): string {
-  if (plan === undefined) return "checking for changes";
-  const trouble = failure === undefined ? "" : ` (the last step failed: ${failure})`;
-  switch (plan.type) {
-    case "even":
-      return IN_PLACE + trouble;
-    case "wait":
-      return `waiting: ${plan.reason}${trouble}`;
-    case "step":
-      return `${describeStep(plan.step)}${trouble}`;
-  }
-}
-
-function describeStep(step: Step): string {
-  if (step.type === "transfer-leaders") return `transfer leaders: ${step.reason}`;
-  const { type, ...what } = step;
-  const details = Object.entries(what)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name} ${String(value)}`);
-  return `${type.replaceAll("-", " ")}: ${details.join(", ")}`;
 }
 
 /** The highest feature level that all nodes support; undefined unless all have responded. */

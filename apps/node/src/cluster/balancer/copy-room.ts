@@ -12,6 +12,7 @@
  * begins such moves by itself after an upgrade, and they can put all its data on one node.
  */
 import { formatSize } from "@titan/platform";
+import type { BlockedWork } from "@titan/platform/status-sentences";
 import { type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { hostOfNode, separatesHosts } from "../../model/map/zones.js";
 import { isBlocked } from "./blocked-nodes.js";
@@ -36,6 +37,9 @@ const MEMORY_RESERVE = 0.1;
 /** The fraction of a node's key memory and disk space that a move leaves free if it only separates hosts. */
 const SEPARATION_RESERVE = 0.25;
 
+/** The node that a move waits for, with what it lacks, and the remedy. */
+export type Lack = Omit<BlockedWork, "kinds">;
+
 interface Size {
   readonly snapshotBytes: number;
   readonly diskBytes: number;
@@ -43,15 +47,14 @@ interface Size {
 }
 
 /**
- * Returns a message that says why the receiving node has no room for a replica and how to fix that,
- * or undefined if it has room.
+ * Returns why the receiving node has no room for a replica, or undefined if it has room.
  * @param beside the moves that begin together with this one
  */
 export function lackOfRoom(
   facts: ClusterFacts,
   move: Move,
   beside: readonly Move[] = [],
-): string | undefined {
+): Lack | undefined {
   const { shard, add, remove } = move;
   const { map, reports, recentCopies = [] } = facts;
   if (add === undefined) return undefined;
@@ -76,13 +79,25 @@ export function lackOfRoom(
     goal += " (a move that only separates hosts must leave a quarter free)";
   }
   if (report.isDiskLow === true || freeBytes < diskBytes) {
-    return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for ${goal} and has ${shown(freeBytes)}: free some, or add a node`;
+    return {
+      cause: `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for ${goal} and has ${shown(freeBytes)}`,
+      remedy: "free some, or add a node",
+    };
   }
-  if (isBlocked(facts, add)) return `node ${node.id}, which cannot write: repair its disk`;
+  if (isBlocked(facts, add)) {
+    return {
+      cause: `node ${node.id}, which cannot write`,
+      remedy: "repair its disk",
+      remedyKind: "repair",
+    };
+  }
   const isRepair =
     remove === undefined || !facts.reachable.has(remove) || nodeOf(map, remove)?.state !== "active";
   if (report.isOutgrown === true && !isRepair) {
-    return `node ${node.id}, whose replicas have filled its disk before: enlarge the disk, or restart the node with a lower --weight`;
+    return {
+      cause: `node ${node.id}, whose replicas have filled its disk before`,
+      remedy: "enlarge the disk, or restart the node with a lower --weight",
+    };
   }
   const isAutomatic =
     remove !== undefined && !facts.reachable.has(remove) && nodeOf(map, remove)?.state === "active";
@@ -91,23 +106,32 @@ export function lackOfRoom(
   }
   const freeMemory = keyMemory === undefined ? Infinity : keyMemory.maxBytes - keyMemory.usedBytes;
   if (freeMemory < memoryBytes) {
-    return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for ${goal} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
+    return {
+      cause: `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for ${goal} and has ${shown(freeMemory)}`,
+      remedy: "restart it with a higher --max-key-memory or with --index disk, or add a node",
+    };
   }
   if (report.writeRate === undefined || !needsMargin(facts, move)) return undefined;
-  return `node ${node.id}, which is too near its memory limit to take shard ${shard}: raise --max-memory, or add a node`;
+  return {
+    cause: `node ${node.id}, which is too near its memory limit to take shard ${shard}`,
+    remedy: "raise --max-memory, or add a node",
+  };
 }
 
 /**
  * Like `lackOfRoom`, but checks the shard's leader, which writes the snapshot to a file before it
  * sends it.
  */
-export function lackOfRoomToSend(facts: ClusterFacts, shard: number): string | undefined {
+export function lackOfRoomToSend(facts: ClusterFacts, shard: number): Lack | undefined {
   const leader = facts.shards.get(shard)?.leader;
   if (leader === undefined) return undefined;
   const freeBytes = facts.reports?.get(leader)?.room?.diskBytes ?? Infinity;
   const { snapshotBytes } = sizeOf(facts, shard, "estimate");
   if (freeBytes >= snapshotBytes) return undefined;
-  return `node ${nodeOf(facts.map, leader)?.id}, which needs ${shown(snapshotBytes)} of disk space above --min-free-bytes to send shard ${shard} and has ${shown(freeBytes)}: free some`;
+  return {
+    cause: `node ${nodeOf(facts.map, leader)?.id}, which needs ${shown(snapshotBytes)} of disk space above --min-free-bytes to send shard ${shard} and has ${shown(freeBytes)}`,
+    remedy: "free some",
+  };
 }
 
 /**

@@ -114,7 +114,8 @@ export type Step =
 export type Plan =
   /** `more` holds steps for other shards that can be performed without a new poll. */
   | { readonly type: "step"; readonly step: Step; readonly more?: readonly Step[] }
-  | { readonly type: "wait"; readonly reason: string }
+  /** `isSplitObstacle` is set if `reason` keeps the cluster from growing until it is resolved. */
+  | { readonly type: "wait"; readonly reason: string; readonly isSplitObstacle?: true }
   /** Everything is where it should be. */
   | { readonly type: "even" };
 

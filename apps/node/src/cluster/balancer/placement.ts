@@ -4,7 +4,7 @@ import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
 import { placeReplicas } from "../../model/map/genesis.js";
 import { hostOfNode, separatesHosts, zoneOf } from "../../model/map/zones.js";
 import { isFull } from "./blocked-nodes.js";
-import { lackOfRoom, lackOfRoomToSend } from "./copy-room.js";
+import { type Lack, lackOfRoom, lackOfRoomToSend } from "./copy-room.js";
 import type { ClusterFacts, Move } from "./facts.js";
 import { respondingNodes } from "./lost-nodes.js";
 
@@ -19,7 +19,7 @@ export interface Placement {
    * The moves that cannot begin. `lack` describes the missing disk space or memory. If it is
    * undefined, the receiving node is not responding.
    */
-  readonly blocked: readonly (Move & { readonly lack: string | undefined })[];
+  readonly blocked: readonly (Move & { readonly lack: Lack | undefined })[];
 }
 
 /** @returns undefined if no node is active */

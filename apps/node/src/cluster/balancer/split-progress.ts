@@ -1,5 +1,6 @@
 /** Detects stalled splits, and backs off after a cancelled one. */
 
+import type { Stall } from "@titan/platform/status-sentences";
 import { splittingShard } from "../../model/map/splits.js";
 import type { ClusterFacts } from "./facts.js";
 import { describeSplit } from "./split-plan.js";
@@ -11,7 +12,7 @@ const RETRY_MS = { first: 2_000, most: 300_000 };
 
 interface SplitAssessment {
   /** What each stalled split is waiting for, by shard. */
-  readonly stalled: ReadonlyMap<number, string>;
+  readonly stalled: ReadonlyMap<number, Stall>;
   readonly splitBackoff: string | undefined;
 }
 
@@ -37,14 +38,15 @@ export class SplitProgress {
   /** Must be called after each poll. */
   assess(facts: Omit<ClusterFacts, "settling">, nowMs: number): SplitAssessment {
     const before = this.#since;
-    const stalled = new Map<number, string>();
+    const stalled = new Map<number, Stall>();
     this.#since = new Map();
     for (const { shard, split } of facts.map.shards) {
       if (split === undefined && facts.shards.get(shard)?.isSealed !== true) continue;
       const known = before.get(shard);
       const atMs = known !== undefined && known.epoch === split?.epoch ? known.atMs : nowMs;
       this.#since.set(shard, { epoch: split?.epoch, atMs });
-      if (nowMs - atMs >= STALLED_MS) stalled.set(shard, describeSplit(facts, shard));
+      if (nowMs - atMs < STALLED_MS) continue;
+      stalled.set(shard, { kind: "split", shard, meaning: describeSplit(facts, shard) });
     }
     this.#noteOutcome(facts, nowMs);
     const backoff = this.#backoff;

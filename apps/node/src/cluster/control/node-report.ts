@@ -1,7 +1,7 @@
 /** The JSON report that nodes exchange for clock synchronization, status and balancing. */
 
 import { reasonOf } from "@titan/platform";
-import { formatTrouble, type Trouble } from "@titan/platform/status-sentences";
+import { type Trouble, type TroubleValue, toTrouble } from "@titan/platform/status-sentences";
 import type { HostStatus, RaftHost } from "@titan/raft";
 import { z } from "zod";
 import { encodeJson } from "../../model/json.js";
@@ -35,8 +35,33 @@ const roomSchema = z.object({
   /** The live bytes of the node's store for quorum keyspaces. Releases up to 0.5.0 omit this. */
   quorumBytes: z.number().optional(),
 });
+/** Kinds are not checked, because a later release may add some. */
+const troubleSchema = z.object({
+  kind: z.string().optional(),
+  shard: count.optional(),
+  reason: z.string().optional(),
+  peer: z.string().optional(),
+  meaning: z.string(),
+});
+const planSchema = z.object({
+  kind: z.string(),
+  reason: z.string().optional(),
+  failure: z.string().optional(),
+  meaning: z.string(),
+});
+const blockedWorkSchema = z.object({
+  kinds: z.array(z.string()).readonly(),
+  cause: z.string(),
+  remedy: z.string(),
+  remedyKind: z.string().optional(),
+});
+const activitySchema = z.object({
+  plan: planSchema.optional(),
+  stalls: z.array(z.object({ kind: z.string(), shard: count, meaning: z.string() })).readonly(),
+  blocked: z.array(blockedWorkSchema).readonly(),
+});
 /** One node's report about itself. Older releases do not send the optional fields. */
-export const reportSchema = z.object({
+export const sentReportSchema = z.object({
   version: z.string(),
   /** The node's wall clock when it answered. */
   wallMs: z.number(),
@@ -52,24 +77,16 @@ export const reportSchema = z.object({
   hasAskerLeft: z.boolean(),
   /** A readable description of its balancer's activity; "" unless it leads the meta group. */
   balancer: z.string(),
+  /** The same as values. Nodes of 0.8.0 omit this. */
+  activity: activitySchema.optional(),
   /** The replicas that its audits found to differ from the majority. */
   divergent: z.array(z.object({ shard: count, node: count })).readonly(),
   /** The dropped keyspaces that still have keys in a shard that the node leads. */
   fullKeyspaces: z.array(count).readonly(),
-  /** Readable descriptions of its problems. */
+  /** The sentences of `typedTroubles`, which are all that nodes of 0.8.0 send and read. */
   troubles: z.array(z.string()).readonly().default([]),
-  /**
-   * The entries of `troubles` that concern one replica, each with its shard. Releases up to 0.4.0
-   * omit this.
-   */
-  shardTroubles: z
-    .array(z.object({ shard: z.number(), text: z.string() }))
-    .readonly()
-    .optional(),
-  /**
-   * Describes the divergent replicas that the node has kept on disk. This is not in `troubles`,
-   * because any entry there fails `titan doctor` in earlier releases.
-   */
+  typedTroubles: z.array(troubleSchema).readonly().optional(),
+  /** Describes the divergent replicas that the node has kept on disk. They do not impair it. */
   keptReplicas: z.string().optional(),
   /** Its memory limit and its machine's memory. Releases up to 0.5.0 omit this. */
   memory: z.object({ maxBytes: count, machineBytes: count }).optional(),
@@ -104,13 +121,20 @@ export const reportSchema = z.object({
   shards: z.array(shardStatusSchema).readonly(),
 });
 
+export const reportSchema = sentReportSchema.transform(({ troubles, typedTroubles, ...report }) => {
+  const sentences: typeof typedTroubles = troubles.map((meaning) => ({ meaning }));
+  return { ...report, troubles: typedTroubles ?? sentences };
+});
+
 export type NodeReport = Readonly<z.output<typeof reportSchema>>;
 
 export const reportRequestSchema = z.object({ kind: z.enum(["clock", "all"]) });
 
 export function encodeReport(report: NodeReport): Uint8Array {
   const shards = report.shards.map((shard) => ({ ...shard, lag: [...shard.lag] }));
-  return encodeJson({ ...report, silent: [...report.silent], shards });
+  const troubles = report.troubles.map(({ meaning }) => meaning);
+  const typedTroubles = report.troubles;
+  return encodeJson({ ...report, silent: [...report.silent], shards, troubles, typedTroubles });
 }
 
 /** @param keyMemory undefined with a disk index */
@@ -138,8 +162,8 @@ export function troublesOf(
   keyMemory: Pick<KeyMemory, "isFull">,
   isMapForked = false,
   disk?: Pick<RaftHost, "blockedMs" | "isLogSlow">,
-): readonly string[] {
-  const troubles: Trouble[] = isMapForked ? [{ kind: "forked-map" }] : [];
+): readonly Trouble[] {
+  const troubles: TroubleValue[] = isMapForked ? [{ kind: "forked-map" }] : [];
   if (host?.isShortOfSpace === true) troubles.push({ kind: "full-disk" });
   else if (host?.isShortOfDescriptors === true) troubles.push({ kind: "no-descriptors" });
   const isShort = host?.isShortOfSpace === true || host?.isShortOfDescriptors === true;
@@ -150,19 +174,21 @@ export function troublesOf(
   const isSlow = isBlocked ? disk?.isLogSlow : host?.isFit === false;
   if (isSlow && !isShort && !isMapForked) troubles.push({ kind: "slow-disk" });
   if (keyMemory.isFull) troubles.push({ kind: "full-key-memory" });
-  return [...troubles.map(formatTrouble), ...shardTroublesOf(replicas).map(({ text }) => text)];
+  return [...troubles, ...replicaTroublesOf(replicas)].map(toTrouble);
 }
 
-export function shardTroublesOf(
+function replicaTroublesOf(
   replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
-): NonNullable<NodeReport["shardTroubles"]> {
-  const troubles: Extract<Trouble, { shard: number }>[] = [];
+): readonly TroubleValue[] {
+  const troubles: TroubleValue[] = [];
   for (const { shard, damage, isForked } of replicas.replicas()) {
     if (isForked) troubles.push({ kind: "forked-replica", shard });
-    else if (damage !== undefined)
-      troubles.push({ kind: "damaged", shard, reason: damage.message });
+    else if (damage !== undefined) {
+      const kind = damage.code === "STORE_FAILED" ? "stopped-replica" : "damaged-replica";
+      troubles.push({ kind, shard, reason: damage.message });
+    }
   }
   for (const [shard, failure] of replicas.unopened())
-    troubles.push({ kind: "unopened", shard, reason: reasonOf(failure) });
-  return troubles.map((trouble) => ({ shard: trouble.shard, text: formatTrouble(trouble) }));
+    troubles.push({ kind: "unopened-replica", shard, reason: reasonOf(failure) });
+  return troubles;
 }

@@ -6,6 +6,7 @@
  * quickly there, the affected node notifies all others every second.
  */
 
+import { toTrouble } from "@titan/platform/status-sentences";
 import { KvError } from "../../model/kv/kv-error.js";
 import { holdersOf, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
@@ -42,7 +43,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
     NodeReport,
     | keyof typeof NOTHING
     | ("quorum" | "transactions" | "room" | "keptReplicas" | "memory" | "isOutgrown")
-    | "avoidsLeading"
+    | ("avoidsLeading" | "activity")
   >;
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
@@ -306,10 +307,7 @@ export class NodeReports {
     const missingKeys = this.#others().flatMap((peer) => {
       const keyId = this.#keyIds.get(peer);
       if (keyId === undefined || keys?.ids.includes(keyId) === true) return [];
-      return [
-        `it lacks the encryption key of node ${nodeOf(map.current, peer)?.id ?? peer}, and ` +
-          "cannot receive replicas from it: add that key to its --encryption-key-file",
-      ];
+      return toTrouble({ kind: "missing-key", peer: nodeOf(map.current, peer)?.id ?? `${peer}` });
     });
     return { ...found, troubles: [...found.troubles, ...missingKeys] };
   }

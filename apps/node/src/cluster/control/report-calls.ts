@@ -2,9 +2,19 @@
 
 import { z } from "zod";
 import { EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
-import { encodeReport, type NodeReport, reportRequestSchema, reportSchema } from "./node-report.js";
+import {
+  encodeReport,
+  type NodeReport,
+  reportRequestSchema,
+  reportSchema,
+  sentReportSchema,
+} from "./node-report.js";
 
-const pressureSchema = reportSchema.pick({ isMemoryFull: true, isDiskLow: true, writeRate: true });
+const pressureSchema = sentReportSchema.pick({
+  isMemoryFull: true,
+  isDiskLow: true,
+  writeRate: true,
+});
 export type Pressure = z.output<typeof pressureSchema>;
 /** In a large cluster, a request also reports the caller's memory and disk pressure. */
 const requestSchema = z.object({ ...reportRequestSchema.shape, asker: pressureSchema.optional() });

@@ -1,25 +1,43 @@
 import type { HostStatus } from "@titan/raft";
 import { expect, test } from "vitest";
+import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
-import { troublesOf } from "./node-report.js";
+import { encodeReport, reportSchema, troublesOf } from "./node-report.js";
 
-test("a replica's problem messages begin with its shard, so that titan doctor recognizes them", () => {
+test("the trouble of a replica has its kind, its shard and its reason", () => {
+  const damaged = (shard: number, code: KvErrorCode) =>
+    ({ shard, damage: new KvError({ code, message: "why" }) }) as OpenShardReplica;
   const replicas = {
-    replicas: () => [{ shard: 1, damage: new Error("a bad checksum") } as OpenShardReplica],
+    replicas: () => [damaged(0, "CORRUPT"), damaged(1, "STORE_FAILED")],
     unopened: () => new Map([[2, new Error("EIO")]]),
   };
-  const troubles = troublesOf(undefined, replicas, { isFull: true });
-  expect(troubles.map((one) => /^shard (\d+) /.exec(one)?.[1])).toEqual([undefined, "1", "2"]);
+  expect(troublesOf(undefined, replicas, { isFull: true })).toMatchObject([
+    { kind: "full-key-memory" },
+    { kind: "damaged-replica", shard: 0, reason: "why" },
+    { kind: "stopped-replica", shard: 1, reason: "why" },
+    { kind: "unopened-replica", shard: 2, reason: "EIO" },
+  ]);
+});
+
+test("a report has its troubles as sentences too, and one with only sentences is read", () => {
+  const meaning = "shard 0 is of a later kind";
+  const troubles = [{ kind: "later", shard: 0, meaning }];
+  const base = { version: "", wallMs: 0, epoch: 0, hasAskerLeft: false, balancer: "" };
+  const empty = reportSchema.parse({ ...base, divergent: [], fullKeyspaces: [], shards: [] });
+  const sent = JSON.parse(Buffer.from(encodeReport({ ...empty, troubles })).toString());
+  expect(sent.troubles).toEqual([meaning]);
+  expect(reportSchema.parse(sent).troubles).toEqual(troubles);
+  expect(reportSchema.parse({ ...sent, typedTroubles: undefined }).troubles).toEqual([{ meaning }]);
 });
 
 test("a node that cannot write reports a slow disk only if its log is slow", () => {
   const replicas = { replicas: () => [], unopened: () => new Map() };
   const unfit = { isFit: false } as HostStatus;
-  const beginnings = (blockedMs: number, isLogSlow: boolean) =>
+  const kinds = (blockedMs: number, isLogSlow: boolean) =>
     troublesOf(unfit, replicas, { isFull: false }, false, { blockedMs, isLogSlow }).map(
-      (trouble) => trouble.split(",")[0],
+      ({ kind }) => kind,
     );
-  expect(beginnings(5_000, false)).toEqual(["it cannot write"]);
-  expect(beginnings(5_000, true)).toEqual(["it cannot write", "its disk is slow"]);
-  expect(beginnings(0, true)).toEqual(["its disk is slow"]);
+  expect(kinds(5_000, false)).toEqual(["cannot-write"]);
+  expect(kinds(5_000, true)).toEqual(["cannot-write", "slow-disk"]);
+  expect(kinds(0, true)).toEqual(["slow-disk"]);
 });

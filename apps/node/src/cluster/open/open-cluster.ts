@@ -4,7 +4,7 @@ import type { RaftHost } from "@titan/raft";
 import { started } from "../../model/kv/kv-error.js";
 import { META_GROUP } from "../../model/map/cluster-map.js";
 import { type Cluster, runningCluster } from "../admin/cluster.js";
-import { describeBalancer } from "../balancer/cluster-balancer.js";
+import { activityOf, describeBalancer } from "../balancer/activity.js";
 import { serveReplicaChanges } from "../balancer/replica-change.js";
 import { campaignEarly } from "../control/first-leader.js";
 import { CHANGE_MAP, MetaGroup, MetaMachine } from "../control/meta-group.js";
@@ -35,6 +35,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
     freeBytes: () => freeBytes,
     workerFindings: () => ({
       balancer: work === undefined ? "" : describeBalancer(work.balancer.status()),
+      activity: work && activityOf(work.balancer.status()),
       divergent: work?.auditor.divergent ?? [],
     }),
     onSealed: () => work?.splits.nudge(),

@@ -12,7 +12,7 @@ import type { Cluster } from "../admin/cluster.js";
 import { KeyMemory } from "../control/key-memory.js";
 import { LeaderReporter } from "../control/leader-report.js";
 import type { MetaGroup } from "../control/meta-group.js";
-import { type NodeReport, roomOf, shardTroublesOf, troublesOf } from "../control/node-report.js";
+import { type NodeReport, roomOf, troublesOf } from "../control/node-report.js";
 import { NodeReports } from "../control/node-reports.js";
 import { OutgrownDisk } from "../control/outgrown-disk.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
@@ -38,7 +38,7 @@ interface StorageDeps {
   readonly meta: () => MetaGroup;
   /** The free disk space, as last measured by the Raft host. */
   readonly freeBytes: () => number | undefined;
-  readonly workerFindings: () => Pick<NodeReport, "balancer" | "divergent">;
+  readonly workerFindings: () => Pick<NodeReport, "balancer" | "activity" | "divergent">;
   readonly onSealed: () => void;
 }
 
@@ -116,12 +116,11 @@ function findingsOf(
   replicas: ReplicaReconciler,
   keyMemory: KeyMemory,
 ) {
-  const { balancer, divergent } = deps.workerFindings();
+  const { balancer, activity, divergent } = deps.workerFindings();
   const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
-  const shardTroubles = shardTroublesOf(replicas);
   return {
     balancer,
-    shardTroubles: shardTroubles.length > 0 ? shardTroubles : undefined,
+    activity,
     troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked, deps.host()),
     keptReplicas: kept.join(", ") || undefined,
     isFit: condition.takesLeaders,

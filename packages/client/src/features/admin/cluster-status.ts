@@ -1,4 +1,5 @@
 /** What `status()` returns, and how it is made from the contract's message. */
+import type { BalancerActivity, Trouble } from "@titan/platform/status-sentences";
 import {
   type CallActivity as CallMessage,
   type GetStatusResponse,
@@ -6,7 +7,9 @@ import {
   NodeState,
   type ShardStatus as ShardMessage,
   type ClusterStatus as StatusMessage,
+  type Trouble as TroubleMessage,
 } from "@titan/proto";
+import { parseActivity, parseTrouble } from "./sentence-parser.js";
 
 /** The state of a node and of its cluster. Sizes are in bytes. */
 export interface NodeStatus {
@@ -134,9 +137,9 @@ export interface ClusterStatus {
   readonly replicationFactor: number;
   /** The leader of the meta group, which keeps the cluster map; `undefined` if none is known. */
   readonly metaLeader: string | undefined;
-  readonly balancer: {
+  readonly balancer: BalancerActivity & {
     readonly paused: boolean;
-    /** What the balancer does or waits for, as prose. Empty if its node did not answer. */
+    /** The plan, the stalls and the blocked work, as prose. Empty if its node did not answer. */
     readonly activity: string;
   };
   /** `"load"` or `"even"`; see `--leader-placement`. Older servers omit it, and place evenly. */
@@ -235,8 +238,8 @@ export interface ClusterNodeStatus {
   readonly replicas: number;
   /** The node's release. Empty if it did not answer. */
   readonly version: string;
-  /** What impairs the node, as prose, such as a full disk or a damaged replica. */
-  readonly troubles?: readonly string[];
+  /** What impairs the node, such as a full disk or a damaged replica. */
+  readonly troubles: readonly Trouble[];
   /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
   readonly keptReplicas?: string | undefined;
   /** The node's memory limit. Absent if it did not answer or runs an earlier release. */
@@ -389,7 +392,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     epoch: message.epoch,
     replicationFactor: message.replicationFactor,
     metaLeader: optionalNameOf(message.metaLeader),
-    balancer: { paused: message.balancerPaused, activity: message.balancer },
+    balancer: balancerOf(message),
     ...(message.leaderPlacement !== undefined && { leaderPlacement: message.leaderPlacement }),
     ...(message.autoSplit !== undefined && { autoSplit: message.autoSplit }),
     ...(message.growth && { growth: { ...message.growth } }),
@@ -405,6 +408,17 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
   };
 }
 
+// The kinds of the contract are strings, and those of a later release are passed on as they are.
+function balancerOf(message: StatusMessage): ClusterStatus["balancer"] {
+  const { balancerPaused: paused, balancer: activity } = message;
+  const values = message.balancerActivity as BalancerActivity | undefined;
+  return { paused, activity, ...(values ?? parseActivity(activity)) };
+}
+
+function troubleOf(message: TroubleMessage): Trouble {
+  return message.kind === undefined ? parseTrouble(message.meaning) : (message as Trouble);
+}
+
 function nodeOf({ node, troubles, health, cpuPercent, ...seen }: NodeMessage): ClusterNodeStatus {
   return {
     nodeId: node?.nodeId ?? "",
@@ -416,7 +430,7 @@ function nodeOf({ node, troubles, health, cpuPercent, ...seen }: NodeMessage): C
     ...seen,
     ...((health === "alive" || health === "suspect" || health === "dead") && { health }),
     ...(cpuPercent !== undefined && { cpuPercent }),
-    troubles: troubles.map(({ meaning }) => meaning),
+    troubles: troubles.map(troubleOf),
   };
 }
 

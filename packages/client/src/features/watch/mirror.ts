@@ -281,7 +281,8 @@ function notSynced({ context }: Caller, scope: CallScope): ClientError {
   if (scope.end?.kind === "aborted") return new Attempts(context, scope, READ).ended("pausing");
   if (scope.end?.kind === "closed") return notApplied("CLIENT_CLOSED", "the mirror is closed");
   const message = `the mirror did not catch up within ${scope.timeoutMs} ms`;
-  return notApplied("CLIENT_TIMEOUT", message + context.pool.problemSuffix());
+  const { suffix, metadata } = context.pool.problem();
+  return notApplied("CLIENT_TIMEOUT", message + suffix, { metadata });
 }
 
 /** An older program may have written thousands of invalid entries; one warning is enough. */

@@ -273,7 +273,61 @@ export interface ClusterStatus {
     | StandbyStatus
     | undefined;
   /** Set if it was a standby and has been promoted. */
-  promotion?: Promotion | undefined;
+  promotion?:
+    | Promotion
+    | undefined;
+  /** `balancer` as values. Absent if the node in charge did not answer, or reports only the sentence. */
+  balancerActivity?: BalancerActivity | undefined;
+}
+
+/** What the balancer does and waits for. All kinds are stable names, and later releases may add some. */
+export interface BalancerActivity {
+  /** Absent while it only waits for stalled work. */
+  plan?:
+    | BalancerPlan
+    | undefined;
+  /** The moves and splits that make no progress. */
+  stalls: Stall[];
+  /** The work that waits for a silent or full node. */
+  blocked: BlockedWork[];
+}
+
+/** What the balancer does next. */
+export interface BalancerPlan {
+  /** "in-place", "checking", "step", "wait" or "cannot-split". */
+  kind: string;
+  /** What a "wait" or a "cannot-split" waits for, as prose. */
+  reason?:
+    | string
+    | undefined;
+  /** Why the last step failed, as prose. */
+  failure?:
+    | string
+    | undefined;
+  /** The whole plan, as prose. */
+  meaning: string;
+}
+
+/** A move or a split that makes no progress. */
+export interface Stall {
+  /** "move" or "split". */
+  kind: string;
+  /** The shard's number. */
+  shard: number;
+  /** The shard and what it waits for, as prose. */
+  meaning: string;
+}
+
+/** Work that waits for a silent or full node. */
+export interface BlockedWork {
+  /** The work that waits, such as "rebuild" or "drain". See docs/reference/status.md. */
+  kinds: string[];
+  /** What waits, and for what, as prose. */
+  cause: string;
+  /** What an operator can do, as prose. */
+  remedy: string;
+  /** "restart" or "repair", if the first remedy is to restart a node or to repair its disk. */
+  remedyKind?: string | undefined;
 }
 
 /** A cluster that follows the continuous backup of another one, and refuses writes. */
@@ -512,8 +566,22 @@ export interface QuorumStatus {
 
 /** A problem that impairs a node. */
 export interface Trouble {
-  /** A human-readable description. */
+  /** The whole trouble, as prose. */
   meaning: string;
+  /** A stable name, such as "full-disk"; see docs/reference/status.md. Absent if the node reports only the sentence. */
+  kind?:
+    | string
+    | undefined;
+  /** The shard, if one replica is concerned. */
+  shard?:
+    | number
+    | undefined;
+  /** The error of a damaged, stopped or unopened replica, as prose. */
+  reason?:
+    | string
+    | undefined;
+  /** The id of the other node that is concerned. */
+  peer?: string | undefined;
 }
 
 /** A shard, as its leader sees it, or else the most advanced replica. */

@@ -1759,6 +1759,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.backups != null) { $w.open(146); writeBackupStatus($w, $m.backups); $w.close(); }
   if ($m.standby != null) { $w.open(242); writeStandbyStatus($w, $m.standby); $w.close(); }
   if ($m.promotion != null) { $w.open(250); writePromotion($w, $m.promotion); $w.close(); }
+  if ($m.balancerActivity != null) { $w.open(258); writeBalancerActivity($w, $m.balancerActivity); $w.close(); }
 }
 
 function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
@@ -1779,6 +1780,7 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let backups: cluster.ClusterStatus["backups"] = undefined;
   let standby: cluster.ClusterStatus["standby"] = undefined;
   let promotion: cluster.ClusterStatus["promotion"] = undefined;
+  let balancerActivity: cluster.ClusterStatus["balancerActivity"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1833,12 +1835,15 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 250:
         promotion = readPromotion($r, $r.nestedEnd());
         break;
+      case 258:
+        balancerActivity = readBalancerActivity($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion, balancerActivity };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -1860,6 +1865,7 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     backups: $m.backups == null ? undefined : completeBackupStatus($m.backups),
     standby: $m.standby == null ? undefined : completeStandbyStatus($m.standby),
     promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
+    balancerActivity: $m.balancerActivity == null ? undefined : completeBalancerActivity($m.balancerActivity),
   };
 }
 
@@ -1868,6 +1874,207 @@ export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, 
   completeClusterStatus,
   writeClusterStatus,
   readClusterStatus,
+);
+
+function writeBalancerActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.BalancerActivity>): void {
+  if ($m.plan != null) { $w.open(10); writeBalancerPlan($w, $m.plan); $w.close(); }
+  if ($m.stalls != null) {
+    checkCount($m.stalls, "stalls");
+    for (const $element of $m.stalls) { $w.open(18); writeStall($w, $element); $w.close(); }
+  }
+  if ($m.blocked != null) {
+    checkCount($m.blocked, "blocked");
+    for (const $element of $m.blocked) { $w.open(26); writeBlockedWork($w, $element); $w.close(); }
+  }
+}
+
+function readBalancerActivity($r: WireReader, $end: number): cluster.BalancerActivity {
+  let plan: cluster.BalancerActivity["plan"] = undefined;
+  let stalls: cluster.BalancerActivity["stalls"] = [];
+  let blocked: cluster.BalancerActivity["blocked"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        plan = readBalancerPlan($r, $r.nestedEnd());
+        break;
+      case 18:
+        append(stalls, readStall($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(blocked, readBlockedWork($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { plan, stalls, blocked };
+}
+
+function completeBalancerActivity($m: cluster.DeepPartial<cluster.BalancerActivity>): cluster.BalancerActivity {
+  return {
+    plan: $m.plan == null ? undefined : completeBalancerPlan($m.plan),
+    stalls: $m.stalls?.map(completeStall) ?? [],
+    blocked: $m.blocked?.map(completeBlockedWork) ?? [],
+  };
+}
+
+export type BalancerActivity = cluster.BalancerActivity;
+export const BalancerActivity = /* @__PURE__ */ messageType<cluster.BalancerActivity, cluster.DeepPartial<cluster.BalancerActivity>>(
+  completeBalancerActivity,
+  writeBalancerActivity,
+  readBalancerActivity,
+);
+
+function writeBalancerPlan($w: WireWriter, $m: cluster.DeepPartial<cluster.BalancerPlan>): void {
+  if ($m.kind != null && !($m.kind === "")) $w.string(10, $m.kind);
+  if ($m.reason != null) { $w.string(18, $m.reason); }
+  if ($m.failure != null) { $w.string(26, $m.failure); }
+  if ($m.meaning != null && !($m.meaning === "")) $w.string(34, $m.meaning);
+}
+
+function readBalancerPlan($r: WireReader, $end: number): cluster.BalancerPlan {
+  let kind: cluster.BalancerPlan["kind"] = "";
+  let reason: cluster.BalancerPlan["reason"] = undefined;
+  let failure: cluster.BalancerPlan["failure"] = undefined;
+  let meaning: cluster.BalancerPlan["meaning"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        kind = $r.stringVerify();
+        break;
+      case 18:
+        reason = $r.stringVerify();
+        break;
+      case 26:
+        failure = $r.stringVerify();
+        break;
+      case 34:
+        meaning = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { kind, reason, failure, meaning };
+}
+
+function completeBalancerPlan($m: cluster.DeepPartial<cluster.BalancerPlan>): cluster.BalancerPlan {
+  return {
+    kind: $m.kind ?? "",
+    reason: $m.reason ?? undefined,
+    failure: $m.failure ?? undefined,
+    meaning: $m.meaning ?? "",
+  };
+}
+
+export type BalancerPlan = cluster.BalancerPlan;
+export const BalancerPlan = /* @__PURE__ */ messageType<cluster.BalancerPlan, cluster.DeepPartial<cluster.BalancerPlan>>(
+  completeBalancerPlan,
+  writeBalancerPlan,
+  readBalancerPlan,
+);
+
+function writeStall($w: WireWriter, $m: cluster.DeepPartial<cluster.Stall>): void {
+  if ($m.kind != null && !($m.kind === "")) $w.string(10, $m.kind);
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(16, $m.shard);
+  if ($m.meaning != null && !($m.meaning === "")) $w.string(26, $m.meaning);
+}
+
+function readStall($r: WireReader, $end: number): cluster.Stall {
+  let kind: cluster.Stall["kind"] = "";
+  let shard: cluster.Stall["shard"] = 0;
+  let meaning: cluster.Stall["meaning"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        kind = $r.stringVerify();
+        break;
+      case 16:
+        shard = $r.uint32();
+        break;
+      case 26:
+        meaning = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { kind, shard, meaning };
+}
+
+function completeStall($m: cluster.DeepPartial<cluster.Stall>): cluster.Stall {
+  return {
+    kind: $m.kind ?? "",
+    shard: $m.shard ?? 0,
+    meaning: $m.meaning ?? "",
+  };
+}
+
+export type Stall = cluster.Stall;
+export const Stall = /* @__PURE__ */ messageType<cluster.Stall, cluster.DeepPartial<cluster.Stall>>(
+  completeStall,
+  writeStall,
+  readStall,
+);
+
+function writeBlockedWork($w: WireWriter, $m: cluster.DeepPartial<cluster.BlockedWork>): void {
+  if ($m.kinds != null) {
+    checkCount($m.kinds, "kinds");
+    for (const $element of $m.kinds) { $w.string(10, $element); }
+  }
+  if ($m.cause != null && !($m.cause === "")) $w.string(18, $m.cause);
+  if ($m.remedy != null && !($m.remedy === "")) $w.string(26, $m.remedy);
+  if ($m.remedyKind != null) { $w.string(34, $m.remedyKind); }
+}
+
+function readBlockedWork($r: WireReader, $end: number): cluster.BlockedWork {
+  let kinds: cluster.BlockedWork["kinds"] = [];
+  let cause: cluster.BlockedWork["cause"] = "";
+  let remedy: cluster.BlockedWork["remedy"] = "";
+  let remedyKind: cluster.BlockedWork["remedyKind"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(kinds, $r.stringVerify());
+        break;
+      case 18:
+        cause = $r.stringVerify();
+        break;
+      case 26:
+        remedy = $r.stringVerify();
+        break;
+      case 34:
+        remedyKind = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { kinds, cause, remedy, remedyKind };
+}
+
+function completeBlockedWork($m: cluster.DeepPartial<cluster.BlockedWork>): cluster.BlockedWork {
+  return {
+    kinds: $m.kinds?.slice() ?? [],
+    cause: $m.cause ?? "",
+    remedy: $m.remedy ?? "",
+    remedyKind: $m.remedyKind ?? undefined,
+  };
+}
+
+export type BlockedWork = cluster.BlockedWork;
+export const BlockedWork = /* @__PURE__ */ messageType<cluster.BlockedWork, cluster.DeepPartial<cluster.BlockedWork>>(
+  completeBlockedWork,
+  writeBlockedWork,
+  readBlockedWork,
 );
 
 function writeStandbyStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StandbyStatus>): void {
@@ -2586,27 +2793,51 @@ export const QuorumStatus = /* @__PURE__ */ messageType<cluster.QuorumStatus, cl
 
 function writeTrouble($w: WireWriter, $m: cluster.DeepPartial<cluster.Trouble>): void {
   if ($m.meaning != null && !($m.meaning === "")) $w.string(10, $m.meaning);
+  if ($m.kind != null) { $w.string(18, $m.kind); }
+  if ($m.shard != null) { $w.uint32(24, $m.shard); }
+  if ($m.reason != null) { $w.string(34, $m.reason); }
+  if ($m.peer != null) { $w.string(42, $m.peer); }
 }
 
 function readTrouble($r: WireReader, $end: number): cluster.Trouble {
   let meaning: cluster.Trouble["meaning"] = "";
+  let kind: cluster.Trouble["kind"] = undefined;
+  let shard: cluster.Trouble["shard"] = undefined;
+  let reason: cluster.Trouble["reason"] = undefined;
+  let peer: cluster.Trouble["peer"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         meaning = $r.stringVerify();
         break;
+      case 18:
+        kind = $r.stringVerify();
+        break;
+      case 24:
+        shard = $r.uint32();
+        break;
+      case 34:
+        reason = $r.stringVerify();
+        break;
+      case 42:
+        peer = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { meaning };
+  return { meaning, kind, shard, reason, peer };
 }
 
 function completeTrouble($m: cluster.DeepPartial<cluster.Trouble>): cluster.Trouble {
   return {
     meaning: $m.meaning ?? "",
+    kind: $m.kind ?? undefined,
+    shard: $m.shard ?? undefined,
+    reason: $m.reason ?? undefined,
+    peer: $m.peer ?? undefined,
   };
 }
 
