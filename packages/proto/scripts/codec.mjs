@@ -69,7 +69,7 @@ function messageCode(file, message) {
     "    }",
     "  }",
     "  $r.expectEnd($end);",
-    `  return ${decodedObject(name, members)};`,
+    `  return { ${members.map((member) => member.name).join(", ")} };`,
     "}",
     "",
     `function complete${name}(${unused}$m: ${partial}): ${type} {`,
@@ -85,18 +85,6 @@ function messageCode(file, message) {
     `  read${name},`,
     ");",
   ];
-}
-
-/**
- * Generates the object literal of a decoded message. Released programs compare a decoded
- * `PutRequest` strictly, so its newer field `lateAnswerMs` is omitted if absent.
- */
-function decodedObject(messageName, members) {
-  const names = members.map((member) => member.name);
-  const literalOf = (some) => `{ ${some.join(", ")} }`;
-  if (messageName !== "PutRequest") return literalOf(names);
-  const released = names.filter((name) => name !== "lateAnswerMs");
-  return `lateAnswerMs === undefined ? ${literalOf(released)} : ${literalOf(names)}`;
 }
 
 function serviceCode(file, service) {

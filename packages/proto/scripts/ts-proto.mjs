@@ -38,10 +38,7 @@ export function generateTypes() {
  * @returns {Map<string, string>} text by path below test/gen
  */
 export function generateReference() {
-  const files = run([...OPTIONS, "outputServices=none"]);
-  // Our codec omits this field if it is absent; see `decodedObject` in scripts/codec.mjs.
-  const omit = (text) => text.replace("    lateAnswerMs: undefined,\n", "");
-  return new Map([...files].map(([path, text]) => [path, omit(text)]));
+  return run([...OPTIONS, "outputServices=none"]);
 }
 
 function run(options) {

@@ -11,7 +11,7 @@ export type { ProtoErrorCode } from "./proto-error.js";
 
 export type { MessageType } from "./message-type.js";
 
-export { describeFile, describeSymbol, fileDescriptorSet, SERVICE_NAMES } from "./reflection.js";
+export { describeFile, describeSymbol, fileDescriptorSet } from "./reflection.js";
 export {
   ServerReflectionDefinition,
   ServerReflectionRequest,

@@ -2,17 +2,6 @@
 import { DESCRIPTORS_BASE64, FILES, SYMBOLS } from "./gen/descriptors.js";
 
 /**
- * Full names of the services that every release serves, gRPC's health service among them. An
- * allow-list also needs the `fullName` of the other `SERVICES`.
- */
-export const SERVICE_NAMES = Object.freeze([
-  "titan.v1.KvService",
-  "titan.v1.PipelineService",
-  "titan.v1.ClusterService",
-  "grpc.health.v1.Health",
-] as const);
-
-/**
  * Describes titan.v1, grpc.health.v1, grpc.reflection.v1 and google.rpc's error details.
  * @returns a google.protobuf.FileDescriptorSet in wire format, as a copy that the caller owns
  */

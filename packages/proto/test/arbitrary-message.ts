@@ -55,13 +55,7 @@ export function arbitraryMessage(type: DescMessage): fc.Arbitrary<Record<string,
       properties[member.localName] = fc.oneof(fc.constant(undefined), ...cases);
     }
   }
-  return fc.record(properties, { noNullPrototype: true }).map(withoutAbsentLateAnswer);
-}
-
-/** A decoded `PutRequest` has no property for this field if it is absent. */
-function withoutAbsentLateAnswer(fields: Record<string, unknown>): Record<string, unknown> {
-  const { lateAnswerMs, ...others } = fields;
-  return lateAnswerMs === undefined ? others : fields;
+  return fc.record(properties, { noNullPrototype: true });
 }
 
 function arbitraryField(field: DescField): fc.Arbitrary<unknown> {

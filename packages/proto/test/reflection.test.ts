@@ -4,26 +4,17 @@ import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from "@bufbuild/pr
 import { HealthDefinition } from "nice-grpc-server-health";
 import { expect, test } from "vitest";
 import {
-  ClusterServiceDefinition,
   describeFile,
   describeSymbol,
   ERROR_REASONS,
   fileDescriptorSet,
-  KvServiceDefinition,
-  PipelineServiceDefinition,
-  SERVICE_NAMES,
+  SERVICES,
 } from "../src/index.js";
 
 const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, fileDescriptorSet()));
-const definitions = [
-  KvServiceDefinition,
-  PipelineServiceDefinition,
-  ClusterServiceDefinition,
-  HealthDefinition,
-];
+const definitions = [...Object.values(SERVICES), HealthDefinition];
 
 test("gRPC reflection describes every service, with the methods that are served", () => {
-  expect(definitions.map(({ fullName }) => fullName)).toEqual([...SERVICE_NAMES]);
   for (const { fullName, methods } of definitions) {
     const described = registry.getService(fullName)?.methods.map(({ name, methodKind }) => ({
       name,

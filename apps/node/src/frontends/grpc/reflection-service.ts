@@ -2,7 +2,7 @@
 import {
   describeFile,
   describeSymbol,
-  SERVICE_NAMES,
+  HealthDefinition,
   SERVICES,
   ServerReflectionDefinition,
   type ServerReflectionRequest,
@@ -13,9 +13,9 @@ import { Status } from "nice-grpc";
 import type { ExtraSchema } from "../../calls/rpc/extra-services.js";
 
 /** The services that a node reports the health of. */
-export const SERVED_NAMES: readonly string[] = [
-  ...new Set([...SERVICE_NAMES, ...Object.values(SERVICES).map(({ fullName }) => fullName)]),
-];
+export const SERVED_NAMES: readonly string[] = [...Object.values(SERVICES), HealthDefinition].map(
+  ({ fullName }) => fullName,
+);
 
 type Question = ServerReflectionRequest["messageRequest"];
 type Answer = NonNullable<ServerReflectionResponse["messageResponse"]>;

@@ -148,7 +148,7 @@ export interface GetStatusResponse {
   activity?:
     | NodeActivity
     | undefined;
-  /** Present on request, once the node belongs to a cluster. Releases up to 0.4.0 omit it. */
+  /** Present on request, once the node belongs to a cluster. */
   contention?: ContentionStatus | undefined;
 }
 
@@ -158,7 +158,7 @@ export interface ContentionStatus {
   spots: HotSpot[];
   /** The counts by key, likewise. Empty unless the request has `hot_keys`. */
   keys: HotSpot[];
-  /** The nodes whose counts are missing, because they did not answer or run an older release. */
+  /** The nodes whose counts are missing, because they did not answer. */
   missingNodes: string[];
 }
 
@@ -196,7 +196,7 @@ export interface NodeActivity {
   cacheBytes: number;
   /** Resident memory of the process in bytes. 0: unknown. */
   residentBytes: number;
-  /** Unset by older servers. */
+  /** How it keeps within its memory limit. */
   memory?: MemoryStatus | undefined;
 }
 
@@ -252,11 +252,11 @@ export interface ClusterStatus {
   balancer: string;
   /** Replicas that were found to differ from the majority of their shard, and not replaced since. */
   divergent: DivergentReplica[];
-  /** How leaders are placed: "load" or "even". Unset by older servers, which place them evenly. */
+  /** How leaders are placed: "load" or "even". */
   leaderPlacement?:
     | string
     | undefined;
-  /** Whether shards are split automatically. Unset by older servers, which cannot split. */
+  /** Whether shards are split automatically. */
   autoSplit?:
     | boolean
     | undefined;
@@ -387,11 +387,11 @@ export interface ContinuousBackupStatus {
   silent?:
     | boolean
     | undefined;
-  /** Set while its latest cut cannot be restored without a new base backup. From feature level 8. */
+  /** Set while its latest cut cannot be restored without a new base backup. */
   needsBase?:
     | boolean
     | undefined;
-  /** Why its follower saves nothing, in at most 400 characters. From feature level 9, like the fields below. */
+  /** Why its follower saves nothing, in at most 400 characters. */
   problem?:
     | string
     | undefined;
@@ -449,7 +449,7 @@ export interface NodeStatus {
   version: string;
   /** Its problems, such as a full disk or a damaged replica. */
   troubles: Trouble[];
-  /** "alive", "suspect" or "dead", by the responding node's failure detector. Older releases omit it. */
+  /** "alive", "suspect" or "dead", by the responding node's failure detector. */
   health?:
     | string
     | undefined;
@@ -469,7 +469,7 @@ export interface NodeStatus {
   quorum?:
     | QuorumStatus
     | undefined;
-  /** Absent if it did not answer, or its release has no cross-shard transactions. */
+  /** Absent if it did not answer. */
   transactions?:
     | TransactionStatus
     | undefined;
@@ -481,7 +481,7 @@ export interface NodeStatus {
   dnsProblem?:
     | string
     | undefined;
-  /** Its memory limit in bytes. Absent if it did not answer, or runs release 0.5.0 or earlier. */
+  /** Its memory limit in bytes. Absent if it did not answer. */
   maxMemoryBytes?:
     | number
     | undefined;
@@ -712,26 +712,23 @@ export interface GetClusterMapResponse {
   shards: ClusterShard[];
   /** The keyspaces, in order of name. */
   keyspaces: Keyspace[];
-  /** Set in the response to a `probe`, except by older servers. */
+  /** Set in the response to a `probe`. */
   health?:
     | ClusterHealth
     | undefined;
-  /** Set in the response to a `probe` by a node that serves PipelineCall.first_page. */
+  /** True in the response to a `probe`. A client need not check it before it sends PipelineCall.first_page. */
   pipelinesScans?:
     | boolean
     | undefined;
-  /**
-   * Set in the response to a `probe` if a client may combine independent puts into batches. It is false
-   * while the node or a keyspace has a rate limit, which counts a batch as one call.
-   */
+  /** Unused. */
   combinesPuts?:
     | boolean
     | undefined;
-  /** Set in the response to a `probe` by a node that serves PipelineCall.small_take. */
+  /** As `pipelines_scans`, for PipelineCall.small_take. */
   pipelinesTakes?:
     | boolean
     | undefined;
-  /** Set if it was asked for, except by older servers. */
+  /** Set if it was asked for. */
   site?: ClusterSite | undefined;
 }
 
@@ -809,7 +806,7 @@ export interface HelloResponse {
   self:
     | ClusterNode
     | undefined;
-  /** Highest feature level that its release knows. Unset below level 7. */
+  /** Highest feature level that its release knows. */
   featureLevel?: number | undefined;
 }
 

@@ -4980,7 +4980,7 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
     }
   }
   $r.expectEnd($end);
-  return lateAnswerMs === undefined ? { key, value, keyspace, ttlMs, writeId, quorum } : { key, value, keyspace, ttlMs, writeId, quorum, lateAnswerMs };
+  return { key, value, keyspace, ttlMs, writeId, quorum, lateAnswerMs };
 }
 
 function completePutRequest($m: kv.DeepPartial<kv.PutRequest>): kv.PutRequest {

@@ -31,10 +31,7 @@ export const ErrorReason = {
   FIELD_INVALID: 5,
   /** KEYSPACE_UNKNOWN - NOT_FOUND. Metadata: keyspace. */
   KEYSPACE_UNKNOWN: 6,
-  /**
-   * CROSS_SHARD - FAILED_PRECONDITION. Keys of one atomic request are on several shards, and the cluster is below
-   * feature level 6. A {hash tag} in keys keeps them together.
-   */
+  /** CROSS_SHARD - FAILED_PRECONDITION. Never sent: an atomic request may have keys on several shards. */
   CROSS_SHARD: 7,
   /** NOT_A_COUNTER - FAILED_PRECONDITION. The stored value is not a counter, or would leave its range. */
   NOT_A_COUNTER: 8,

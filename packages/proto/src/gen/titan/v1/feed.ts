@@ -151,7 +151,7 @@ export interface ListQuorumChangesRequest {
 
 /** A page of changed keys. */
 export interface ListQuorumChangesResponse {
-  /** One for each node. Empty below feature level 8, and before the first quorum keyspace. */
+  /** One for each node. Empty before the first quorum keyspace. */
   journals: QuorumJournal[];
   /** Opaque. Each stands for a keyspace and a key. */
   keys: Uint8Array[];

@@ -124,7 +124,7 @@ export interface ReadOptions {
 }
 
 /**
- * Names a write within a session, so that a retry is recognised. From feature level 8, a shard that has
+ * Names a write within a session, so that a retry is recognised. A shard that has
  * seen the id with another request refuses it with FIELD_INVALID and the metadata `field: write_id`.
  */
 export interface WriteId {
@@ -163,7 +163,7 @@ export interface QuorumOptions {
   requestId: Uint8Array;
   /** Get and Scan: return all siblings and a context, instead of `value`. Put and Delete: return a context. */
   siblings: boolean;
-  /** Put: the expiry that a Sibling reported, which takes precedence over ttl_ms. Older nodes ignore it. */
+  /** Put: the expiry that a Sibling reported, which takes precedence over ttl_ms. */
   expiresAtMs?: number | undefined;
 }
 
@@ -240,8 +240,7 @@ export interface PutRequest {
     | undefined;
   /**
    * If the put is in its shard's Raft log when the call's timeout ends, the node waits this much longer
-   * for its result, and at most 10 s. A unary gRPC call still ends at its deadline. Releases up to 0.5.0
-   * ignore it.
+   * for its result, and at most 10 s. A unary gRPC call still ends at its deadline.
    */
   lateAnswerMs?: number | undefined;
 }
@@ -281,7 +280,7 @@ export interface GetRequest {
   allowUnconfirmed?:
     | boolean
     | undefined;
-  /** In a Raft keyspace, a longer value is omitted from the response. Releases up to 0.4.0 ignore it. */
+  /** In a Raft keyspace, a longer value is omitted from the response. */
   maxValueBytes?: number | undefined;
 }
 
@@ -412,7 +411,7 @@ export interface WriteOperation {
     | undefined;
   /**
    * Instead of `operation`, in Commit only: a put after which a key that exists keeps its expiry, or
-   * its lack of one. ttl_ms is for a key that is created. Needs feature level 7.
+   * its lack of one. ttl_ms is for a key that is created.
    */
   putKeepingTtl?: PutOperation | undefined;
 }
@@ -492,7 +491,7 @@ export interface CompareAndSetResponse {
     | undefined;
   /** Shard that holds the key. */
   shard: number;
-  /** Confirms skip_default_ttl, when applied. Older nodes ignore that field. */
+  /** Confirms skip_default_ttl, when applied. */
   skippedDefaultTtl?: boolean | undefined;
 }
 
@@ -548,15 +547,14 @@ export interface Compare {
   /**
    * Compare the value as JSON with this JSON text, instead of a target. Numbers are ordered by value
    * and strings by their UTF-8 bytes; formatting and field order do not matter. A stored value of
-   * another type matches only NOT_EQUAL. Needs feature level 4. From level 8, numbers compare exactly;
-   * below it, a text with a number that is beyond 2^53 or too long for a double is refused.
+   * another type matches only NOT_EQUAL. Numbers compare exactly.
    */
   jsonValue?:
     | Uint8Array
     | undefined;
   /**
    * With json_value: a fraction counts as the nearest double, so 19.989999999999998 equals 19.99.
-   * Integers stay exact. Ignored below feature level 9.
+   * Integers stay exact.
    */
   roundFractions?: boolean | undefined;
 }
@@ -593,10 +591,7 @@ export interface TxnResult {
     | undefined;
 }
 
-/**
- * Runs `then` when every comparison holds, `otherwise` when one does not. Keys on several shards
- * need feature level 6.
- */
+/** Runs `then` when every comparison holds, `otherwise` when one does not. The keys may be on several shards. */
 export interface TxnRequest {
   /** Conditions; none means "holds". */
   compares: Compare[];
@@ -651,10 +646,7 @@ export interface ScanRequest {
   quorum?:
     | QuorumOptions
     | undefined;
-  /**
-   * Asks for `count` instead of entries. Such a page may cover more keys than `page_size`. Nodes older
-   * than 0.4.0 ignore this, so also set `keys_only`, and add the number of entries to each count.
-   */
+  /** Asks for `count` instead of entries. Such a page may cover more keys than `page_size`. */
   countOnly?: boolean | undefined;
 }
 
@@ -937,14 +929,11 @@ export interface ScanAndFetch {
   fetchPrefix?:
     | Uint8Array
     | undefined;
-  /** Leaves the rows' values empty. It excludes `fetch_prefix`. Servers up to 0.4.0 ignore it. */
+  /** Leaves the rows' values empty. It excludes `fetch_prefix`. */
   keysOnly?:
     | boolean
     | undefined;
-  /**
-   * If one page cannot hold all of the range, the response has `ranges_differ` instead of a page.
-   * Servers up to 0.4.0 ignore it.
-   */
+  /** If one page cannot hold all of the range, the response has `ranges_differ` instead of a page. */
   wholeRange?: boolean | undefined;
 }
 
@@ -976,8 +965,8 @@ export interface GetManyResponse {
    */
   rangesDiffer: boolean;
   /**
-   * The result of `scan`. Absent with `ranges_differ`, and from a node that is older than 0.4.0 or
-   * lacks a replica that is needed. The caller then reads a snapshot instead.
+   * The result of `scan`. Absent with `ranges_differ`, and from a node that lacks
+   * a replica that is needed. The caller then reads a snapshot instead.
    */
   page?: FetchedPage | undefined;
 }

@@ -27,10 +27,7 @@ export interface CreateQuorumKeyspaceResponse {
 }
 
 export interface QuorumServiceImplementation<CallContextExt = {}> {
-  /**
-   * Creates a quorum keyspace. It is a separate method because an older server would ignore the
-   * settings in ClusterService.CreateKeyspace, and create a Raft keyspace.
-   */
+  /** Creates a quorum keyspace. ClusterService.CreateKeyspace creates only Raft keyspaces. */
   createQuorumKeyspace(
     request: CreateQuorumKeyspaceRequest,
     context: CallContext & CallContextExt,
@@ -38,10 +35,7 @@ export interface QuorumServiceImplementation<CallContextExt = {}> {
 }
 
 export interface QuorumServiceClient<CallOptionsExt = {}> {
-  /**
-   * Creates a quorum keyspace. It is a separate method because an older server would ignore the
-   * settings in ClusterService.CreateKeyspace, and create a Raft keyspace.
-   */
+  /** Creates a quorum keyspace. ClusterService.CreateKeyspace creates only Raft keyspaces. */
   createQuorumKeyspace(
     request: DeepPartial<CreateQuorumKeyspaceRequest>,
     options?: CallOptions & CallOptionsExt,

@@ -59,7 +59,7 @@ export interface KeyspaceQuota {
 }
 
 export interface QuotaServiceImplementation<CallContextExt = {}> {
-  /** Changes a keyspace's quota. Fails with CLUSTER_STATE while a node of an older release is a member. */
+  /** Changes a keyspace's quota. */
   setQuota(request: SetQuotaRequest, context: CallContext & CallContextExt): Promise<DeepPartial<SetQuotaResponse>>;
   /** Lists the keyspaces that have a quota, as the node knows them. It needs no majority. */
   listQuotas(
@@ -69,7 +69,7 @@ export interface QuotaServiceImplementation<CallContextExt = {}> {
 }
 
 export interface QuotaServiceClient<CallOptionsExt = {}> {
-  /** Changes a keyspace's quota. Fails with CLUSTER_STATE while a node of an older release is a member. */
+  /** Changes a keyspace's quota. */
   setQuota(request: DeepPartial<SetQuotaRequest>, options?: CallOptions & CallOptionsExt): Promise<SetQuotaResponse>;
   /** Lists the keyspaces that have a quota, as the node knows them. It needs no majority. */
   listQuotas(

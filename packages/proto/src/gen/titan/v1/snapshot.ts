@@ -25,7 +25,7 @@ export interface OpenSnapshotRequest {
   /**
    * A promise to read only keys of `keyspace` that have this prefix. If it contains a hash tag, the
    * snapshot may cover only that tag's shard. Other reads then fail, or miss recent transactions.
-   * Backups and nodes before 0.5.0 ignore it.
+   * Backups ignore it.
    */
   onlyPrefix?: Uint8Array | undefined;
 }
@@ -108,10 +108,7 @@ export interface ScanSnapshotRequest {
   keysOnly: boolean;
   /** The `cursor` of the previous page. */
   cursor: Uint8Array;
-  /**
-   * Asks for the number of keys instead of a page. The node still answers with a page if it, or a
-   * peer that it needs, runs a release before 0.5.0.
-   */
+  /** Asks for the number of keys instead of a page. */
   count?:
     | SnapshotCountRequest
     | undefined;
@@ -152,8 +149,7 @@ export interface SnapshotServiceImplementation<CallContextExt = {}> {
   /**
    * Takes a snapshot that has every write that was answered before the call began.
    *
-   * Fails with QUOTA_EXCEEDED and the metadata `snapshot: limit` if too many are open, and with
-   * NOT_IMPLEMENTED below feature level 7.
+   * Fails with QUOTA_EXCEEDED and the metadata `snapshot: limit` if too many are open.
    */
   openSnapshot(
     request: OpenSnapshotRequest,
@@ -185,8 +181,7 @@ export interface SnapshotServiceClient<CallOptionsExt = {}> {
   /**
    * Takes a snapshot that has every write that was answered before the call began.
    *
-   * Fails with QUOTA_EXCEEDED and the metadata `snapshot: limit` if too many are open, and with
-   * NOT_IMPLEMENTED below feature level 7.
+   * Fails with QUOTA_EXCEEDED and the metadata `snapshot: limit` if too many are open.
    */
   openSnapshot(
     request: DeepPartial<OpenSnapshotRequest>,

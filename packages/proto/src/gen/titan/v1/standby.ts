@@ -69,7 +69,7 @@ export interface GetStandbyResponse {
   wallMs: number;
   /** The nodes that answered, with their limits. */
   nodes: NodeCapacity[];
-  /** The standby's keyspaces, with the ids that they have in the primary. Unset by older releases. */
+  /** The standby's keyspaces, with the ids that they have in the primary. */
   sources?: CurrentKeyspaces | undefined;
 }
 
