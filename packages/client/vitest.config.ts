@@ -4,7 +4,5 @@ export default preset({
   isolated: [
     // This test counts the timers of its process.
     "test/closed-channels.test.ts",
-    // This test expects a warning that a process gives only once.
-    "test/lenient-observe.long.test.ts",
   ],
 });

@@ -17,10 +17,10 @@ function start() {
   return { server, client: server.client({ timeoutMs: 120_000 }) };
 }
 
-test.each(["server", "older cluster", "schema"])(
+test.each(["server", "schema"])(
   `numeric conditions agree with JavaScript: %s (TITAN_SEED=${seed})`,
   async (mode) => {
-    const { server, client } = start();
+    const { client } = start();
     const db = client.view({ values: mode === "schema" ? coerced : "json" });
     const number = fc.oneof(
       fc.integer({ min: 9, max: 10 }),
@@ -37,7 +37,6 @@ test.each(["server", "older cluster", "schema"])(
       fc.boolean(),
       async (n, all, isQuoted) => {
         await client.put(key, mode === "schema" && isQuoted ? `"${n}"` : n.toExponential());
-        if (mode === "older cluster") server.failNext({ reason: "CLUSTER_STATE", method: "txn" });
         const { succeeded } = await db.txn({
           if: all.map((one) => ({ key, ...one })),
           then: [{ type: "put", key, value: 1 }],
@@ -55,6 +54,15 @@ test.each(["server", "older cluster", "schema"])(
     await fc.assert(property, { seed });
   },
 );
+
+test("a JSON condition that the cluster refuses is not evaluated another way", async () => {
+  const { server, client } = start();
+  server.failNext({ reason: "CLUSTER_STATE", method: "txn" });
+  const txn = client
+    .view({ values: "json" })
+    .txn({ if: [{ key, value: 1, is: "less" }], then: [] });
+  await expect(txn).rejects.toMatchObject({ reason: "CLUSTER_STATE" });
+});
 
 test(`JSON equality ignores formatting and field order only (TITAN_SEED=${seed})`, () => {
   const equals = (a: string, b: string): boolean =>

@@ -68,3 +68,23 @@ test("an AbortSignal from a test environment's own class cancels calls and watch
   await titan.close();
   await server.close();
 });
+
+test("a flag that is not a boolean is refused, and so is a wrong timeout of observe()", async () => {
+  await using server = createTestServer();
+  const titan = server.client();
+  const first = async (open: () => AsyncIterable<unknown>) => open()[Symbol.asyncIterator]().next();
+  for (const open of [
+    () => titan.entries(other({ reverse: "false" })),
+    () => titan.scan(other({ keysOnly: 1 })),
+    () => titan.watch(other({ keysOnly: "false" })),
+  ]) {
+    const refusal = {
+      name: "TypeError",
+      message: expect.stringContaining("must be true or false"),
+    };
+    await expect(first(open)).rejects.toMatchObject(refusal);
+  }
+  const observe = (timeoutMs: unknown) => () => titan.election("e").observe(other({ timeoutMs }));
+  await expect(first(observe("5"))).rejects.toThrow(TypeError);
+  await expect(first(observe(0))).rejects.toThrow(RangeError);
+});

@@ -11,7 +11,12 @@ const [UP, DOWN] = ["{b}", "{a}"];
 /** Of two shards, the second is down until `world.isDown` is cleared. */
 function start() {
   const server = createTestServer({ clock: "stopped" });
-  const world = { isDown: true, isOld: false, opened: [] as string[], withId: [] as boolean[] };
+  const world = {
+    isDown: true,
+    ignoresExtend: false,
+    opened: [] as string[],
+    withId: [] as boolean[],
+  };
   const shards = clusterMap({ leaders: [1, 1] }).shards.map(({ start, shard }) => ({
     start,
     open: shard === 0,
@@ -26,7 +31,7 @@ function start() {
       signal.throwIfAborted();
       const answer = await call(method, request, signal, leftMs);
       if ("writeId" in request) world.withId.push(request.writeId !== undefined);
-      if (method !== "openSession" || world.isOld) return answer;
+      if (method !== "openSession" || world.ignoresExtend) return answer;
       return { ...answer, ...(extend ? { sessionId: extend.sessionId } : { partial: { shards } }) };
     };
     return connection;
@@ -67,10 +72,10 @@ test.each(WRITES)("a %s waits for a session only on the shards that it uses", as
   expect(world.opened).toEqual(["shard 1"]);
 });
 
-test("if an older node opens a new session instead of extending one, the client uses the new one", async () => {
+test("if a node opens a new session instead of extending one, the client uses the new one", async () => {
   const { client, world } = start();
   await client.put(UP, "v");
-  Object.assign(world, { isDown: false, isOld: true });
+  Object.assign(world, { isDown: false, ignoresExtend: true });
   for (const key of [DOWN, DOWN, UP]) await client.put(key, "v");
   expect(world.opened).toEqual(["new", "shard 1"]);
 });

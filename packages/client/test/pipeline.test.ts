@@ -6,7 +6,7 @@ import {
 } from "@titan/proto";
 import { describe, expect, test, vi } from "vitest";
 import { RpcFailure, systemClock } from "../src/model/ports.js";
-import { Pipeline, UseUnaryCall } from "../src/transport/pipeline.js";
+import { Pipeline } from "../src/transport/pipeline.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, FAST, failureOf, hang, startNode } from "./fakes/harness.js";
 import { NodeLikeClock, settle } from "./fakes/timers.js";
@@ -212,15 +212,6 @@ describe("the pipeline stream", () => {
     }
   });
 
-  test("falls back to unary calls if the server has no pipelines", async () => {
-    const { ask, say } = rig();
-    const call = ask("a");
-    await settle();
-    const status = { status: 12, message: "no such method" };
-    await say(new RpcFailure({ ...status, info: undefined, retryAfterMs: undefined }));
-    await expect(call).rejects.toBeInstanceOf(UseUnaryCall);
-  });
-
   test("is closed after an idle period", async () => {
     const { pipeline, clock, state, ask, answer, say } = rig();
     void ask("a");
@@ -291,13 +282,26 @@ describe("a client", () => {
     expect(await client.get("large")).toBe(large);
   });
 
-  test("falls back to unary calls if the server does not support pipelining", async () => {
+  test("tells to upgrade a node that does not know a call, and applies nothing", async () => {
     const node = await FakeNode.start(0, false);
     afterTest(() => node.kill());
     const client = clientOf([node.endpoint]);
-    await Promise.all(["a", "b"].map((key) => client.put(key, key)));
+    const refusal = {
+      code: "CLIENT_UNIMPLEMENTED",
+      outcome: "not-applied",
+      message: expect.stringMatching(/; upgrade the node$/),
+    };
+    await expect(client.put("a", "a")).rejects.toMatchObject(refusal);
+    await expect(client.alter.stopSplits()).rejects.toMatchObject(refusal);
+    expect(node.count("put")).toBe(0);
+  });
+
+  test("repeats a call outside the pipeline if its answer is too large", async () => {
+    const node = await startNode();
+    const client = clientOf([node.endpoint]);
+    await client.put("a", "a");
+    node.answersTooLarge = true;
     expect(await client.get("a")).toBe("a");
-    expect(node.count("put")).toBe(2);
   });
 
   test("switches from a stopping server to another, and no write has an unknown outcome", async () => {

@@ -148,14 +148,10 @@ test("a lease is refused in a quorum keyspace that was missing at first", async 
   await expect(lease.put("k", "v")).rejects.toMatchObject({ reason: "NEEDS_CONSENSUS" });
 });
 
-test("on an older server, quorum keyspaces and quorum write options fail instead of falling back", async () => {
-  const { server, client, sent } = await start();
-  server.failNext({ reason: "NOT_IMPLEMENTED" });
-  await expect(client.admin.createKeyspace("q", { quorum: true })).rejects.toThrow(
-    "upgrade every node",
-  );
+test("quorum write options in a Raft keyspace fail before they are sent", async () => {
+  const { client, sent } = await start();
   await expect(client.put("k", "v", { w: 3 })).rejects.toThrow("is a Raft keyspace");
-  expect(sent).toEqual(["createQuorumKeyspace n1"]);
+  expect(sent).toEqual([]);
 });
 
 test("no update is lost when concurrent updaters outnumber the sibling limit", async () => {

@@ -151,14 +151,9 @@ test("a read-only transaction releases its snapshot, also when its callback thro
   expect(sent).toEqual(["openSnapshot", "readSnapshot", "releaseSnapshot"]);
 });
 
-test("without snapshots, a read-only transaction is validated and still cannot write", async () => {
+test("a read-only transaction fails if the node has no snapshots", async () => {
   const { client, sent } = rig({ openSnapshot: failure(12) });
-  await expect(client.snapshot()).rejects.toMatchObject({
-    code: "CLIENT_UNIMPLEMENTED",
-    message: expect.stringContaining("needs feature level 7"),
-  });
-  expect(await client.transaction((tx) => tx.get("k"), { readOnly: true })).toBe("v");
-  const write = client.transaction((tx) => tx.delete("k"), { readOnly: true });
-  await expect(write).rejects.toMatchObject({ reason: "TRANSACTION_MISUSED" });
-  expect(sent.filter((method) => method !== "openSnapshot")).toEqual(["get", "commit"]);
+  const reading = client.transaction((tx) => tx.get("k"), { readOnly: true });
+  await expect(reading).rejects.toMatchObject({ code: "CLIENT_UNIMPLEMENTED" });
+  expect(sent).toEqual(["openSnapshot"]);
 });

@@ -70,9 +70,7 @@ test("interceptors see each request, and only a commit with writes needs a sessi
   await expect(client.transaction(append)).rejects.toMatchObject({ outcome: "not-applied" });
 });
 
-test("a transaction's error names an unreachable or outdated cluster as the cause", async () => {
-  server.failNext({ method: "commit", reason: "NOT_IMPLEMENTED" });
-  await expect(server.client().transaction(append)).rejects.toThrow("needs feature level 6");
+test("a transaction's error names an unreachable cluster as the cause", async () => {
   server.stop();
   const error = await ended(server.client().transaction(append));
   expect(error).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied" });

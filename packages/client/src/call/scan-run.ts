@@ -205,7 +205,7 @@ export class ScanRun implements SlotHolder {
   async #fromPipeline(route: Route): Promise<ScanResponse | "failed" | "needs-stream"> {
     const { connection } = route;
     const scope = this.#scope;
-    if (!takesScopes(connection) || !connection.pipelinesScans) return "needs-stream";
+    if (!takesScopes(connection)) return "needs-stream";
     const pipelined = { wasSilent: false };
     this.#pipelined = pipelined;
     let page: ScanResponse | undefined;

@@ -321,7 +321,7 @@ class KeyQueue {
       return { applied, revision: 0, current: applied ? undefined : await this.#read(updates) };
     }
     const keepTtl = ttlMs === undefined && stored !== undefined;
-    // Nodes of a release without `keepTtl` go by the time that was left.
+    // A node that ignores `keepTtl` goes by the time that was left.
     const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
     const request: CompareAndSetRequest = {
       key,

@@ -1,6 +1,6 @@
 /**
- * Names the nodes that avoid leading. If they can write, they still take over from a leader that stops
- * (unless it runs 0.7.0 or earlier), so a restart need not wait.
+ * Names the nodes that avoid leading. If they can write, they still take over from a leader that stops,
+ * so a restart need not wait.
  */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { damageCause, diskCause, type Observation, warning } from "./finding.js";

@@ -26,7 +26,7 @@ test.each([
 test.each([
   ["limits that fit", { a: [limit(8), limit(8)], b: [limit(16)] }],
   ["a development cluster", { "127.0.0.1": [limit(16), limit(16)] }],
-  ["nodes of an earlier release", { a: [{}, {}], b: [{}] }],
+  ["nodes that report no memory", { a: [{}, {}], b: [{}] }],
   ["a minority of voters", { a: [voter, voter, {}], b: [voter, voter], c: [voter] }],
   ["the voters of a single machine", { a: [voter, voter, voter] }],
   ["the only voter of two nodes", { a: [voter], b: [{}] }],

@@ -285,19 +285,14 @@ export class FetchConnection implements Connection {
     const calls = [{ id: 1, timeoutMs: 0, call: undefined, firstPage, traceparent }];
     const sent = this.#token.authorization;
     let page: ScanResponse | undefined;
-    try {
-      for await (const { answers } of this.#stream("pipeline", { calls }, signal)) {
-        const answer = answers[0]?.answer;
-        page ??= answers[0]?.firstPage;
-        // An older node sees a call that it does not know as an empty one.
-        if (answer?.$case !== "failure" || answer.value.reason === "FIELD_INVALID") continue;
+    for await (const { answers } of this.#stream("pipeline", { calls }, signal)) {
+      const answer = answers[0]?.answer;
+      page ??= answers[0]?.firstPage;
+      if (answer?.$case === "failure")
         await this.#token.fail(innerFailure(answer.value), sent, signal);
-      }
-    } catch (error) {
-      if (!(error instanceof RpcFailure) || error.status !== STATUS.UNIMPLEMENTED) throw error;
     }
     if (page !== undefined) return page;
-    // The page is too large for a pipeline, or the server has none.
+    // The page is too large for a pipeline.
     for await (const streamed of this.#stream("scan", firstPage, signal)) return streamed;
     throw connectionLost("the server ended the scan without a page");
   }

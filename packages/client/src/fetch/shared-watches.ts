@@ -17,7 +17,7 @@ import {
 import { nothing } from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
-import { connectionLost, STATUS } from "../transport/failure-mapping.js";
+import { connectionLost } from "../transport/failure-mapping.js";
 import { ANSWER_TOO_LARGE } from "../transport/grpc-internals.js";
 import type { BearerToken } from "./bearer-token.js";
 import { innerFailure } from "./failures.js";
@@ -60,7 +60,7 @@ interface Stream {
 }
 
 export class SharedWatches {
-  /** False once the server or a proxy has shown that each watch needs a request of its own. */
+  /** False once a frame has been too large, after which each watch needs a request of its own. */
   isUsable = true;
   readonly #deps: SharedWatchesDeps;
   readonly #watches = new Set<Watch>();
@@ -174,9 +174,7 @@ export class SharedWatches {
       if (signal.aborted) return;
       this.#stream = undefined;
       // Only the watch whose frame is too large should fail.
-      const needsOwn =
-        error instanceof RpcFailure &&
-        (error.status === STATUS.UNIMPLEMENTED || ANSWER_TOO_LARGE.test(error.message));
+      const needsOwn = error instanceof RpcFailure && ANSWER_TOO_LARGE.test(error.message);
       if (needsOwn) this.isUsable = false;
       const fail = async (): Promise<void> => {
         throw error;

@@ -300,8 +300,6 @@ interface ScopedConnection extends Connection {
     timeLeftMs: number,
     onEnd: (finishTry?: FinishTry) => void,
   ): ((reason: Error) => void) | undefined;
-  /** Whether the server and the client's options allow {@link ScopedConnection.scanPage}. */
-  readonly pipelinesScans: boolean;
   /** Reads the first page of a scan. @returns undefined if that needs a stream */
   scanPage(
     request: ScanRequest,

@@ -133,8 +133,8 @@ export interface StreamTracer {
     call: StreamCall,
     open: (traceparent: string | undefined) => AsyncGenerator<Item, End>,
   ): AsyncGenerator<Item, End>;
-  /** Makes the parent span of a transaction's calls. An older copy of this package lacks it. */
-  traceTransaction?<T>(keyspace: string | undefined, run: () => Promise<T>): Promise<T>;
+  /** Makes the parent span of a transaction's calls. */
+  traceTransaction<T>(keyspace: string | undefined, run: () => Promise<T>): Promise<T>;
 }
 
 /** Opens a scan or watch, within a span if one of the interceptors makes them. */

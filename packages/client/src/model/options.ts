@@ -8,7 +8,6 @@ import {
 } from "@titan/kv-common";
 import { bindContext, checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import { type Check, type Defaults, readTable } from "@titan/platform/option-table";
-import { warnOnce } from "@titan/platform/portable-checks";
 import {
   type CredentialOptions,
   type ResolvedCredentials,
@@ -203,8 +202,10 @@ export function within(min: number, max?: number): Check<number> {
   return (name, value) => checkInteger(value, name, min, max);
 }
 
-function checkFlag(name: string, value: boolean): void {
+/** @throws TypeError unless `value` is a boolean */
+export function checkFlag(name: string, value: boolean): boolean {
   if (typeof value !== "boolean") throw new TypeError(`${name} must be true or false`);
+  return value;
 }
 
 function resolveRetry(given: NonNullable<ClientOptions["retry"]>): ResolvedOptions["retry"] {
@@ -241,12 +242,6 @@ export function checkInteger(value: number, name: string, min: number, max = MAX
 /** Checks an optional number of at least 1. Messages carry 0 where there is none. */
 export function checkOptional(value: number | undefined, name: string, max?: number): number {
   return value === undefined ? 0 : checkInteger(value, name, 1, max);
-}
-
-/** Earlier releases took any value for these options, so a wrong one only warns, once. */
-export function toFlag(value: unknown, name: "reverse" | "keysOnly"): boolean {
-  if (typeof value !== "boolean") warnOnce(`${name} should be true or false`);
-  return Boolean(value);
 }
 
 function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Interceptor[] {

@@ -27,18 +27,13 @@ export function transactionError(
 }
 
 /**
- * Rewords an error that means that the keyspace or cluster does not support a feature.
+ * Rewords the refusal of a call in a quorum keyspace.
  * @param feature the call as the user wrote it
  */
-export function explainUnsupported(error: unknown, feature: string, level = 6): unknown {
-  if (!isClientError(error)) return error;
-  if (error.reason === "NEEDS_CONSENSUS") {
-    const keyspace = error.metadata["keyspace"] ?? "this";
-    const message = `${feature} needs consensus, and ${keyspace} is a quorum keyspace: use a Raft keyspace`;
-    return reworded(error, message);
-  }
-  if (error.code !== "CLIENT_UNIMPLEMENTED") return error;
-  const message = `${feature} needs feature level ${level}: upgrade all nodes (${error.message})`;
+export function explainUnsupported(error: unknown, feature: string): unknown {
+  if (!isClientError(error) || error.reason !== "NEEDS_CONSENSUS") return error;
+  const keyspace = error.metadata["keyspace"] ?? "this";
+  const message = `${feature} needs consensus, and ${keyspace} is a quorum keyspace: use a Raft keyspace`;
   return reworded(error, message);
 }
 
@@ -53,10 +48,6 @@ export function transactionFailure(error: unknown): unknown {
   ) {
     const message = `the transaction reads and writes too much; split it (${error.message})`;
     return reworded(error, message, "TRANSACTION_TOO_LARGE");
-  }
-  // An older node does not know `putKeepingTtl`, and so sees an empty operation.
-  if (isClientError(error) && error.metadata["field"]?.endsWith(".operation") === true) {
-    return reworded(error, "keepTtl and initialTtlMs need feature level 7: upgrade all nodes");
   }
   return explainUnsupported(error, "transaction()");
 }

@@ -67,8 +67,7 @@ export class MapPoll {
     this.#isRunning = this.#failures < MOST_FAILURES;
     if (!this.#isRunning) return;
     const wantedMs = Math.max(SHORTEST_MS * 2 ** this.#failures, IDLE_SHARE * this.#idleMs);
-    // An older server sends its whole map each time.
-    this.#schedule(this.#health.isReported ? Math.min(LONGEST_MS, wantedMs) : LONGEST_MS);
+    this.#schedule(Math.min(LONGEST_MS, wantedMs));
   }
 
   async #ask(): Promise<boolean> {

@@ -37,8 +37,6 @@ interface Probe {
 export class NodeHealth {
   /** Called when a node has stopped being fit, so that calls which wait for it can move. */
   onUnfit: (link: EndpointLink) => void = nothing;
-  /** Whether the servers report their health. Older ones do not, and cannot be probed cheaply. */
-  isReported = false;
   readonly #pool: EndpointPool;
   readonly #clock: Clock;
   readonly #send: (route: Route) => Promise<void>;
@@ -65,7 +63,6 @@ export class NodeHealth {
   /** Whether a call has to {@link check} this route, if it trusts an answer for `trustMs`. */
   isInDoubt({ link }: Route, trustMs: number): boolean {
     if (link === this.#replacement?.link) return true;
-    if (!this.isReported) return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs >= this.#recheckAtMs) this.#recheck(link, nowMs);
     if (link.health !== "fit") return this.#standIn !== undefined;
@@ -116,10 +113,7 @@ export class NodeHealth {
     const { link } = route;
     const sinceMs = this.#clock.monotonicMs();
     await this.#probe(route).ended;
-    if (Math.max(link.heardAtMs, link.checkedAtMs) < sinceMs) return false;
-    // Without health reports, no later probe would clear the mark that a late one has left.
-    if (!this.isReported) this.#mark(link, "fit");
-    return true;
+    return Math.max(link.heardAtMs, link.checkedAtMs) >= sinceMs;
   }
 
   get hasFailedNodes(): boolean {
@@ -143,7 +137,6 @@ export class NodeHealth {
 
   /** Applies the health report of the node at `address`, about itself and the other nodes. */
   report(address: string, health: ClusterHealth | undefined, tookMs: number): void {
-    this.isReported ||= health !== undefined;
     const own = this.#pool.find(address);
     if (own !== undefined) {
       own.reportMs = health && tookMs;

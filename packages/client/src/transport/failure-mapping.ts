@@ -174,6 +174,9 @@ function adviceOn(failure: RpcFailure): string {
   if (isBareExhaustion(failure) && ANSWER_TOO_LARGE.test(failure.message)) {
     return "; the response is too large: request less data, or raise maxMessageBytes";
   }
+  if (failure.status === STATUS.UNIMPLEMENTED && failure.info === undefined && failure.neverSent) {
+    return "; upgrade the node";
+  }
   if (!isCutByProxy(failure)) return "";
   return "; a proxy rejected the request as too large: raise its limit";
 }

@@ -42,19 +42,18 @@ import {
   type Connection,
   type Endpoint,
   HandshakeFailure,
-  RpcFailure,
   type Transport,
 } from "../model/ports.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
-import { connectionLost, STATUS } from "./failure-mapping.js";
+import { connectionLost } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import { adaptToLink, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
 import {
+  AnswerTooLarge,
   Pipeline,
   type PipelineDeps,
   type PipelinedCall,
   suitsPipeline,
-  UseUnaryCall,
 } from "./pipeline.js";
 import { Uploads } from "./uploads.js";
 import { WatchStream } from "./watch-stream.js";
@@ -222,14 +221,6 @@ function toGrpcTimeout(timeLeftMs: number): string {
   return `${Math.min(MAX_TIMEOUT_MS, wholeMs(timeLeftMs))}m`;
 }
 
-/**
- * Whether a node has refused a pipelined call that it does not know, without running it. Behind a load
- * balancer, an older node may answer than the one that was probed.
- */
-function isUnknownCall(error: unknown): boolean {
-  return error instanceof RpcFailure && error.status === STATUS.UNIMPLEMENTED && error.neverSent;
-}
-
 type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
 
 class GrpcConnection implements Connection {
@@ -243,10 +234,6 @@ class GrpcConnection implements Connection {
   #pipeline: Pipeline | undefined;
   /** The token with which the pipeline was opened. */
   #pipelineAuthorization: string | undefined;
-  /** Set once the server has shown that it has no pipeline service. */
-  #isUnaryOnly = false;
-  pipelinesScans = false;
-  #pipelinesTakes = false;
   #isServerStopping = false;
   /** The stream that takes new watches, and the token with which it was opened. */
   #watches:
@@ -276,9 +263,8 @@ class GrpcConnection implements Connection {
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
     if (!(end instanceof CallScope)) setDetacher(end, this.#hold.detachCalls);
-    if (method === "getClusterMap") return this.#askForMap(request, signalOf(end), timeLeftMs);
-    const isPipelined = method === "take" ? this.#pipelinesTakes : CALLS[method].isPipelined;
-    const isUnary = !this.#options.pipelining || this.#isUnaryOnly || !isPipelined;
+    const isPipelined = method === "take" || CALLS[method].isPipelined;
+    const isUnary = !this.#options.pipelining || !isPipelined;
     if (isUnary) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
     if (!suitsPipeline(call)) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
@@ -296,7 +282,7 @@ class GrpcConnection implements Connection {
     onEnd: (finishTry?: FinishTry) => void,
   ) {
     const call = { $case: "put", value } as const;
-    if (!this.#options.pipelining || this.#isUnaryOnly || !suitsPipeline(call)) return undefined;
+    if (!this.#options.pipelining || !suitsPipeline(call)) return undefined;
     const { authorization } = this.#credentials;
     return this.#currentPipeline(authorization).begin(
       call,
@@ -316,9 +302,7 @@ class GrpcConnection implements Connection {
   ): Promise<unknown> {
     if (isUnauthenticated(error))
       return this.#credentials.fail(error, authorization, signalOf(end));
-    if (error instanceof UseUnaryCall) this.#isUnaryOnly ||= error.why === "not-supported";
-    else if ($case === "take" && isUnknownCall(error)) this.#pipelinesTakes = false;
-    else throw error;
+    if (!(error instanceof AnswerTooLarge)) throw error;
     return this.#callUnary($case as keyof UnaryCalls, value, signalOf(end), timeLeftMs);
   }
 
@@ -328,30 +312,16 @@ class GrpcConnection implements Connection {
     timeLeftMs: number,
   ): Promise<ScanResponse | undefined> {
     const call = { $case: "scan", value: request } as const;
-    if (!suitsPipeline(call)) return Promise.resolve(undefined);
+    if (!this.#options.pipelining || !suitsPipeline(call)) return Promise.resolve(undefined);
     const { authorization } = this.#credentials;
     return this.#currentPipeline(authorization)
       .call(call, end, timeLeftMs)
       .catch((error: unknown) => {
         if (isUnauthenticated(error))
           return this.#credentials.fail(error, authorization, signalOf(end));
-        // Behind a load balancer, an older node may answer than the one that was probed.
-        const isUnknown = error instanceof RpcFailure && error.status === STATUS.UNIMPLEMENTED;
-        if (error instanceof UseUnaryCall) this.#isUnaryOnly ||= error.why === "not-supported";
-        else if (!isUnknown) throw error;
-        if (isUnknown || this.#isUnaryOnly) this.pipelinesScans = false;
+        if (!(error instanceof AnswerTooLarge)) throw error;
         return undefined;
       }) as Promise<ScanResponse | undefined>;
-  }
-
-  /** Requests the cluster map. The response also says which calls the node's pipelines accept. */
-  async #askForMap(request: unknown, signal: AbortSignal, timeLeftMs: number) {
-    const asked = request as UnaryCalls["getClusterMap"][0];
-    const map = await this.#callUnary("getClusterMap", asked, signal, timeLeftMs);
-    if (map.pipelinesScans === true)
-      this.pipelinesScans = this.#options.pipelining && !this.#isUnaryOnly;
-    if (map.pipelinesTakes === true) this.#pipelinesTakes = true;
-    return map;
   }
 
   #currentPipeline(authorization: string | undefined): Pipeline {
@@ -453,7 +423,7 @@ class GrpcConnection implements Connection {
   }
 
   #begun(): void {
-    // A fallback for an older server may begin after the channel has closed with its last call.
+    // The unary call for a large answer may begin after the channel has closed with its last call.
     if (this.#closed && this.#inFlight === 0)
       throw connectionLost("the connection is closed", true);
     this.#calls += 1;
@@ -478,7 +448,6 @@ class GrpcConnection implements Connection {
         clock: this.#options.clock,
         open: (requests, end) =>
           this.#frames(requests, (call) => this.#rpc.watchMany(requests, call), end, "watch"),
-        openAlone: (one, end) => this.#watchAlone(one, end),
         fail: (failure, end) => this.#credentials.fail(failure, authorization, end),
       });
       this.#watches = { stream, authorization };

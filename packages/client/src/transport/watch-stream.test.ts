@@ -34,9 +34,6 @@ function connect() {
       })();
       return responses;
     },
-    async *openAlone() {
-      yield WatchResponse.decode(frameOf(99));
-    },
     fail: (failure) => Promise.reject(failure),
   });
   const watch = (signal = new AbortController().signal, prefix = new Uint8Array()) => {
@@ -102,14 +99,11 @@ test("an abort cancels its watch, even before it is sent, and cancelling the las
   expect((await waits).map(({ status }) => status)).toEqual(Array(3).fill("rejected"));
 });
 
-test.each([
-  ["a server without the service", failureOf(STATUS.UNIMPLEMENTED), 99],
-  ["too large a frame", failureOf(8, "Received message larger than max (9 vs 8)"), undefined],
-])("after %s, watches continue in streams of their own", async (_why, failure, revision) => {
+test("after too large a frame, watches continue in streams of their own", async () => {
   const { server, stream, watch } = connect();
   const next = watch().next();
-  server.error(failure);
-  expect([(await next)?.revision, stream.isUnusable]).toEqual([revision, true]);
+  server.error(failureOf(8, "Received message larger than max (9 vs 8)"));
+  expect([await next, stream.isUnusable]).toEqual([undefined, true]);
 });
 
 test("a stream stays below the size at which a proxy would cut it off", async () => {

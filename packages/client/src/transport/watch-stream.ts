@@ -14,7 +14,7 @@ import {
 import { nothing } from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
-import { connectionLost, STATUS } from "./failure-mapping.js";
+import { connectionLost } from "./failure-mapping.js";
 import { ANSWER_TOO_LARGE } from "./grpc-internals.js";
 import { failureOf } from "./pipeline.js";
 import {
@@ -31,8 +31,6 @@ export interface WatchStreamDeps {
     requests: AsyncIterable<WatchManyRequest>,
     signal: AbortSignal,
   ): AsyncIterable<WatchManyResponse>;
-  /** Opens a stream for one watch, when the server has no WatchService. */
-  openAlone(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse>;
   /** Throws the failure of one watch, after renewing credentials that were refused. */
   fail(failure: RpcFailure, signal: AbortSignal): Promise<never>;
 }
@@ -77,7 +75,7 @@ export class WatchStream {
   /** The iteration ends without an error if the watch should be resumed. */
   watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse> {
     const id = (this.#lastId += 1);
-    const watch = new CarriedWatch(request, signal, new WatchCredit(this.#sharedCredit), {
+    const watch = new CarriedWatch(signal, new WatchCredit(this.#sharedCredit), {
       credit: (bytes) => this.#send(ELEMENT_BYTES)?.credits.push({ id, bytes }),
       cancel: () => this.#cancel(id),
     });
@@ -131,24 +129,19 @@ export class WatchStream {
 
   async #read(): Promise<void> {
     const deps = this.#deps;
-    let hasHeard = false;
     try {
       for await (const response of deps.open(this.#requests(), this.#end.signal)) {
-        hasHeard = true;
         this.#deliver(response);
         if (deps.clock.monotonicMs() - this.#sentAtMs >= QUIET_MS) this.#send(ELEMENT_BYTES);
       }
       throw connectionLost("the server ended the stream");
     } catch (error) {
       const failure = error instanceof RpcFailure ? error : undefined;
-      const isUnsupported = !hasHeard && failure?.status === STATUS.UNIMPLEMENTED;
       // Only the watch whose frame is too large should fail.
       const isTooLarge = ANSWER_TOO_LARGE.test(failure?.message ?? "");
-      this.isUnusable = isUnsupported || isTooLarge;
-      this.#close((watch) => {
-        if (isUnsupported) watch.moveTo(deps.openAlone(watch.request, watch.signal));
-        else watch.end(isTooLarge ? undefined : () => Promise.reject(toError(error)));
-      });
+      this.isUnusable = isTooLarge;
+      const fail = isTooLarge ? undefined : () => Promise.reject(toError(error));
+      this.#close((watch) => watch.end(fail));
     }
   }
 
@@ -188,11 +181,9 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
   #queue: Uint8Array[] = [];
   /** What follows the queued frames, once the stream carries no more of them. */
   #afterwards: (() => Promise<Result>) | undefined;
-  #alone: AsyncIterator<WatchResponse, undefined> | undefined;
   #reader: ((result: Result | Promise<Result>) => void) | undefined;
 
   constructor(
-    readonly request: WatchRequest,
     readonly signal: AbortSignal,
     credit: WatchCredit,
     control: WatchControl,
@@ -219,11 +210,10 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
     });
   }
 
-  async return(): Promise<Result> {
+  return(): Promise<Result> {
     this.#unlisten();
     this.#cancel();
-    await this.#alone?.return?.();
-    return DONE;
+    return Promise.resolve(DONE);
   }
 
   /**
@@ -243,12 +233,6 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
     this.#afterwards = afterwards;
     this.#reader?.(afterwards());
     this.#reader = undefined;
-  }
-
-  moveTo(frames: AsyncIterable<WatchResponse>): void {
-    const alone: AsyncIterator<WatchResponse, undefined> = frames[Symbol.asyncIterator]();
-    this.#alone = alone;
-    this.end(() => alone.next());
   }
 
   #cancel(afterwards?: () => Promise<Result>): void {

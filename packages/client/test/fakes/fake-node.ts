@@ -42,6 +42,8 @@ export class FakeNode {
   readonly frames: number[] = [];
   /** Aborting it makes the pipelines announce a shutdown and refuse later calls. */
   readonly stopping = new AbortController();
+  /** Makes the pipelines answer each call as if its answer were too large for them. */
+  answersTooLarge = false;
   misbehave: Misbehaviour = () => {};
   /** Runs after each call has taken effect, so that a test can lose the answer. */
   misbehaveAfter: Misbehaviour = () => {};

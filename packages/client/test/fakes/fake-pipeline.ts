@@ -15,6 +15,7 @@ export interface PipelineNode {
   readonly frames: number[];
   /** Aborting it makes the pipelines announce a shutdown and refuse later calls. */
   readonly stopping: AbortController;
+  readonly answersTooLarge: boolean;
 }
 
 /** Creates a pipeline handler that passes each call to `kv`. */
@@ -30,6 +31,13 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
     const wakeUp = (): void => wake();
     for (const signal of [context.signal, stopping]) signal.addEventListener("abort", wakeUp);
     const serve = async (call: PipelineRequest["calls"][number]): Promise<void> => {
+      // Scans go to their streams, where the node's hooks apply.
+      if (call.firstPage !== undefined || self().answersTooLarge) {
+        answers.push(
+          PipelineAnswer.fromPartial({ id: call.id, answer: { $case: "tooLarge", value: true } }),
+        );
+        return wake();
+      }
       const { $case, value } = call.call!;
       state.running += 1;
       try {

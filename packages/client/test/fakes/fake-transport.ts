@@ -38,7 +38,7 @@ export class FakeTransport implements Transport {
   readonly reach = new Map<string, Reachability>();
   /** Addresses in the order in which they were asked for the cluster's map. */
   readonly askedForMap: string[] = [];
-  /** Returns the cluster map. By default it fails as unimplemented, like an old server. */
+  /** Returns the cluster map. By default it fails as unimplemented, as behind a gateway that hides it. */
   map: (address: string) => GetClusterMapResponse = () => {
     throw failure(12);
   };

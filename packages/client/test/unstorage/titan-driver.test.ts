@@ -150,13 +150,12 @@ test("the driver supports everything except watches on a quorum keyspace", async
   expect(await storage.hasItem("a")).toBe(false);
 });
 
-test("clear uses a range deletion, and deletes key by key only if the cluster does not support that", async () => {
+test("clear uses a range deletion, and reports its failure", async () => {
   await using server = createTestServer();
   const driver = titanDriver({ client: server.client() });
   await driver.setItem("a", "1");
-  server.failNext({ method: "deleteRange", reason: "KEYSPACE_UNKNOWN" });
-  await expect(driver.clear()).rejects.toMatchObject({ outcome: "not-applied" });
   server.failNext({ method: "deleteRange", reason: "CLUSTER_STATE" });
+  await expect(driver.clear()).rejects.toMatchObject({ outcome: "not-applied" });
   await driver.clear();
   expect(await driver.getKeys()).toEqual([]);
 });

@@ -2,14 +2,12 @@
 
 import { checkOptions } from "@titan/platform";
 import type { Caller } from "../../call/caller.js";
-import { isClientError, withOutcome } from "../../model/errors.js";
 import { checkOptional } from "../../model/options.js";
 import { checkCount } from "../../model/quorum-options.js";
 import type { CallOptions } from "../../model/requests.js";
 
 /**
- * All calls may be repeated. They reject with `CLIENT_FAILED_PRECONDITION` if the change is unsafe
- * or a node runs an older release, and with `CLIENT_UNIMPLEMENTED` if the node that is asked does.
+ * All calls may be repeated. They reject with `CLIENT_FAILED_PRECONDITION` if the change is unsafe.
  */
 export interface AlterAdmin {
   /** Changes a keyspace for all clients. Stored values keep their time to live. */
@@ -60,9 +58,7 @@ const MAX_SHARDS = 1024;
 
 export function createAlterAdmin(caller: Caller): AlterAdmin {
   const setAutoSplit = async (enabled: boolean, stopGrowth: boolean, options?: CallOptions) => {
-    await caller
-      .call("setAutoSplit", { enabled, stopGrowth }, options)
-      .catch(explain("splitting shards"));
+    await caller.call("setAutoSplit", { enabled, stopGrowth }, options);
   };
   return {
     async keyspace(name, changes, options) {
@@ -82,23 +78,21 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
         w: toCount(w, "w"),
         force: options?.force === true,
       };
-      await caller.call("alterKeyspace", request, options).catch(explain("altering keyspaces"));
+      await caller.call("alterKeyspace", request, options);
     },
     async replicationFactor(factor, options) {
       if (factor === undefined) throw new TypeError("a replication factor is required");
       const replicationFactor = checkOptional(factor, "the replication factor", MAX_FACTOR);
-      await caller
-        .call(
-          "setReplicationFactor",
-          { replicationFactor, force: options?.force === true },
-          options,
-        )
-        .catch(explain("changing the replication factor"));
+      await caller.call(
+        "setReplicationFactor",
+        { replicationFactor, force: options?.force === true },
+        options,
+      );
     },
     async growShards(count, options) {
       if (count === undefined) throw new TypeError("a number of shards is required");
       const request = { count: checkOptional(count, "the number of shards", MAX_SHARDS) };
-      await caller.call("growShards", request, options).catch(explain("splitting shards"));
+      await caller.call("growShards", request, options);
     },
     async autoSplit(enabled, options) {
       if (typeof enabled !== "boolean")
@@ -109,9 +103,7 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
     async forgetBackups(target, options) {
       if (target !== undefined && (typeof target !== "string" || target === ""))
         throw new TypeError("alter.forgetBackups() takes the target of a continuous backup");
-      await caller
-        .call("forgetBackups", { target: target ?? "" }, options)
-        .catch(explain("a record of backups"));
+      await caller.call("forgetBackups", { target: target ?? "" }, options);
     },
   };
 }
@@ -119,12 +111,4 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
 function toCount(level: KeyspaceChanges["r"], name: "r" | "w"): number | undefined {
   if (level === undefined) return undefined;
   return level === "majority" ? 0 : checkCount(level, name);
-}
-
-function explain(feature: string): (error: unknown) => never {
-  return (error) => {
-    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
-    const message = `${error.endpoint} does not support ${feature}: upgrade every node`;
-    throw withOutcome(error, "not-applied", message);
-  };
 }

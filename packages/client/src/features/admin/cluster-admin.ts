@@ -4,7 +4,6 @@ import { checkOptions } from "@titan/platform";
 import type { Keyspace } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
-import { isClientError, withOutcome } from "../../model/errors.js";
 import { checkOptional } from "../../model/options.js";
 import { checkCount } from "../../model/quorum-options.js";
 import type { CallOptions } from "../../model/requests.js";
@@ -54,8 +53,8 @@ export interface CreateKeyspaceOptions extends CallOptions {
    */
   readonly defaultTtlMs?: number | undefined;
   /**
-   * Makes a quorum keyspace, which needs no leader but is not linearizable. An older server
-   * rejects this with `CLIENT_UNIMPLEMENTED`. @default a Raft keyspace
+   * Makes a quorum keyspace, which needs no leader but is not linearizable.
+   * @default a Raft keyspace
    */
   readonly quorum?: boolean | QuorumSettings | undefined;
 }
@@ -143,13 +142,7 @@ async function createQuorumKeyspace(
     throw new TypeError("sloppy and savedRules must be true or false");
   }
   const quorum = { r: checkCount(r, "r"), w: checkCount(w, "w"), sloppy, savedRules };
-  try {
-    await caller.call("createQuorumKeyspace", { keyspace: { ...keyspace, quorum } }, options);
-  } catch (error) {
-    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
-    const message = `${error.endpoint} does not support quorum keyspaces: upgrade every node`;
-    throw withOutcome(error, "not-applied", message);
-  }
+  await caller.call("createQuorumKeyspace", { keyspace: { ...keyspace, quorum } }, options);
 }
 
 /** An empty id would mean the node that happens to be asked. */

@@ -19,7 +19,7 @@ export interface NodeStatus {
   readonly version: string;
   readonly uptimeMs: number;
   readonly requestsInFlight: number;
-  /** How the node is protected. Releases without access control leave it out. */
+  /** How the node is protected. */
   readonly access?: {
     readonly mode: string;
     readonly exposed: boolean;
@@ -44,26 +44,26 @@ export interface NodeStatus {
         readonly deadBytes: number;
         readonly dataFiles: number;
         readonly diskFreeBytes: number;
-        /** An estimate of the memory that the keys take; 0 if the node does not report it. */
-        readonly keyMemoryBytes?: number;
-        /** The memory that the keys may take; 0 if the node does not report it. */
-        readonly maxKeyMemoryBytes?: number;
+        /** An estimate of the memory that the keys take. */
+        readonly keyMemoryBytes: number;
+        /** The memory that the keys may take. */
+        readonly maxKeyMemoryBytes: number;
         /** Present with `--index disk`. Keys then take no key memory. */
         readonly index?: DiskIndexStatus | undefined;
       }
     | undefined;
   /** The cluster as the node sees it; `undefined` until it belongs to one. */
   readonly cluster: ClusterStatus | undefined;
-  /** Where the cluster's calls contend, if `status()` was asked. Servers up to 0.4.0 omit it. */
+  /** Where the cluster's calls contend, if `status()` was asked. */
   readonly contention?: {
     /** The counts by shard and collection, highest first. */
     readonly spots: readonly HotSpot[];
     /** The counts by key, with `contention: "keys"`. Keys are cut off after 1,024 bytes. */
     readonly keys: readonly (HotSpot & { readonly key: Uint8Array })[];
-    /** The nodes that did not answer or run an older release. */
+    /** The nodes that did not answer. */
     readonly missingNodes: readonly string[];
   };
-  /** The node's load and memory use. Earlier releases leave it out. */
+  /** The node's load and memory use. */
   readonly activity?: {
     /** Scans and watches are not included. */
     readonly reads: CallActivity;
@@ -73,7 +73,7 @@ export interface NodeStatus {
     readonly cacheBytes: number;
     /** The resident memory of the process; 0 if it is unknown. */
     readonly residentBytes: number;
-    /** How the node keeps within `--max-memory`. Earlier releases leave it out. */
+    /** How the node keeps within `--max-memory`. */
     readonly memory?:
       | {
           readonly maxBytes: number;
@@ -142,9 +142,9 @@ export interface ClusterStatus {
     /** The plan, the stalls and the blocked work, as prose. Empty if its node did not answer. */
     readonly activity: string;
   };
-  /** `"load"` or `"even"`; see `--leader-placement`. Older servers omit it, and place evenly. */
+  /** `"load"` or `"even"`; see `--leader-placement`. */
   readonly leaderPlacement?: string;
-  /** Whether shards are split automatically. Older servers, which cannot split, omit it. */
+  /** Whether shards are split automatically. */
   readonly autoSplit?: boolean;
   /**
    * Present while shards are being split. The `reason` is `"requested"`, or the trigger of an
@@ -192,11 +192,9 @@ export interface ContinuousBackupStatus {
   /** How many periods in it cannot be restored. */
   readonly gaps: number;
   readonly lastGapAgeMs?: number | undefined;
-  /**
-   * Set while its latest moment cannot be restored without a new base backup. From feature level 8.
-   */
+  /** Set while its latest moment cannot be restored without a new base backup. */
   readonly needsBase?: boolean | undefined;
-  /** Why nothing is being saved. From feature level 9, like the next three. */
+  /** Why nothing is being saved. */
   readonly problem?: string | undefined;
   /** Whether the backup follower has exited because of that problem. */
   readonly failed?: boolean | undefined;
@@ -222,7 +220,7 @@ export interface ClusterNodeStatus {
   readonly state: "active" | "draining";
   /** Whether this node has just answered the node that reports. */
   readonly reachable: boolean;
-  /** The verdict of the reporting node's failure detector. Older releases leave it out. */
+  /** The verdict of the reporting node's failure detector. */
   readonly health?: "alive" | "suspect" | "dead" | undefined;
   /** It grows each time that this node refutes a suspicion. */
   readonly incarnation?: number | undefined;
@@ -242,11 +240,11 @@ export interface ClusterNodeStatus {
   readonly troubles: readonly Trouble[];
   /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
   readonly keptReplicas?: string | undefined;
-  /** The node's memory limit. Absent if it did not answer or runs an earlier release. */
+  /** The node's memory limit. Absent if it did not answer. */
   readonly maxMemoryBytes?: number | undefined;
   /** The memory of the node's machine. Absent in the same cases. */
   readonly machineMemoryBytes?: number | undefined;
-  /** Whether the node votes on the cluster map. Earlier releases leave it out. */
+  /** Whether the node votes on the cluster map. */
   readonly metaVoter?: boolean | undefined;
   /** The round trip from the node that reports, if it is longer than `--heartbeat-interval`. */
   readonly slowRoundTripMs?: number | undefined;
@@ -277,7 +275,7 @@ export interface ClusterNodeStatus {
         readonly collectionStalledMs: number;
       }
     | undefined;
-  /** Absent if the node did not answer or runs an earlier release. */
+  /** Absent if the node did not answer. */
   readonly transactions?: TransactionStatus | undefined;
 }
 

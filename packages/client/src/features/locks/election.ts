@@ -98,13 +98,7 @@ async function* observe(
   calls: ElectionCalls,
   { signal, timeoutMs }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
-  // Earlier releases ignored this option, so a wrong one only warns.
-  try {
-    checkOptional(timeoutMs, "timeoutMs", MAX_TIMER_MS);
-  } catch (error) {
-    process.emitWarning(String(error), "TitanOptionWarning");
-    timeoutMs = undefined;
-  }
+  checkOptional(timeoutMs, "timeoutMs", MAX_TIMER_MS);
   // `null` means that nothing has been yielded yet, and `undefined` that nobody leads.
   let reported: string | undefined | null = null;
   for (;;) {

@@ -1,8 +1,7 @@
 /**
  * Implements `txn` and `cas`. The server evaluates conditions where it can. If a condition depends
- * on a schema or a codec, or on a JSON comparison that an older cluster refuses, the client reads
- * the values and evaluates it. It then sends the chosen operations with *guards*, conditions that
- * verify what it read, and starts over after a conflict.
+ * on a schema or a codec, the client reads the values and evaluates it. It then sends the chosen
+ * operations with *guards*, conditions that verify what it read, and starts over after a conflict.
  */
 
 import {
@@ -59,7 +58,7 @@ export async function cas<V, K extends Key>(
       one.type === "value" && conditionHolds(one, current);
     if (applied || !conditions.every(isEquivalent)) return codec.casResult(answer);
     if (current === undefined || !needsExactNumbers(current.value)) break;
-    // Below feature level 9, a server would not find 19.989999999999998 equal to 19.99.
+    // A server that rounds numbers would not find 19.989999999999998 equal to 19.99.
     attempt = { ...message, expected: { $case: "value", value: current.value } };
   }
   const transaction = { conditions, then: [writeOf(message)], otherwise: [getOf(message.key)] };
@@ -73,7 +72,6 @@ class TxnCall {
   readonly #view: Pick<View, "caller" | "codec" | "keyspace">;
   readonly #transaction: Transaction;
   readonly #nextOptions: NextOptions;
-  #serverHasJson = true;
 
   constructor(view: View, transaction: Transaction, nextOptions: NextOptions) {
     this.#view = view;
@@ -91,10 +89,7 @@ class TxnCall {
       // evaluate the conditions.
       if (isTooLarge(error) && this.#refinesOnlyEntries())
         return this.#send(conditions, then, otherwise);
-      const usesJson = conditions.some((one) => one.type === "value" && one.json);
-      if (!usesJson || !isJsonUnsupported(error)) throw error;
-      this.#serverHasJson = false;
-      return this.#evaluateHere();
+      throw error;
     }
   }
 
@@ -133,8 +128,7 @@ class TxnCall {
 
   /** Whether `condition` holds whenever the server finds that it does. */
   #isProvenByServer(condition: KeyCondition): boolean {
-    if (condition.type !== "value") return true;
-    if (condition.json) return this.#serverHasJson;
+    if (condition.type !== "value" || condition.json) return true;
     return condition.refine === undefined || condition.operator === "equal";
   }
 
@@ -214,15 +208,6 @@ function warnOfEditedEntry(): void {
 function isTooLarge(error: unknown): boolean {
   if (!isClientError(error) || error.outcome !== "not-applied") return false;
   return error.reason === "BATCH_TOO_LARGE" || error.reason === "RESPONSE_TOO_LARGE";
-}
-
-/**
- * Whether the cluster refused a JSON condition. An older node reports that the condition has no
- * target, and a newer one that the cluster has older nodes.
- */
-function isJsonUnsupported(error: unknown): boolean {
-  if (!isClientError(error) || error.outcome !== "not-applied") return false;
-  return error.reason === "CLUSTER_STATE" || error.metadata["field"]?.endsWith(".target") === true;
 }
 
 function entryAt({ results }: TxnResponse, index: number): ReadEntry | undefined {

@@ -7,7 +7,7 @@ import { partlyDone } from "../../call/many.js";
 import { afterCall, type ClientError } from "../../model/errors.js";
 import { BOUNDS, type Key, NO_BYTES, toBoundedRange, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
-import { CALL_OPTIONS, checkInteger, checkOptional, toFlag } from "../../model/options.js";
+import { CALL_OPTIONS, checkFlag, checkInteger, checkOptional } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
 import type { Entry, QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
 import type { View } from "../view/view.js";
@@ -97,9 +97,9 @@ function toRequest(
   return {
     range: toKeyRange(options),
     keyspace: view.keyspace,
-    reverse: toFlag(reverse, "reverse"),
+    reverse: checkFlag("reverse", reverse),
     limit: checkOptional(limit, "limit"),
-    keysOnly,
+    keysOnly: checkFlag("keysOnly", keysOnly),
     cursor: NO_BYTES,
     pageSize: checkOptional(pageSize, "pageSize", 2 ** 32 - 1),
     read: freshness(options, view.keyspace),
@@ -144,10 +144,7 @@ function toScanOptions(
   return all.limit === Number.POSITIVE_INFINITY ? { ...all, limit: undefined } : all;
 }
 
-/**
- * Counts the keys of a range. Nodes up to release 0.3.0 send the keys instead of their number, so
- * those are counted here.
- */
+/** Counts the keys of a range. A node that ignores `countOnly` sends the keys, so those count too. */
 export async function count(view: RangeSource, given?: CountOptions): Promise<number> {
   checkOptions(given, COUNT_OPTIONS, "count()");
   const options = toScanOptions(given, true);

@@ -121,7 +121,7 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     const write: UpdateTarget["write"] = async (value, ttlMs, bounds) => {
       const call = { ...settings, ...bounds, context };
       const kept = ttlMs === undefined ? longest : undefined;
-      // Nodes of a release without `expiresAtMs` go by the time that was left.
+      // A node that ignores `expiresAtMs` goes by the time that was left.
       const leftMs = kept?.ttlMs === undefined ? 0 : Math.max(1, kept.ttlMs);
       const put = { key, keyspace, ttlMs: ttlMs ?? leftMs, writeId: undefined };
       try {
@@ -175,7 +175,7 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     return { siblings: count, context: context ? contextToText(context) : (sent.context ?? "") };
   }
 
-  /** Throws if a response has no versions, since an older server ignores quorum options. */
+  /** Throws if a response has no versions, which means that the server has ignored the quorum options. */
   #require(versions: Versions | undefined, outcome: Outcome): Versions {
     if (versions === undefined) throw notQuorumKeyspace(this.#view.keyspace, outcome);
     return versions;

@@ -113,7 +113,7 @@ export class SnapshotOpener {
       return new SnapshotLease(this.#caller, answer);
     } catch (error) {
       cleanup.start(error);
-      throw explainUnsupported(error, "a snapshot", 7);
+      throw explainUnsupported(error, "a snapshot");
     } finally {
       this.#count(name, -1);
       this.#sendNext(target);

@@ -193,17 +193,13 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     if (!caller.context.routes.reachesLeader(key)) {
       const { answer } = await caller.call("get", { ...request, allowUnconfirmed: true }, options);
       if (isSmall || answer.unconfirmed === true) this.guessingAttempt = call.attempt;
-      return toRead(key, answer, maxValueBytes);
+      return toRead(key, answer);
     }
     this.guessingAttempt = call.attempt;
     try {
       const recent = { ...request, read: freshness(RECENT, keyspace) };
       const bounds = { ...options, timeoutMs: wholeMs(RECENT_SHARE * call.remainingMs()) };
-      return toRead(
-        key,
-        (await caller.call("get", recent, bounds, AT_LEADER)).answer,
-        maxValueBytes,
-      );
+      return toRead(key, (await caller.call("get", recent, bounds, AT_LEADER)).answer);
     } catch (error) {
       const isLate = ["timeout", "unavailable"].includes(classifyError(error).kind);
       if (!isLate && (error as ClientError).reason !== "TOO_STALE") throw error;

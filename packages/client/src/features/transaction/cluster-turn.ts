@@ -4,7 +4,7 @@
  * queue.
  *
  * The client asks for the turn in a get of the key, whose response the leader delays until the turn
- * begins. The commit ends it. An older server ignores the `turn` fields, and answers the get at once.
+ * begins. The commit ends it.
  */
 import {
   PART_OF,

@@ -12,15 +12,11 @@ export interface Read extends KeyRead {
   readonly revision: number;
 }
 
-/**
- * @param maxBytes the request's limit on the value's size, checked here because nodes up to release
- *   0.4.0 ignore it
- */
-export function toRead(key: Uint8Array, response: GetResponse, maxBytes: number = Infinity): Read {
+export function toRead(key: Uint8Array, response: GetResponse): Read {
   const { found, value, revision, ttlMs, valueOmitted } = response;
-  // The limit applies only to a speculative first attempt, which is retried without it after this
+  // `maxValueBytes` applies only to a speculative first attempt, which is retried without it after this
   // error.
-  if (valueOmitted || value.length > maxBytes)
+  if (valueOmitted)
     throw transactionError("TRANSACTION_TOO_LARGE", "a value is larger than expected");
   return { key, value: found ? value : undefined, revision, ttlMs };
 }

@@ -13,7 +13,6 @@ import {
 } from "@titan/kv-common";
 import type { GetResponse } from "@titan/proto";
 import { wholeMs } from "../../model/call-scope.js";
-import { isClientError } from "../../model/errors.js";
 import { NO_BYTES } from "../../model/keys.js";
 import type { SnapshotHandle } from "../snapshot/snapshot-lease.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
@@ -25,8 +24,6 @@ const MARGIN_MS = 10;
 const LATE_MS = 500;
 
 export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
-  /** The time that was left when the cluster turned out to have no snapshots. */
-  fallbackMs: number | undefined;
   readonly #opener: SnapshotOpener;
   readonly keyspace: string;
   #handle: SnapshotHandle | undefined;
@@ -38,13 +35,7 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
   }
 
   async open(call: TransactionCall): Promise<void> {
-    try {
-      this.#handle = await this.#opener.open(this.keyspace, boundsOf(call), call.onlyPrefix);
-    } catch (error) {
-      if (isClientError(error) && error.code === "CLIENT_UNIMPLEMENTED")
-        this.fallbackMs = wholeMs(call.remainingMs());
-      throw error;
-    }
+    this.#handle = await this.#opener.open(this.keyspace, boundsOf(call), call.onlyPrefix);
     if (this.#isReleased) this.release();
   }
 
@@ -69,7 +60,7 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
   }
 
   async count(span: KeySpan, limit: number, call: TransactionCall): Promise<number | undefined> {
-    // An older node answers with this page instead, so it is as small as possible.
+    // A node that cannot count answers with this page instead, so it is as small as possible.
     const page = {
       keyspace: this.keyspace,
       range: toRange(span),

@@ -11,7 +11,7 @@ import { isDefault, type WatchBounds, type WatchSpec } from "../../call/watcher.
 import type { CallScope } from "../../model/call-scope.js";
 import { abortedError, type ClientError, isClientError, notApplied } from "../../model/errors.js";
 import { type Key, keyAfter, keyToBytes, NO_BYTES, toKeyRange } from "../../model/keys.js";
-import { checkInteger, toFlag } from "../../model/options.js";
+import { checkFlag, checkInteger } from "../../model/options.js";
 import type { Entry, KeyEntry } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { initialChanges } from "./initial-changes.js";
@@ -302,7 +302,7 @@ export function watchRequest(options: WatchOptions, keyspace: string): WatchSpec
   const { keysOnly = false, progressIntervalMs = DEFAULT_PROGRESS_MS } = options;
   const range = rangeOf(options);
   checkInteger(progressIntervalMs, "progressIntervalMs", MIN_PROGRESS_MS, MAX_PROGRESS_MS);
-  return { range, keyspace, progressIntervalMs, keysOnly: toFlag(keysOnly, "keysOnly") };
+  return { range, keyspace, progressIntervalMs, keysOnly: checkFlag("keysOnly", keysOnly) };
 }
 
 export function watchBounds(
