@@ -17,6 +17,7 @@ const node = (nodeId: string): ClusterStatus["nodes"][number] => ({
   leads: 1,
   replicas: 2,
   version: "1",
+  troubles: [],
 });
 
 const CLUSTER: ClusterStatus = {

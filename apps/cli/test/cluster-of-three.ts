@@ -57,6 +57,11 @@ export const THREE: ClusterStatus = {
   divergent: [],
 };
 
+export function storeOf(diskFreeBytes: number): NodeStatus["store"] {
+  const keyMemory = { keyMemoryBytes: 500, maxKeyMemoryBytes: 1024 ** 3 };
+  return { keys: 5, liveBytes: 500, deadBytes: 0, dataFiles: 1, diskFreeBytes, ...keyMemory };
+}
+
 /** Returns the status that node `nodeId` reports. */
 export function answerOf(
   nodeId: string,
@@ -64,7 +69,6 @@ export function answerOf(
   own: Partial<NodeStatus> = {},
 ): Extract<StatusAnswer, { kind: "status" }> {
   const limits = { keyBytes: 1, valueBytes: 1, batchBytes: 1, batchOperations: 1 };
-  const store = { keys: 5, liveBytes: 500, deadBytes: 0, dataFiles: 1 };
   return {
     kind: "status",
     status: {
@@ -75,7 +79,7 @@ export function answerOf(
       cluster,
       requestsInFlight: 0,
       limits: { ...limits, concurrentRequests: 100 },
-      store: { ...store, diskFreeBytes: 50 * 1024 ** 3 },
+      store: storeOf(50 * 1024 ** 3),
       ...own,
     },
   };

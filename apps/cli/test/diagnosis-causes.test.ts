@@ -7,6 +7,7 @@ import {
   answerOf,
   balancerOf,
   noAnswerOf,
+  storeOf,
   THREE,
   withNodes,
   withReplicas,
@@ -110,7 +111,7 @@ test("an isolated node and a broken link are each reported as a single cause", (
 test("a full disk is reported as a single cause, and only as a warning until its replicas fall behind", () => {
   const troubles = [toTrouble({ kind: "full-disk" })];
   const full = withNodes({ n1: { troubles } });
-  const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes: 0 };
+  const store = storeOf(0);
   for (const [lag, severity] of [
     [0, "warning"],
     [5_000, "problem"],

@@ -8,6 +8,7 @@ import {
   balancerOf,
   noAnswerOf,
   PAUSED,
+  storeOf,
   THREE,
   withNodes,
   withReplicas,
@@ -118,7 +119,7 @@ describe("endpoints", () => {
     ],
     [1 * GIB, undefined],
   ])("free disk space of %d bytes is reported only if it is low", (diskFreeBytes, expected) => {
-    const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes };
+    const store = storeOf(diskFreeBytes);
     expect(troubles([answerOf("n1", THREE, { store })])).toEqual(
       expected === undefined ? [] : [expected],
     );

@@ -3,7 +3,7 @@ import { toTrouble } from "@titan/platform/status-sentences";
 import { VirtualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
-import { answerOf, PAUSED, THREE, withNodes } from "./cluster-of-three.js";
+import { answerOf, PAUSED, storeOf, THREE, withNodes } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { type TestClient, testClient } from "./test-client.js";
 import { passTime } from "./time.js";
@@ -130,7 +130,7 @@ test("--wait exits with 7 on timeout, and names what is missing", async () => {
 
 test("--wait exits with 0 once a node can safely be stopped, and reports other problems", async () => {
   const client = clientOf();
-  const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes: 0 };
+  const store = storeOf(0);
   client.nodeStatus = answerOf("n1", THREE, { store }).status;
   const { code, stdout } = await waitFor("1m", client);
   expect(code).toBe(0);

@@ -54,13 +54,15 @@ test("an export that loses its snapshot continues with a warning, unless a snaps
   expect(strict.stderr).toContain("the output is incomplete");
 });
 
-test("an older cluster and a quorum keyspace are exported with a warning", async () => {
+test("a cluster that refuses the snapshot and a quorum keyspace are exported with a warning", async () => {
   const client = await changingStore(() => {});
   client.server.failNext({ method: "openSnapshot", reason: "NOT_IMPLEMENTED" });
-  const old = await titan(["export", "--json"], { client });
-  expect(old.stdout).toBe(linesOf("a1", "b1", "c1"));
-  expect(JSON.parse(old.stderr)).toMatchObject({
-    warnings: ["the export is not a snapshot, because the cluster is below feature level 7"],
+  const refused = await titan(["export", "--json"], { client });
+  expect(refused.stdout).toBe(linesOf("a1", "b1", "c1"));
+  expect(JSON.parse(refused.stderr)).toMatchObject({
+    warnings: [
+      expect.stringContaining("the export is not a snapshot, because its snapshot failed"),
+    ],
   });
   await client.other.admin.createKeyspace("carts", { quorum: true });
   await client.other.keyspace("carts").put("k", Buffer.from("1"));

@@ -36,8 +36,6 @@ test("pairs that cannot be atomic are stored with a warning, or refused with --a
   expect(await run("batch a 1 b 2 --keyspace loose")).toMatchObject(warned);
   expect((await run("mget a b --non-atomic --keyspace loose")).stdout).toBe("a\t1\nb\t2\n");
   expect((await run("mget a b --keyspace loose")).stderr).toContain("quorum keyspace");
-  server.failNext({ method: "batch", reason: "CROSS_SHARD" });
-  expect(await run("batch h 1 i 2")).toMatchObject(warned);
 });
 
 test("mget prints keys in the order given, and reports missing ones", async () => {

@@ -120,5 +120,7 @@ const STATUS: Omit<NodeStatus, "cluster"> = {
     deadBytes: 512,
     dataFiles: 3,
     diskFreeBytes: 64 * 1024 ** 3,
+    keyMemoryBytes: 1024,
+    maxKeyMemoryBytes: 1024 ** 3,
   },
 };

@@ -1,7 +1,6 @@
 /** What the entry points of both clients, gRPC and fetch, export. */
 export type {
   ActiveTransaction,
-  ActiveTransactionCallback,
   Change,
   ErrorKind,
   JsonInput,

@@ -37,6 +37,12 @@ export interface TitanClientConstructor {
     options: ClientOptions<UncheckedValues<V>, "string"> & { readonly values: UncheckedValues<V> },
     ports?: Partial<ClientPorts>,
   ): Api<V extends ValuesOption ? ValueOf<V> : V, string, V extends ValuesOption ? InputOf<V> : V>;
+  // The first signature again, since `InstanceType` and `ConstructorParameters` go by the last one.
+  // All three give the same type for `<"json">`, or no class could extend that.
+  new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
+    options?: ClientOptions<Values, Keys>,
+    ports?: Partial<ClientPorts>,
+  ): Api<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
 }
 
 /** Makes clients: `new TitanClient({ endpoints: ["127.0.0.1:7420"] })`. */

@@ -18,10 +18,17 @@ async function connect() {
   return createGrpcTransport(options, systemClock).connect(endpoint, signal, () => undefined);
 }
 
-test("a call whose answer is too large for the pipeline of a closed connection may be retried", async () => {
+const request = { key: Buffer.from("k"), keyspace: "", read: undefined };
+
+test("a call whose answer is too large for a pipeline is completed while its connection closes", async () => {
   const connection = await connect();
-  const request = { key: Buffer.from("k"), keyspace: "", read: undefined };
   const answer = connection.call("get", request, signal, 60_000);
   connection.close();
-  await expect(answer).rejects.toMatchObject(RETRYABLE);
+  await expect(answer).resolves.toMatchObject({ found: false });
+});
+
+test("a unary call that begins on a closed connection may be retried", async () => {
+  const connection = await connect();
+  connection.close();
+  await expect(connection.call("getStatus", {}, signal, 60_000)).rejects.toMatchObject(RETRYABLE);
 });

@@ -1,7 +1,7 @@
 /** What the SDK adds to the shared transaction loop. See also packages/backend-tests/test/transactions.long.test.ts. */
 import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
-import type { ActiveTransaction, Interceptor, Transaction } from "../src/index.js";
+import type { Interceptor, Transaction } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
 
 let server: TestServer;
@@ -194,7 +194,7 @@ test.each([{ consistency: "stale" }, { r: 1 }, { consistent: "yes" }])(
 test("a put can keep a key's expiry, and the transaction reruns if the key expires meanwhile", async () => {
   const client = server.client();
   await client.put("n", "", { ttlMs: 100 });
-  const extend = async (tx: ActiveTransaction): Promise<number> => {
+  const extend = async (tx: Transaction): Promise<number> => {
     const entry = await tx.getEntry("n");
     await server.advance(40);
     tx.put("n", `${entry?.value ?? ""}x`, { initialTtlMs: 500 });
@@ -223,7 +223,7 @@ test("a read-only transaction finishes although each attempt reads a different k
   expect(await client.transaction(follow, { maxAttempts: 4 })).toBe("4");
 });
 
-test("a mock of transaction() may pass a Transaction object without getEntry", async () => {
+test("a mock of transaction() may pass a Transaction object", async () => {
   const client = server.client();
   const tx = { attempt: 7 } as Transaction;
   const fakes: Pick<typeof client, "transaction">[] = [

@@ -26,9 +26,6 @@ import { printMissing } from "./keys.js";
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
-/** The reasons with which a quorum keyspace and an older cluster refuse an atomic batch. */
-const CANNOT_BE_ATOMIC: readonly unknown[] = ["NEEDS_CONSENSUS", "CROSS_SHARD"];
-
 interface BatchFlags extends ImportOptions, QuorumOptions {
   readonly atomic?: true;
   readonly nonAtomic?: true;
@@ -72,7 +69,7 @@ export function registerBatch(program: CliCommand): void {
       try {
         await apply(flags.nonAtomic === true);
       } catch (error) {
-        const isRefused = isClientError(error) && CANNOT_BE_ATOMIC.includes(error.reason);
+        const isRefused = isClientError(error) && error.reason === "NEEDS_CONSENSUS";
         if (!isRefused || !hasPairs || flags.atomic) throw error;
         await apply(true);
         await print.warn("the pairs could not be stored atomically, and were stored separately");

@@ -53,9 +53,8 @@ export async function exportSnapshot(
   }
 }
 
-function explain({ code, reason, metadata, message }: ClientError): string {
+function explain({ reason, metadata, message }: ClientError): string {
   if (reason === "NEEDS_CONSENSUS") return "a quorum keyspace has none";
-  if (code === "CLIENT_UNIMPLEMENTED") return "the cluster is below feature level 7";
   if (metadata["snapshot"] === "limit") return "too many snapshots are open";
   if (metadata["snapshot"] === "lost") return "its snapshot ended before the last key was read";
   return `its snapshot failed: ${message}`;

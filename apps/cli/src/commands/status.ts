@@ -243,10 +243,8 @@ function storeRows(store: NonNullable<NodeStatus["store"]>): Row[] {
     ["disk free", formatSize(store.diskFreeBytes)],
   ];
   if (store.index !== undefined) return [...rows, ...indexRows(store.index)];
-  // Nodes of the first release do not report their memory for keys.
-  const { keyMemoryBytes: used = 0, maxKeyMemoryBytes: most = 0 } = store;
-  if (most > 0) rows.push(["key memory", `${formatSize(used)} of ${formatSize(most)}`]);
-  return rows;
+  const { keyMemoryBytes: used, maxKeyMemoryBytes: most } = store;
+  return [...rows, ["key memory", `${formatSize(used)} of ${formatSize(most)}`]];
 }
 
 function leadersText({ nodes, leaderPlacement }: ClusterStatus): string {

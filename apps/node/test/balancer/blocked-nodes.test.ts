@@ -72,7 +72,13 @@ class Rig {
   }
 
   #reportOf(node: number): SplitReport {
-    const base = { version: "", featureLevel: FEATURE_LEVEL, divergent: [], shards: [] };
+    const base = {
+      version: "",
+      featureLevel: FEATURE_LEVEL,
+      divergent: [],
+      troubles: [],
+      shards: [],
+    };
     if (this.earlierRelease.has(node)) return base;
     const nowMs = this.#clock.monotonicMs();
     const replicas = this.heldBy(node);

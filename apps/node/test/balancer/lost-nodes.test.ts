@@ -40,6 +40,7 @@ function reporting(
     );
     return {
       featureLevel: FEATURE_LEVEL,
+      troubles: [],
       shards,
       ...change(node, shards.length),
     } as unknown as SplitReport;

@@ -29,6 +29,20 @@ import type { RetryBudget } from "./backoff.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
+/** A node that has not been heard for this long is probed before it gets a call. */
+const TRUST_MS = 1_000;
+/**
+ * A shorter limit for quorum writes that cannot be resent elsewhere, since no election would unblock
+ * them.
+ */
+const QUORUM_TRUST_MS = 250;
+/** A try waits for the probes of at most this many nodes. */
+const MAX_CHECKS = 4;
+/** How many parallel tries through a load balancer may themselves be repeated without a longer wait. */
+const PROMPT_COPIES = 3;
+/** A try is *overdue* after this time without an answer, once only this share of the timeout is left. */
+const OVERDUE_MS = 15_000;
+const OVERDUE_SHARE = 0.25;
 
 /** What all calls of a client share. */
 export interface CallContext {

@@ -27,7 +27,7 @@ function* checkPressure({ nodeId, activity, store }: NodeStatus): Generator<Find
 
 function* checkIndex({ nodeId, store }: NodeStatus): Generator<Finding> {
   if (store === undefined) return;
-  const { index, keys, keyMemoryBytes: used = 0, maxKeyMemoryBytes: max = 0 } = store;
+  const { index, keys, keyMemoryBytes: used, maxKeyMemoryBytes: max } = store;
   // A node at the limit reports that itself.
   if (used > KEY_MEMORY_SHARE * max && used < max) {
     yield warning(

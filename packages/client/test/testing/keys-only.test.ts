@@ -1,4 +1,4 @@
-import { expect, expectTypeOf, test } from "vitest";
+import { expect, test } from "vitest";
 import type { KeyValueStore } from "../../src/index.js";
 import { createTestServer } from "../../src/testing/index.js";
 
@@ -15,5 +15,4 @@ test.each([false, true])("keysOnly may be a boolean variable (%s)", async (keysO
       break;
     }
   }
-  expectTypeOf(client.watch()).toEqualTypeOf<ReturnType<typeof client.watch>>();
 });

@@ -67,6 +67,7 @@ export class SplittingCluster {
       leader: replicas.find((node) => up.includes(node)) ?? 0,
     }));
     const reportOf = (node: number): SplitReport => ({
+      troubles: [],
       ...{ version: "1", featureLevel: FEATURE_LEVEL, divergent: [] },
       shards: statuses.filter(({ voters }) => voters.includes(node)),
       ...this.reports.get(node),

@@ -264,10 +264,6 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
     options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
   ): AsyncIterable<Entry<V, K>>;
   scan(options?: WithQuorum<ScanOptions>): AsyncIterable<Entry<V, K> | KeyEntry<K>>;
-  // Repeated, because `ReturnType` uses the last overload.
-  scan(
-    options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
-  ): AsyncIterable<Entry<V, K>>;
 
   /**
    * Yields changes of keys, from now or from an earlier watch's `position`. It starts when the
@@ -279,10 +275,6 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
     options?: WatchOptions & { readonly keysOnly?: false | undefined },
   ): Watch<WatchEvent<V, K>>;
   watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
-  // Repeated, because `ReturnType` uses the last overload.
-  watch(
-    options?: WatchOptions & { readonly keysOnly?: false | undefined },
-  ): Watch<WatchEvent<V, K>>;
 
   /**
    * Opens a read-only `Map` of a range that follows the cluster. Resolves once it is loaded.

@@ -10,7 +10,6 @@ import {
   type TransactionCoding,
   type TransactionOptions,
   TransactionRunner,
-  withTimeLeft,
 } from "@titan/kv-common";
 import type { Caller } from "../../call/caller.js";
 import type { Scanner } from "../../call/scanner.js";
@@ -73,25 +72,16 @@ export class Transactions {
     const { interceptors } = caller.options;
     if (caller.isClosed) return Promise.reject(closedError());
     const coding = codingOf(codec);
-    const validated = (given: TransactionOptions | undefined): Promise<T> => {
-      const timeoutMs = given?.timeoutMs ?? caller.options.timeoutMs;
-      const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
-      return this.#runner.run(backend, coding, callback, given ?? {});
-    };
     const run = (): Promise<T> => {
-      if (options?.readOnly !== true) return validated(options);
-      const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
-      return this.#runner
-        .runReadOnly(backend, coding, callback, options)
-        .catch((error: unknown) => {
-          const leftMs = backend.fallbackMs;
-          if (leftMs === undefined || caller.isClosed) throw error;
-          return validated(
-            withTimeLeft(options, options.timeoutMs ?? caller.options.timeoutMs, leftMs),
-          );
-        });
+      if (options?.readOnly === true) {
+        const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
+        return this.#runner.runReadOnly(backend, coding, callback, options);
+      }
+      const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
+      const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
+      return this.#runner.run(backend, coding, callback, options ?? {});
     };
-    return tracerOf(interceptors)?.traceTransaction?.(keyspace || undefined, run) ?? run();
+    return tracerOf(interceptors)?.traceTransaction(keyspace || undefined, run) ?? run();
   }
 
   scanAndFetch(
