@@ -29,6 +29,8 @@ import type { RetryBudget } from "./backoff.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
+/** A delay shorter than this may be a mere pause of the server, such as a garbage collection. */
+export const BRIEF_SILENCE_MS = 250;
 /** A node that has not been heard for this long is probed before it gets a call. */
 const TRUST_MS = 1_000;
 /**
@@ -339,12 +341,15 @@ export class Attempts {
 
   /**
    * Probes the server, and drops the connection only if it is dead. Silence alone proves nothing,
-   * since all calls may be waiting for locks or have short timeouts.
+   * since all calls may be waiting for locks or have short timeouts. A server that does not report
+   * its health is probed only if the silence was brief.
    * @returns false if no probe was sent
    */
   #dropUnlessBusy(route: Route, problem: string): boolean {
-    if (route.link.isBalanced) return false;
-    void this.#context.routes.health.isAlive(route).then((isAlive) => {
+    const { clock, routes } = this.#context;
+    const isBrief = clock.monotonicMs() - this.#sentAtMs < BRIEF_SILENCE_MS;
+    if (route.link.isBalanced || !(routes.health.isReported || isBrief)) return false;
+    void routes.health.isAlive(route).then((isAlive) => {
       if (!isAlive) this.#dropConnection(route, problem);
     });
     return true;
