@@ -12,7 +12,7 @@ test.each([0, 1])(
     const view = db.view({ values: "string" });
     const transaction = view.transaction.bind(view);
     const steps: ((error: Error) => void)[] = [];
-    const items = await openCollection({ view: () => view } as never, "c", { key: "id" });
+    const items = await openCollection({ view: () => view }, "c", { key: "id" });
     view.transaction = (work, options) =>
       options?.timeoutMs === 99_999
         ? new Promise((_, reject) => steps.push(reject))

@@ -32,7 +32,7 @@ test("a migration's dry run finds duplicates even if it cannot store its tempora
     Array.from({ length: 501 }, (_, id) => ({ id, mail: id < 500 ? `Ab${id}` : "AB0" })),
   );
   const deploy = () =>
-    openCollection({ view: () => view } as never, "c", { ...options, migrations: [lower] });
+    openCollection({ view: () => view }, "c", { ...options, migrations: [lower] });
   await expect(deploy()).rejects.toThrow("not begun");
   await older.delete(500);
   expect(await (await deploy()).by.mail.get("ab7")).toMatchObject({ id: 7 });

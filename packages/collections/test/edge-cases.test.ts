@@ -44,7 +44,7 @@ test("pages of an array index take few scans, and the last one has no cursor", a
   const pages = await db.transaction(async (tx) => {
     const view = tx.view({ values: "string" });
     const entries: typeof view.entries = (bounds) => (scans++, view.entries(bounds));
-    const { a } = things.in({ ...tx, view: () => ({ ...view, entries }) } as typeof tx).by;
+    const { a } = things.in({ ...tx, view: () => ({ ...view, entries }) }).by;
     const first = await a.list({ limit: 1 });
     return [first, await a.list({ limit: 2, cursor: first.cursor })];
   });
@@ -232,7 +232,7 @@ test("putMany returns to large batches after a few large records", async () => {
   const db = await openStore({ maxBatchBytes: 100_000, maxValueBytes: 70_000 });
   const view = db.view({ values: "string" });
   const transactions = vi.spyOn(view, "transaction");
-  const things = await openCollection({ view: () => view } as never, "things", BARE);
+  const things = await openCollection({ view: () => view }, "things", BARE);
   await things.putMany(range(1000).map((id) => ({ id, a: "x".repeat(id < 2 ? 60_000 : 0) })));
   expect(await things.count()).toBe(1000);
   expect(transactions.mock.calls.length).toBeLessThan(50);

@@ -186,7 +186,7 @@ describe("queries during a migration", () => {
       return transaction(...args);
     }) as never;
     const options = { key: "id", indexes, migrations: [upperSku] } as const;
-    const { sku } = (await openCollection({ view: () => view } as never, "c", options)).by;
+    const { sku } = (await openCollection({ view: () => view }, "c", options)).by;
     expect(await sku.count({ startsWith: "SKU" })).toBe(5);
     expect(await sku.get("SKU-2")).toMatchObject({ id: 2 });
     const first = await sku.list({ reverse: true, limit: 3 });

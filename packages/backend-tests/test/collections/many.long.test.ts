@@ -284,7 +284,7 @@ test("count reports errors before it has read all records", async () => {
 
 test("a page that would exhaust the heap is refused", async () => {
   const view = (await openStore()).view({ values: "string" });
-  const things = await open({ view: () => view } as never);
+  const things = await open({ view: () => view });
   const value = "x".repeat(16 * MIB);
   async function* entries() {
     for (const id of range(1000)) yield { key: `items#r#s:${id}`, value };
@@ -360,7 +360,7 @@ test("deleteMany requires a condition, skips a record that has changed, and can 
     if (steps === 2) throw new Error("the disk is gone");
     return transaction(...args);
   }) as never;
-  const purging = await open({ view: () => view } as never);
+  const purging = await open({ view: () => view });
   expect(steps).toBe(0);
   const error = await failureOf(purging.by.at.deleteMany({ lt: 600 }));
   expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 499 });
@@ -375,7 +375,7 @@ test("insertMany returns generated keys, and a failed import resumes without dup
   let last = 0;
   const schema = z.object({ id: z.number().default(() => ++last), row: z.number() });
   const view = (server.client() as Db).view({ values: "string" });
-  const rows = await openCollection({ view: () => view } as never, "rows", { schema, key: "id" });
+  const rows = await openCollection({ view: () => view }, "rows", { schema, key: "id" });
   expect(await rows.insertMany([{ row: -1 }])).toEqual([{ id: 1, row: -1 }]);
   await expect(rows.insertMany([5, 5].map((id) => ({ id, row: 0 })))).rejects.toMatchObject(
     code("DUPLICATE"),
@@ -467,13 +467,13 @@ test("bulk operations read a bounded number of bytes in each transaction", async
     });
     return transaction((tx) => work(metered(tx)), options);
   }) as never;
-  const plain = await openCollection({ view: () => view } as never, "items", { key: "id" });
+  const plain = await openCollection({ view: () => view }, "items", { key: "id" });
   function* large() {
     for (const item of items(200)) yield { ...item, text: "x".repeat(MIB / 4) };
   }
   await plain.insertMany(large());
   await plain.putMany(Readable.from(large()));
-  const things = await open({ view: () => view } as never);
+  const things = await open({ view: () => view });
   expect(await things.verify()).toMatchObject({ records: 200, entries: 200, problems: [] });
   expect(await things.rebuild()).toMatchObject({ records: 200, repaired: 0 });
   for (const index of [things, things.by.at]) {

@@ -88,7 +88,7 @@ test("an index build stores checkpoints at growing intervals, and resumes from t
   await (await openCollection(db, "c", PLAIN)).putMany(records(1501));
   const view = db.view({ values: "string" });
   const options = { ...INDEXED, build: false };
-  const items = await openCollection({ view: () => view } as never, "c", options);
+  const items = await openCollection({ view: () => view }, "c", options);
   const keys = view.keys.bind(view);
   let steps = 0;
   vi.spyOn(view, "keys").mockImplementation((range) => {
