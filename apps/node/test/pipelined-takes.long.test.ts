@@ -41,7 +41,7 @@ function observe(): () => Way[] {
       .flatMap(([method, , , , scope]) => (method === "take" ? wayOf(scope) : []));
 }
 
-/** Waits until the client sends takes in this way, which it may first have to learn. */
+/** Waits until the client sends takes in this way. */
 async function untilSent(client: TitanClient, way: Way): Promise<() => Way[]> {
   const arrived = observe();
   do await Promise.allSettled([client.take(NOTHING), client.get("none")]);
@@ -72,7 +72,7 @@ test("a pipelined take returns a value that is too large for a pipelined get", (
     expect(arrived()).toEqual(["pipelined"]);
   }));
 
-test("a take is repeated as a unary call if a node behind a balancer does not know it", () =>
+test("a take fails with the advice to upgrade a node that does not know it", () =>
   withTitan(async ({ client }) => {
     await client.putMany(JOBS);
     const arrived = await untilSent(client, "pipelined");
@@ -80,11 +80,12 @@ test("a take is repeated as a unary call if a node behind a balancer does not kn
       if (call[0] !== "take" || wayOf(call[4]) === "unary") return run.apply(this, call);
       return { type: "failure", failure: this.describe(invalidField("call", "must be set")) };
     });
-    expect(keysOf([...(await consume(client)), ...(await consume(client))])).toEqual([
-      "job1",
-      "job2",
-    ]);
-    expect(arrived()).toEqual(["pipelined", "unary", "unary"]);
+    await expect(consume(client)).rejects.toMatchObject({
+      code: "CLIENT_UNIMPLEMENTED",
+      outcome: "not-applied",
+      message: expect.stringContaining("upgrade the node"),
+    });
+    expect(arrived()).toEqual(["pipelined"]);
   }));
 
 test.each(["aborted", "timed out"])(

@@ -80,7 +80,7 @@ test("the audit finds a modified replica, and replaces it with the majority's da
       "doctor mentions it",
       async () => (await mentions())[0]?.severity === "warning",
     );
-    // The doctor of earlier releases fails on any trouble.
+    // A kept replica does not impair its node.
     expect((await client.status()).cluster?.nodes.flatMap(({ troubles }) => troubles)).toEqual([]);
     await rm(join(cluster.dataDir(victim), "shards", "0.divergent"), { recursive: true });
     await cluster.until("doctor forgets it", async () => (await mentions()).length === 0);
